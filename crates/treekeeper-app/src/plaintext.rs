@@ -23,8 +23,10 @@ pub fn show() {
 
 /// Drops the output of a program, after logging it if [`show`] was called.
 pub fn withhold(program: &str, output: &str) {
-    let lines = output.lines().filter(|line| !line.trim().is_empty());
-    for line in lines.filter(|_| IS_SHOWN.load(Ordering::Relaxed)) {
+    if !IS_SHOWN.load(Ordering::Relaxed) {
+        return;
+    }
+    for line in output.lines().filter(|line| !line.trim().is_empty()) {
         tracing::warn!(target: NOTE, "{}: {}", printable(program), printable(line));
     }
 }

@@ -166,6 +166,8 @@ impl Drop for Supervisor {
     }
 }
 
+/// Waits for a program and returns its standard output. A failure quotes standard error only if that output
+/// is empty.
 fn finish(
     process: Process,
     output: Output,
@@ -191,6 +193,7 @@ fn finish(
     if status.success() {
         return Ok(written);
     }
+
     let output = String::from_utf8_lossy(if written.is_empty() { &errors } else { &[] });
     Err(ProgramError::Failed {
         status,

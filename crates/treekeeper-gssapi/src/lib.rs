@@ -71,6 +71,9 @@ impl Client {
         let name = principal
             .map(|name| Name::import(gss, name, PRINCIPAL))
             .transpose()?;
+
+        // The store names the keytab and a cache for its tickets. A null store selects the library's
+        // defaults.
         let file = keytab.unwrap_or(Path::new(""));
         let cache = cache_name(principal, file)?;
         let file = text(&[b"FILE:", file.as_os_str().as_bytes()])?;
@@ -83,6 +86,7 @@ impl Client {
             elements: pairs.as_ptr(),
         };
         let store = keytab.map_or(null(), |_| &raw const store);
+
         let kerberos = oid(KERBEROS);
         let mechanisms = OidSet {
             count: 1,
@@ -131,6 +135,7 @@ impl Client {
             )
         })
         .ok()?;
+
         // SAFETY: the name is live or null, which the library rejects.
         let (_, text) = output(gss, |minor, text| unsafe {
             (gss.gss_display_name)(minor, name.handle, text, null_mut())
@@ -150,6 +155,7 @@ impl Client {
             Target::Service(name) => Name::import(gss, name, SERVICE)?,
             Target::Principal(name) => Name::import(gss, name, PRINCIPAL)?,
         };
+
         let mut flags = 0;
         let unused = null_mut();
         // SAFETY: the handles are live, or null for a new context; the other pointers outlive the call.
@@ -170,6 +176,7 @@ impl Client {
                 unused,
             )
         })?;
+
         let is_established = major & CONTINUE_NEEDED == 0;
         if is_established && flags & MUTUAL == 0 {
             return Err(Error::Other("the server did not prove its identity".to_owned()));
@@ -217,9 +224,13 @@ impl Drop for Client {
 /// When the library cannot refresh them, it reports only that they have expired, and waits before it tries again.
 /// Without any, it asks the KDC at once and reports the real cause.
 pub fn discard_tickets(principal: Option<&str>, keytab: &Path) {
-    let (Some(gss), Ok(name)) = (library::functions(), cache_name(principal, keytab)) else {
+    let Some(gss) = library::functions() else {
         return;
     };
+    let Ok(name) = cache_name(principal, keytab) else {
+        return;
+    };
+
     let mut context = null_mut();
     let mut cache = null_mut();
     // SAFETY: each handle is used only after the call that creates it has succeeded, and is released once. Other
@@ -326,9 +337,11 @@ fn checked(gss: &Functions, call: impl FnOnce(*mut u32) -> u32) -> Result<u32, E
     const KRB5_BASE: i32 = -1_765_328_384;
     let mut minor = 0;
     let major = call(&mut minor);
+    // The upper 16 bits hold the errors, and the lower ones only supplementary information (RFC 2744).
     if major >> 16 == 0 {
         return Ok(major);
     }
+
     let offset = minor.cast_signed().wrapping_sub(KRB5_BASE);
     // The mechanism's own message is the specific one.
     let (status, kind) = if (0..256).contains(&offset) || major >> 16 == 13 {
@@ -341,6 +354,7 @@ fn checked(gss: &Functions, call: impl FnOnce(*mut u32) -> u32) -> Result<u32, E
         (gss.gss_display_status)(&mut 0, status, kind, null(), &mut 0, text);
     });
     let text = String::from_utf8_lossy(&text).trim_end_matches('\0').to_owned();
+
     Err(match (major >> 16, offset) {
         // KDC_ERR_SVC_UNAVAILABLE, KDC_UNREACH, REALM_CANT_RESOLVE
         (_, 29 | 156 | 220) => Error::Unreachable(text),

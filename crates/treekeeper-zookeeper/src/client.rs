@@ -199,9 +199,9 @@ impl Client {
         acls: &[Acl],
         mode: CreateMode,
     ) -> Result<Created, Error> {
-        let asked = self.on_server(path);
+        let server_path = self.on_server(path);
         let create = Create {
-            path: asked.clone(),
+            path: server_path.clone(),
             data: data.into(),
             acls: acls.to_vec(),
             mode,
@@ -212,7 +212,9 @@ impl Client {
             Response::Created(made, stat) => (made, Some(stat)),
             _ => unexpected(),
         };
-        let number = made.strip_prefix(&asked);
+
+        // The server may only append a sequence number, which is negative once its counter has overflowed.
+        let number = made.strip_prefix(&server_path);
         let number = number.filter(|number| number.bytes().all(|byte| byte.is_ascii_digit() || byte == b'-'));
         let path = format!("{path}{}", number.ok_or(Malformed::Number)?);
         Ok(Created { path, stat })

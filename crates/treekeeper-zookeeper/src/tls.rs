@@ -54,19 +54,24 @@ impl Tls {
         roots.add_parsable_certificates(certificates(authorities));
         let verifier = WebPkiServerVerifier::builder(Arc::new(roots)).build();
         let verifier = Arc::new(ExplainingVerifier(verifier.map_err(|_| TlsError::NoAuthority)?));
+
+        // rustls calls every custom verifier dangerous; this one leaves the verification to the standard one.
         let builder = ClientConfig::builder()
             .dangerous()
             .with_custom_certificate_verifier(verifier);
         let configuration = match identity {
             None => builder.with_no_client_auth(),
             Some((chain, key)) => {
-                let chain = Some(certificates(chain)).filter(|chain| !chain.is_empty());
-                let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| TlsError::NoKey);
-                let with_identity =
-                    builder.with_client_auth_cert(chain.ok_or(TlsError::NoCertificate)?, key?);
+                let chain = certificates(chain);
+                if chain.is_empty() {
+                    return Err(TlsError::NoCertificate);
+                }
+                let key = PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(|_| TlsError::NoKey)?;
+                let with_identity = builder.with_client_auth_cert(chain, key);
                 with_identity.map_err(TlsError::Identity)?
             }
         };
+
         Ok(Tls {
             connector: TlsConnector::from(Arc::new(configuration)),
             renew: None,

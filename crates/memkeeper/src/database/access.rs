@@ -166,9 +166,13 @@ fn is_digest(id: &str) -> bool {
 }
 
 fn is_within(address: &str, granted: &str) -> bool {
-    let (Some(address), Some((network, bits))) = (ipv4(address), network(granted)) else {
+    let Some(address) = ipv4(address) else {
         return false;
     };
+    let Some((network, bits)) = network(granted) else {
+        return false;
+    };
+
     let mask = u32::MAX.checked_shl(32 - bits).unwrap_or(0);
     address & mask == network & mask
 }

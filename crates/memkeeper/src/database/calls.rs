@@ -56,6 +56,7 @@ impl Database {
         Reply { zxid, result }
     }
 
+    /// Executes a write in its own transaction, and dispatches watch requests and reads.
     fn answer(&mut self, caller: Caller, request: Request) -> Outcome {
         match request {
             Request::Create(create) => self.create(caller, &create),
@@ -72,9 +73,9 @@ impl Database {
                 Ok(Response::Stat(done))
             }
             Request::SetAcl { path, acls, version } => {
-                let set = (path.as_str(), acls.as_slice(), version);
-                let stat =
-                    self.transact(caller, |tree, moment, journal| tree.set_acl(set, moment, journal))?;
+                let stat = self.transact(caller, |tree, moment, journal| {
+                    tree.set_acl(&path, &acls, version, moment, journal)
+                })?;
                 Ok(Response::Stat(stat))
             }
             Request::Check(check) => {
@@ -120,6 +121,7 @@ impl Database {
         results.unwrap_or_else(|errors| errors)
     }
 
+    /// Adds, restores, removes or checks the watches of a connection.
     fn watch(&mut self, connection: ConnectionId, request: Request) -> Outcome {
         let known = match request {
             Request::SetWatches {
@@ -147,6 +149,7 @@ impl Database {
             },
             _ => false,
         };
+
         if known {
             Ok(Response::Empty)
         } else {
@@ -177,6 +180,8 @@ impl Database {
                 Some(_) => self.watches.child.add(path, connection, Mode::Once),
             }
         }
+
+        // Persistent watches get no events for the changes that they missed.
         for path in &wanted.persistent {
             self.watches
                 .add_persistent(path, connection, AddWatchMode::Persistent);
@@ -185,6 +190,7 @@ impl Database {
             self.watches
                 .add_persistent(path, connection, AddWatchMode::PersistentRecursive);
         }
+
         self.notifications
             .extend(missed.into_iter().map(|(kind, path)| Notification {
                 connection,
@@ -193,6 +199,7 @@ impl Database {
             }));
     }
 
+    /// Answers a request that does not change the tree, and sets its watch if it has one.
     fn read(&mut self, caller: Caller, request: Request) -> Outcome {
         let reader = Reader {
             nodes: &self.tree.nodes,
@@ -200,6 +207,7 @@ impl Database {
         };
         let watches = &mut self.watches;
         let watcher = |watch: bool| watch.then_some(caller.connection);
+
         match request {
             Request::Ping => Ok(Response::Empty),
             Request::Exists { path, watch } => reader.exists(&path, watcher(watch), watches),

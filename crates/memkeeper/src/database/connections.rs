@@ -15,6 +15,7 @@ impl Database {
         if restores && connect.last_zxid_seen > self.last_zxid {
             return Connected::Ahead;
         }
+
         // Not `clamp`: it panics if the bounds are the wrong way round.
         let timeout = connect
             .timeout
@@ -31,6 +32,7 @@ impl Database {
                 }
             }
         };
+
         Connected::Open {
             connection: self.sessions.attach(session, address_identity(address)),
             session,
@@ -49,7 +51,9 @@ impl Database {
         let session = self.session_of(connection);
         self.sessions.detach(connection);
         self.watches.forget(connection);
-        if let Some(session) = session.filter(|_| !self.options.dialect.restores_sessions()) {
+        if let Some(session) = session
+            && !self.options.dialect.restores_sessions()
+        {
             self.end_session(session);
         }
     }

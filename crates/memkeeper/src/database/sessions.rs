@@ -146,7 +146,9 @@ impl Sessions {
     /// Returns the sessions as a server keeps them on disk: on no connection.
     pub fn kept(&self) -> BTreeMap<SessionId, Session> {
         let mut kept = self.alive.clone();
-        kept.values_mut().for_each(|session| session.connection = None);
+        for session in kept.values_mut() {
+            session.connection = None;
+        }
         kept
     }
 

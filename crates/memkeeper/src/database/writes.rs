@@ -103,12 +103,13 @@ impl Tree {
             nodes.attach(Nodes::ROOT, "keeper", node(&open, 0));
             return Tree { nodes, acls };
         }
+
         nodes.attach(Nodes::ROOT, "zookeeper", node(&open, 0));
         if let Some(zookeeper) = nodes.find("/zookeeper") {
             let mut readable = Acl::open();
-            readable
-                .iter_mut()
-                .for_each(|acl| acl.permissions = Permissions::READ);
+            for acl in &mut readable {
+                acl.permissions = Permissions::READ;
+            }
             let readable = acls.share(readable);
             nodes.attach(zookeeper, "config", node(&readable, -1));
             nodes.attach(zookeeper, "quota", node(&open, 0));
@@ -188,6 +189,7 @@ impl Tree {
         let id = self.nodes.find(above).ok_or(ErrorCode::NoNode)?;
         let parent = self.nodes.get(id);
         access::check(&parent.acls, Permissions::CREATE, moment.identities)?;
+
         let path = if is_sequential(create.mode) {
             format!("{}{:010}", create.path, parent.creations)
         } else {
@@ -203,6 +205,7 @@ impl Tree {
         if matches!(parent.owner, Owner::Session(_)) {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
+
         let undo = Undo::Detach {
             parent: remembered(id, parent),
         };
@@ -223,12 +226,14 @@ impl Tree {
         let stat = node.stat();
         let acls = node.acls.clone();
         self.nodes.attach(id, name, node);
+
         let parent = self.nodes.get_mut(id);
         // The real server's counter stays where it is, and so does pzxid, when it cannot grow.
         if let Some(creations) = parent.creations.checked_add(1) {
             parent.creations = creations;
             parent.pzxid = moment.zxid;
         }
+
         let applied = Applied::Created(path.clone(), create.data.clone(), stat.ephemeral_owner);
         let parent_acls = parent.acls.clone();
         journal.push(UndoableStep {
@@ -299,6 +304,7 @@ impl Tree {
         let node = self.nodes.get_mut(id);
         access::check(&node.acls, Permissions::WRITE, moment.identities)?;
         check_version(node.version, set.version)?;
+
         let undo = Undo::Data {
             node: id,
             data: node.data.clone(),
@@ -310,6 +316,7 @@ impl Tree {
         node.version = node.version.wrapping_add(1);
         node.mzxid = moment.zxid;
         node.mtime = moment.now;
+
         let applied = Applied::Set(set.path.clone(), set.data.clone());
         journal.push(UndoableStep::alone(applied, node, undo));
         Ok(node.stat())
@@ -326,7 +333,9 @@ impl Tree {
     /// Sets the ACL; it is no operation of a multi.
     pub fn set_acl(
         &mut self,
-        (path, acls, version): (&str, &[Acl], i32),
+        path: &str,
+        acls: &[Acl],
+        version: i32,
         moment: &Moment<'_>,
         journal: &mut Vec<UndoableStep>,
     ) -> Result<Stat, ErrorCode> {
@@ -338,6 +347,7 @@ impl Tree {
         let node = self.nodes.get_mut(id);
         access::check(&node.acls, Permissions::ADMIN, moment.identities)?;
         check_version(node.aversion, version)?;
+
         node.acls = self.acls.share(acls);
         node.aversion = node.aversion.wrapping_add(1);
         let applied = Applied::AclSet(path.to_owned());

@@ -42,6 +42,7 @@ pub(super) async fn run(mut stream: TcpStream, address: SocketAddr, shared: Arc<
     let _ = serve(&mut input, &mut output, address, &shared).await;
 }
 
+/// Serves one connection, whose first message is either a four-letter word or a session's handshake.
 async fn serve(
     input: &mut Input<'_>,
     output: &mut Output<'_>,
@@ -54,19 +55,20 @@ async fn serve(
         First::Connect(connect, wants) => (connect, wants),
         First::Word(word) => {
             let words = word.answer(shared);
-            return output.say_last(input, words.as_bytes()).await;
+            return output.send_last(input, words.as_bytes()).await;
         }
-        First::Malformed => return output.say_last(input, &[]).await,
+        First::Malformed => return output.send_last(input, &[]).await,
     };
+
     match shared.open(&connect, wants, address) {
         Opening::Open(opened) => {
             let connection = opened.connection;
             let ended = converse(input, output, opened, shared).await;
             shared.close(connection);
             ended?;
-            output.say_last(input, &[]).await
+            output.send_last(input, &[]).await
         }
-        Opening::Refused => output.say_last(input, &refusal(wants)).await,
+        Opening::Refused => output.send_last(input, &refusal(wants)).await,
         Opening::Dropped => Ok(()),
     }
 }
@@ -119,6 +121,7 @@ async fn converse(
                 Err(_) => opened.outbox.push(Item::End, Hold::No),
             }
         }
+
         let next = output.fill(&opened, &releases, shared);
         if opened.outbox.is_cut() {
             return Err(cut());
@@ -126,6 +129,7 @@ async fn converse(
         if output.is_sent() && matches!(next, Next::End) {
             return Ok(());
         }
+
         let wants_input = opened.outbox.bytes() <= UNSENT_BYTES_MAX && !opened.outbox.is_ending();
         wait(input, output, &opened, &mut releases, next, wants_input).await?;
     }
@@ -145,6 +149,7 @@ async fn wait(
         Next::Held(Hold::Released(_)) => (None, true),
         Next::Held(Hold::No) | Next::End | Next::Whenever => (None, false),
     };
+
     tokio::select! {
         read = input.read(), if wants_input => read,
         written = output.write(), if !output.is_sent() => {
@@ -309,7 +314,7 @@ impl<'a> Output<'a> {
     }
 
     /// Sends the last bytes, closes this direction, and drains the client's input for a short time.
-    async fn say_last(&mut self, input: &mut Input<'_>, bytes: &[u8]) -> io::Result<()> {
+    async fn send_last(&mut self, input: &mut Input<'_>, bytes: &[u8]) -> io::Result<()> {
         let until = Instant::now() + LINGER_MAX;
         timeout_at(until, self.writer.write_all(bytes)).await??;
         timeout_at(until, self.writer.shutdown()).await??;

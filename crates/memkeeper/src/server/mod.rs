@@ -113,14 +113,17 @@ impl Server {
         let listener = std::net::TcpListener::bind(options.listen)?;
         listener.set_nonblocking(true)?;
         let address = listener.local_addr()?;
+
         let runtime = tokio::runtime::Builder::new_current_thread()
             .enable_all()
             .build()?;
+        // The configured port may be 0, so keep the address that was bound.
         let options = ServerOptions {
             listen: address,
             ..options
         };
         let shared = Arc::new(Shared::new(database, options));
+
         let (stop, stopped) = oneshot::channel();
         let served = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
@@ -133,6 +136,7 @@ impl Server {
                     }
                 });
             })?;
+
         Ok(Server {
             address,
             shared,
@@ -150,9 +154,9 @@ impl Server {
         self.address.to_string()
     }
 
-    /// Runs `look` on the database while no request is served; watches that it fires are sent.
-    pub fn with_database<T>(&self, look: impl FnOnce(&mut Database) -> T) -> T {
-        self.shared.with_database(look)
+    /// Runs `action` on the database while no request is served; watches that it fires are sent.
+    pub fn with_database<T>(&self, action: impl FnOnce(&mut Database) -> T) -> T {
+        self.shared.with_database(action)
     }
 
     /// Returns the faults of this server, to plan some.

@@ -101,6 +101,7 @@ impl Shared {
             // The real server cuts the older connection even if the newcomer turns out to have a wrong password.
             state.cut_session(connect.session);
         }
+
         match state.database.connect(connect, address.ip(), self.clock.now()) {
             Connected::Ahead => Opening::Dropped,
             Connected::Expired => Opening::Refused,
@@ -144,6 +145,7 @@ impl Shared {
             let refusal = wire::decode_sasl(body).map_or(Item::End, |_| Item::SaslRefusal(header));
             return opened.outbox.push(refusal, Hold::No);
         }
+
         let request = wire::decode_request(header.code, body);
         if !dialect::knows(self.dialect, header.code, request.as_ref().ok()) {
             return opened.outbox.push(Item::End, Hold::No);
@@ -152,6 +154,8 @@ impl Shared {
             // The real server decodes this request at a point where it cannot reply.
             return opened.outbox.push(Item::End, Hold::No);
         }
+
+        // Apply the injected faults that keep the request from being executed.
         let verdict = self.faults.verdict(request.as_ref().ok());
         if verdict.fault == Some(Fault::CutBefore) {
             return opened.outbox.push(Item::End, Hold::No);
@@ -162,6 +166,7 @@ impl Shared {
             opened.outbox.push(Item::End, Hold::No);
             return state.expire(opened.connection, now);
         }
+
         let ends = Ends::of(&request);
         let reply = state.reply(opened.connection, header.code, request, now);
         state.deliver();
@@ -202,19 +207,19 @@ impl Shared {
         }
     }
 
-    /// Runs `look` with the database, then delivers the events that it caused.
-    pub(super) fn with_database<T>(&self, look: impl FnOnce(&mut Database) -> T) -> T {
+    /// Runs `action` with the database, then delivers the events that it caused.
+    pub(super) fn with_database<T>(&self, action: impl FnOnce(&mut Database) -> T) -> T {
         let mut state = lock(&self.state);
-        let found = look(&mut state.database);
+        let found = action(&mut state.database);
         state.deliver();
         state.cut_ended();
         found
     }
 
-    /// Calls `look` with the database and the number of open connections.
-    pub(super) fn observe<T>(&self, look: impl FnOnce(&Database, usize) -> T) -> T {
+    /// Calls `action` with the database and the number of open connections.
+    pub(super) fn observe<T>(&self, action: impl FnOnce(&Database, usize) -> T) -> T {
         let state = lock(&self.state);
-        look(&state.database, state.connections.len())
+        action(&state.database, state.connections.len())
     }
 
     /// Returns the address and session of each connected client.
@@ -232,6 +237,7 @@ impl Traffic {
 }
 
 impl State {
+    /// Executes a request, or refuses one that is unknown or malformed.
     fn reply(
         &mut self,
         connection: ConnectionId,

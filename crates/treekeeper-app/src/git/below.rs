@@ -90,6 +90,7 @@ impl Mirror {
 }
 
 impl FileSource for CommitFiles<'_> {
+    /// Lists the commit's files at or below the paths `from`, with their sizes.
     fn list(&mut self, from: &[&str]) -> Result<Vec<Entry>, GitError> {
         let above = self.above.clone();
         let full = |path: &&str| match (above.as_str(), *path) {
@@ -104,12 +105,13 @@ impl FileSource for CommitFiles<'_> {
         } else {
             paths
         };
+
         let revision = self.revision.as_str();
         let is_large = self.is_large;
         let (mut entries, kept) = self.mirror.repairing(|mirror| {
             // Git looks each file up for its size, which takes longer than the listing.
-            let is_known = is_large && mirror.keeps_blobs();
-            let (sizes, long) = if is_known {
+            let uses_cache = is_large && mirror.keeps_blobs();
+            let (sizes, long) = if uses_cache {
                 (Sizes::Ignored, None)
             } else {
                 (Sizes::Wanted, Some("-l"))
@@ -117,9 +119,11 @@ impl FileSource for CommitFiles<'_> {
             let command = ["--literal-pathspecs", "ls-tree", "-r", "-z", "--full-tree"];
             let arguments = command.into_iter().chain(long).chain(["--", revision]);
             let arguments = arguments.chain(paths.iter().map(String::as_str));
+
+            // Load the blob cache while git lists the tree.
             let (output, mut kept) = thread::scope(|scope| {
                 let kept = scope.spawn(|| {
-                    if is_known {
+                    if uses_cache {
                         BlobCache::open(mirror.place.mirror())
                     } else {
                         BlobCache::unread(mirror.place.mirror())
@@ -129,6 +133,7 @@ impl FileSource for CommitFiles<'_> {
                 (output, kept.join().unwrap_or_default())
             });
             let output = output?;
+
             let mut entries = parse_listing(&output, sizes)
                 .map_err(|line| mirror.damaged(format!("cannot read the entry {}", escape_bytes(line))))?;
             drop(output);
@@ -137,6 +142,8 @@ impl FileSource for CommitFiles<'_> {
             Ok((entries, kept))
         })?;
         self.kept = kept;
+
+        // Git's names start at the repository's root; the caller's start at the directory of the tree files.
         if !above.is_empty() {
             for entry in &mut entries {
                 entry.name.drain(..(above.len() + 1).min(entry.name.len()));
@@ -162,6 +169,7 @@ pub struct DirectoryFiles<'a> {
 }
 
 impl FileSource for DirectoryFiles<'_> {
+    /// Lists the files on disk at or below the paths `from`, sorted by name.
     fn list(&mut self, from: &[&str]) -> Result<Vec<Entry>, GitError> {
         let mut entries = Vec::new();
         let mut waiting: Vec<PathBuf> = from.iter().map(PathBuf::from).collect();
@@ -173,16 +181,21 @@ impl FileSource for DirectoryFiles<'_> {
                 }
                 metadata => metadata.map_err(io_error("stat", &place))?,
             };
+
             let kind = metadata.file_type();
             let is_inside = path.components().any(|it| matches!(it, Component::Normal(_)));
+            // A nested clone is listed as a submodule, as in a commit.
             if kind.is_dir() && !(is_inside && place.join(".git").exists()) {
                 for entry in fs::read_dir(&place).map_err(io_error("read", &place))? {
                     let name = entry.map_err(io_error("read", &place))?.file_name();
                     let is_git = path == Path::new(".") && name == ".git";
-                    waiting.extend((!is_git).then(|| path.join(name)));
+                    if !is_git {
+                        waiting.push(path.join(name));
+                    }
                 }
                 continue;
             }
+
             let path = path.strip_prefix(".").unwrap_or(&path).to_owned();
             entries.push(Entry {
                 kind: match (kind.is_file(), kind.is_symlink()) {
@@ -197,6 +210,7 @@ impl FileSource for DirectoryFiles<'_> {
                 name: path.into_os_string().into_vec(),
             });
         }
+
         // One mount may be within another.
         entries.sort_by(|left, right| left.name.cmp(&right.name));
         entries.dedup_by(|left, right| left.name == right.name);
@@ -230,6 +244,7 @@ impl DirectoryFiles<'_> {
         if !sink.begin(&sizes) {
             return Ok(());
         }
+
         for (place, entry) in files.iter().enumerate() {
             let path = self
                 .directory
@@ -238,6 +253,7 @@ impl DirectoryFiles<'_> {
                 sink.take(place, &bytes);
                 continue;
             }
+
             let file = File::open(&path).map_err(io_error("open", &path))?;
             let mut bytes = Vec::new();
             // The file may have grown since it was listed.

@@ -70,9 +70,11 @@ impl Mirror {
 
     /// Returns the path of a file in the directory of the tree files, relative to the repository's root.
     fn full_path(&self, file: &str) -> String {
-        let names = self.directory.iter().map(String::as_str);
-        let names = names.chain((file != ".").then_some(file));
-        match names.collect::<Vec<_>>().join("/") {
+        let mut names: Vec<&str> = self.directory.iter().map(String::as_str).collect();
+        if file != "." {
+            names.push(file);
+        }
+        match names.join("/") {
             top if top.is_empty() => ".".to_owned(),
             path => path,
         }

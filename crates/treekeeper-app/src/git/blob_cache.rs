@@ -79,10 +79,14 @@ impl BlobCache {
 
     /// Looks up one file; the cached bytes must match its id.
     fn find(&self, entry: &mut Entry) {
-        let place = self.places.get(&entry.id.number()).filter(|_| entry.is_file());
-        let Some((place, (start, end))) = place.map(|place| (*place, span(&self.bytes, *place))) else {
+        if !entry.is_file() {
+            return;
+        }
+        let Some(&place) = self.places.get(&entry.id.number()) else {
             return;
         };
+
+        let (start, end) = span(&self.bytes, place);
         if is_object("blob", &entry.id, &self.bytes[start..end]) {
             entry.kept = Some(place);
             entry.bytes = Some((end - start) as u64);
@@ -104,7 +108,11 @@ impl BlobCache {
             next: 0,
             begun: None,
             sink,
-            copy: is_stale.then(|| NewFile::begin(&self.path)).flatten(),
+            copy: if is_stale {
+                NewFile::begin(&self.path)
+            } else {
+                None
+            },
         }
     }
 }

@@ -78,6 +78,7 @@ impl Mirror {
             total,
             &mut |bytes| blobs.take(bytes),
         )?;
+
         let Blobs { read, wrong, .. } = blobs;
         let name = |file: usize| files.get(file).map_or("files", |entry| entry.text());
         if !finished.status.success() || read != files.len() {
@@ -175,6 +176,7 @@ impl<'a> Blobs<'a> {
             id.take(&bytes[..more]);
             self.sink.take(self.read, &bytes[..more]);
         }
+
         match bytes.get(more) {
             Some(end) if left - 1 == more => {
                 self.is_broken = *end != b'\n';

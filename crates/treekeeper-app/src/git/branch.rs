@@ -31,7 +31,7 @@ impl Mirror {
         self.place
             .note(RECORDED_BRANCH, recorded.as_deref().unwrap_or_default());
         self.preferred_branch = recorded;
-        self.looked = None;
+        self.polled = None;
         self.options.branch.is_none()
     }
 
@@ -64,7 +64,7 @@ impl Mirror {
         self.configure_ssh()?;
         let deadline = Instant::now() + self.options.fetch_max;
         let found = self.with_retries(deadline, |this, limits| {
-            this.ask_remote(&[&own, "refs/remotes/*"], None, limits)
+            this.list_remote(&[&own, "refs/remotes/*"], None, limits)
         })?;
 
         // A clone may have fetched only one branch, so its origin must agree.

@@ -29,6 +29,7 @@ pub fn ignored<'a>(top: &Path, files: impl Iterator<Item = &'a str>) -> BTreeSet
         .stdin(Stdio::piped())
         .stdout(Stdio::piped())
         .stderr(Stdio::null());
+
     let output = git.spawn().and_then(|mut child| {
         let stdin = child.stdin.take();
         std::thread::scope(|scope| {
@@ -37,6 +38,7 @@ pub fn ignored<'a>(top: &Path, files: impl Iterator<Item = &'a str>) -> BTreeSet
             child.wait_with_output()
         })
     });
+
     let printed = output.map(|output| output.stdout).unwrap_or_default();
     let printed = String::from_utf8_lossy(&printed);
     printed

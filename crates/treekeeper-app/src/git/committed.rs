@@ -66,10 +66,14 @@ impl Committed {
     /// # Errors
     /// A filter or git has failed.
     pub fn filtered(&self, file: &Path) -> Result<Option<Vec<u8>>, GitError> {
-        let place = (!self.filtered.is_empty()).then(|| place(file));
-        let Some(place) = place.filter(|it| self.filtered.contains(it)) else {
+        if self.filtered.is_empty() {
             return Ok(None);
-        };
+        }
+        let place = place(file);
+        if !self.filtered.contains(&place) {
+            return Ok(None);
+        }
+
         let snapshot = self
             .snapshot
             .get_or_init(|| Snapshot::of(&self.top).map_err(|error| error.to_string()));
@@ -77,7 +81,7 @@ impl Committed {
         let bytes = snapshot
             .as_ref()
             .map_err(Clone::clone)
-            .and_then(|it| it.file(name).map_err(|error| error.to_string()));
+            .and_then(|snapshot| snapshot.file(name).map_err(|error| error.to_string()));
         bytes
             .map(Some)
             .map_err(|why| super::place::io_error("run git's filter on", file)(std::io::Error::other(why)))

@@ -76,15 +76,15 @@ pub(super) fn is_disk_full(detail: &str) -> bool {
 
 /// Returns the most likely fix; if that is unclear, the command that shows the failure.
 pub(super) fn fetch_hint(url: &str, detail: &str) -> String {
-    let says = |text: &str| detail.contains(text);
-    if says("Host key verification failed") {
+    let mentions = |text: &str| detail.contains(text);
+    if mentions("Host key verification failed") {
         "connect once with ssh as this user, and verify the host key before you accept it".to_owned()
-    } else if says("dubious ownership") {
+    } else if mentions("dubious ownership") {
         // Git names the directory that it means, quoted for a shell: `.git` where there is a work tree.
         let named = detail.split_once("safe.directory ").map(|(_, rest)| rest);
         let directory = named.and_then(|rest| rest.split("; ").next()).unwrap_or(url);
         format!("if you trust its owner: git config --global --add safe.directory {directory}")
-    } else if says("fsck error") || says("fsckObjects") {
+    } else if mentions("fsck error") || mentions("fsckObjects") {
         "find the bad object with git fsck --strict; fetch.fsck.* in the git configuration \
          allows known ones"
             .to_owned()

@@ -17,6 +17,8 @@ impl GitUrl {
     pub(super) fn variables(&self, environment: &Environment, is_redirected: bool) -> Vec<(String, String)> {
         let settings = self.settings(is_redirected);
         let mut variables = Vec::new();
+
+        // Number our settings after those that the environment already has.
         let count = environment.get("GIT_CONFIG_COUNT").and_then(OsStr::to_str);
         let first: usize = count.and_then(|count| count.parse().ok()).unwrap_or(0);
         if !settings.is_empty() {
@@ -31,11 +33,11 @@ impl GitUrl {
                 (format!("GIT_CONFIG_VALUE_{index}"), value),
             ]);
         }
-        if let Some((user, password)) = self
-            .userinfo
-            .as_deref()
-            .filter(|_| is_redirected)
-            .and_then(|it| it.split_once(':'))
+
+        // `HELPER` reads these two variables.
+        if is_redirected
+            && let Some(userinfo) = &self.userinfo
+            && let Some((user, password)) = userinfo.split_once(':')
         {
             variables.extend(
                 [("URL_USER", user), ("URL_PASSWORD", password)]
@@ -54,6 +56,7 @@ impl GitUrl {
         let header = |value: String| (format!("http.{url}.extraHeader"), value);
         let origin = url.splitn(4, '/').take(3).collect::<Vec<_>>().join("/");
         let helper = |value: &str| (format!("credential.{origin}.helper"), value.to_owned());
+
         let mut settings = match &self.userinfo {
             None => Vec::new(),
             // Without a password, the user's credential helpers must find one for this name.
@@ -67,7 +70,9 @@ impl GitUrl {
                 STANDARD.encode(userinfo)
             ))],
         };
-        settings.extend(is_redirected.then(|| header(String::new())));
+        if is_redirected {
+            settings.push(header(String::new()));
+        }
         settings
     }
 }

@@ -58,7 +58,7 @@ impl Mirror {
     /// # Errors
     /// See [`Mirror::fetch`].
     pub fn poll(&mut self) -> Result<Option<Revision>, GitError> {
-        match self.ask_tip()? {
+        match self.remote_tip()? {
             Some(tip) if self.place.was_tip(&tip) => Ok(Some(tip)),
             _ => self.fetch().map(|()| None),
         }
@@ -123,8 +123,10 @@ impl Mirror {
             ["rev-list", "--count", &range, "--"],
             Input::Empty,
         )?;
-        let count = String::from_utf8_lossy(&output).trim().parse().ok();
-        Ok(count.filter(|_| finished.status.success()))
+        if !finished.status.success() {
+            return Ok(None);
+        }
+        Ok(String::from_utf8_lossy(&output).trim().parse().ok())
     }
 
     /// Returns the repository's identity (the smallest id of the root commits that `revision` descends from)
@@ -140,11 +142,16 @@ impl Mirror {
     ) -> Result<(Revision, Option<Relation>), GitError> {
         let needed: Vec<&Revision> = deployed.into_iter().chain([revision]).collect();
         self.place.note_needed(&needed);
-        if let Some((deployed, root)) = deployed.zip(root)
+
+        // A close descendant of the deployed commit has the same root, which saves a walk of the whole
+        // history.
+        if let Some(deployed) = deployed
+            && let Some(root) = root
             && self.is_next(deployed, revision)
         {
             return Ok((root.clone(), Some(Relation::Forward)));
         }
+
         let (root, relation, entries) = self.repairing(|mirror| {
             std::thread::scope(|scope| {
                 let entries = scope.spawn(|| mirror.tree_entries(revision));
@@ -160,6 +167,7 @@ impl Mirror {
                 Ok((root?, relation?, entries))
             })
         })?;
+
         self.entries = entries.map(|entries| (revision.clone(), entries));
         Ok((root, relation))
     }
@@ -227,6 +235,7 @@ impl Mirror {
         let list = ["--no-walk=unsorted", "--ignore-missing", "--stdin", format];
         let ids: String = commits.iter().map(|commit| format!("{commit}\n")).collect();
         let output = self.git(arguments.chain(list), Input::Bytes(ids.into_bytes()))?;
+
         let fields: Vec<String> = output
             .split(|byte| *byte == 0)
             .map(|field| String::from_utf8_lossy(field).trim_start_matches('\n').to_owned())

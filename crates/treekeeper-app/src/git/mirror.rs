@@ -44,7 +44,7 @@ pub struct Mirror {
     /// The revision that will be resolved after a fetch, if it is not the branch's tip.
     pub(super) requested: Option<String>,
     /// The remote's refs from the last [`Mirror::look`], for the fetch that follows.
-    pub(super) looked: Option<Remote>,
+    pub(super) polled: Option<Remote>,
     /// The entries of a commit's directory, cached to avoid asking git twice.
     pub(super) entries: Option<(Revision, Vec<Entry>)>,
     /// Whether the mirror was already recreated because of damage: that is done once.
@@ -70,6 +70,7 @@ impl Mirror {
             _ => Vec::new(),
         };
         let place = MirrorLocation::new(&options.mirror, &options.halt)?;
+
         let withheld = options.environment.withheld();
         if !withheld.is_empty() {
             tracing::debug!(
@@ -78,6 +79,7 @@ impl Mirror {
                 escape(&Vec::from_iter(withheld).join(" "))
             );
         }
+
         let runner = Runner::new(&options);
         let mut mirror = Mirror {
             preferred_branch: None,
@@ -89,7 +91,7 @@ impl Mirror {
             runner,
             bytes_below: 0,
             fetched: None,
-            looked: None,
+            polled: None,
             entries: None,
             renewed: false,
             ssh_configured: false,
@@ -131,8 +133,8 @@ impl Mirror {
 
     /// Returns the configured branch, else the remote's default as of the last fetch.
     pub fn followed_branch(&self) -> Option<String> {
-        let looked = self.looked.as_ref().map(|remote| &remote.head);
-        match looked.or_else(|| self.fetched.as_ref()?.head.as_ref()) {
+        let polled = self.polled.as_ref().map(|remote| &remote.head);
+        match polled.or_else(|| self.fetched.as_ref()?.head.as_ref()) {
             Some(head) => self.wished(Some(head)).map(str::to_owned),
             None => self
                 .options
@@ -276,6 +278,7 @@ impl Mirror {
         let fetched = fetched.ok_or_else(|| GitError::NotFetched {
             name: branch.unwrap_or("HEAD").to_owned(),
         })?;
+
         let url = self.options.url.to_string();
         let branch = match (branch, &fetched.head) {
             (Some(branch), _) => branch,
@@ -291,6 +294,7 @@ impl Mirror {
                 },
             });
         };
+
         // A branch always names a commit: git accepts nothing else.
         let tip = Revision::parse(id);
         let tip = tip.ok_or_else(|| self.damaged(format!("branch {} is at {id}", escape(branch))))?;
@@ -313,6 +317,7 @@ impl Mirror {
                 });
             }
         };
+
         match target {
             Target::Ref(id) => self.commits(&[&id])?.pop().flatten().ok_or_else(missing),
             Target::Digits(digits) => {
@@ -329,15 +334,17 @@ impl Mirror {
     fn update(&mut self, lock: &Lock, deadline: Instant) -> Result<(), GitError> {
         let mirror = self.place.mirror().to_owned();
         self.configure_ssh()?;
-        let looked = self.looked.take().map(|remote| remote.head);
+        let polled = self.polled.take().map(|remote| remote.head);
+
+        // A fetch can also fail because the mirror is damaged. That is checked at most once for all attempts.
         let is_sound = OnceCell::new();
-        let head = self.with_retries(deadline, |this, patience| {
-            let head = match (&this.options.branch, &looked) {
-                (None, None) => Some(this.ask_remote(&["HEAD"], Some(lock), patience)?.head),
+        let head = self.with_retries(deadline, |this, limits| {
+            let head = match (&this.options.branch, &polled) {
+                (None, None) => Some(this.list_remote(&["HEAD"], Some(lock), limits)?.head),
                 (None, Some(head)) => Some(head.clone()),
                 (Some(_), _) => None,
             };
-            match this.fetch_into(&mirror, head.as_ref(), lock, patience) {
+            match this.fetch_into(&mirror, head.as_ref(), lock, limits) {
                 Err(GitError::FetchFailed { detail, .. })
                     if !this.renewed
                         && (detail.contains(OTHER_FORMAT)
@@ -348,6 +355,7 @@ impl Mirror {
                 other => other.map(|()| head),
             }
         })?;
+
         self.configure(head)?;
         self.repack(deadline);
         Ok(())
@@ -357,10 +365,13 @@ impl Mirror {
     fn clone_locked(&mut self, lock: &Lock, deadline: Instant) -> Result<(), GitError> {
         let fresh = self.place.make_fresh()?;
         self.configure_ssh()?;
-        let head = self.with_retries(deadline, |this, patience| {
-            let remote = this.ask_remote(&[], Some(lock), patience)?;
+        let head = self.with_retries(deadline, |this, limits| {
+            // The mirror must have the remote's object format, so the refs are listed before it is created.
+            let remote = this.list_remote(&[], Some(lock), limits)?;
             let is_sha256 = remote.id_length() == Some(64);
             let format = if is_sha256 { "sha256" } else { "sha1" };
+
+            // An earlier attempt may have created it.
             if !fresh.join("HEAD").exists() {
                 let format = format!("--object-format={format}");
                 let init = [
@@ -377,9 +388,11 @@ impl Mirror {
                 }
                 this.place.write_config(is_sha256)?;
             }
-            this.fetch_into(&fresh, Some(&remote.head), lock, patience)?;
+
+            this.fetch_into(&fresh, Some(&remote.head), lock, limits)?;
             Ok(Some(remote.head))
         })?;
+
         self.place.replace()?;
         self.configure(head)
     }
@@ -440,7 +453,7 @@ pub(super) fn local<S: Into<OsString>>(
         arguments: arguments.into_iter().map(Into::into).collect(),
         input,
         deadline: None,
-        reach: RemoteAccess::Local,
+        access: RemoteAccess::Local,
         stdout_bytes_max: LIST_BYTES_MAX,
     }
 }

@@ -82,11 +82,12 @@ impl MirrorLocation {
     }
 
     /// Takes the lock, or fails at `deadline` with [`GitError::MirrorBusy`].
-    pub(crate) fn lock(&self, hold: LockMode, deadline: Instant) -> Result<Lock, GitError> {
+    pub(crate) fn lock(&self, mode: LockMode, deadline: Instant) -> Result<Lock, GitError> {
         if let Some(parent) = self.mirror.parent() {
             let make = DirBuilder::new().recursive(true).mode(0o700).create(parent);
             make.map_err(io_error("create", parent))?;
         }
+
         let path = self.beside("lock");
         let open = File::options()
             .create(true)
@@ -97,16 +98,17 @@ impl MirrorLocation {
             .custom_flags(OFlags::NOFOLLOW.bits() as i32)
             .open(&path);
         let file = open.map_err(io_error("open", &path))?;
+
         let started = Instant::now();
-        let mut looked = started;
+        let mut last_orphan_check = started;
         loop {
-            let tried = match hold {
+            let tried = match mode {
                 LockMode::Exclusive => file.try_lock(),
                 LockMode::Shared => file.try_lock_shared(),
             };
             match tried {
                 Ok(()) => {
-                    if hold == LockMode::Exclusive {
+                    if mode == LockMode::Exclusive {
                         holder::note(&file);
                     }
                     return Ok(Lock(file));
@@ -121,8 +123,9 @@ impl MirrorLocation {
                     });
                 }
                 Err(TryLockError::WouldBlock) => {
-                    if looked.elapsed() >= ORPHANS_AFTER {
-                        looked = Instant::now();
+                    // The holder may be a git whose treekeeper was killed.
+                    if last_orphan_check.elapsed() >= ORPHANS_AFTER {
+                        last_orphan_check = Instant::now();
                         holder::kill_orphans(&path);
                     }
                     self.halt.sleep(LOCK_PAUSE)?;
@@ -242,8 +245,11 @@ impl MirrorLocation {
         let path = self.beside("tip");
         let text = fs::read_to_string(&path).ok()?;
         let (tip, of) = text.split_once(' ')?;
-        let asked = fs::metadata(&path).ok()?.modified().ok()?;
-        (of == branch).then(|| Some((Revision::parse(tip)?, asked)))?
+        let polled_at = fs::metadata(&path).ok()?.modified().ok()?;
+        if of != branch {
+            return None;
+        }
+        Some((Revision::parse(tip)?, polled_at))
     }
 
     /// Returns whether a commit is the recorded tip of any branch.

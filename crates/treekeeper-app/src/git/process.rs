@@ -73,7 +73,7 @@ pub(crate) struct Invocation<'a> {
     /// A deadline that applies if it is earlier than the process's own limit.
     pub deadline: Option<Instant>,
     /// Whether the process contacts the remote.
-    pub reach: RemoteAccess,
+    pub access: RemoteAccess,
     pub stdout_bytes_max: u64,
 }
 
@@ -129,6 +129,7 @@ impl Runner {
             .first()
             .map(|first| first.to_string_lossy().into_owned());
         let action = action.unwrap_or_default();
+
         let started = Instant::now();
         let own = self
             .limits
@@ -138,17 +139,18 @@ impl Runner {
         let watch = Watch {
             started,
             deadline: own.into_iter().chain(invocation.deadline).min(),
-            idle_max: match invocation.reach {
+            idle_max: match invocation.access {
                 RemoteAccess::Local => None,
                 RemoteAccess::Remote(silence_max) => silence_max,
             },
             stdout_bytes_max: invocation.stdout_bytes_max,
             halt: self.halt.clone(),
-            awaited: match (invocation.reach, self.url.transport()) {
+            awaited: match (invocation.access, self.url.transport()) {
                 (RemoteAccess::Local, _) | (_, Transport::Local) => None,
                 (RemoteAccess::Remote(_), _) => Some(self.url.clone()),
             },
         };
+
         let mut command = self.command(&invocation);
         let input = match invocation.input {
             Input::Empty => Vec::new(),
@@ -162,6 +164,7 @@ impl Runner {
             }
         };
         let process = Process::spawn(command, input).map_err(|source| GitError::Process { source })?;
+
         let mut stderr = Vec::new();
         let status = watch
             .follow(process, sink, &mut stderr)
@@ -171,6 +174,8 @@ impl Runner {
                 Stop::Halted => GitError::Interrupted,
             })?;
         tracing::trace!("git {action} ({:.1?})", started.elapsed());
+
+        // The shell that sets the limits exits with 127 if it cannot find git.
         if status.code() == Some(127) {
             return Err(GitError::GitMissing);
         }
@@ -198,6 +203,8 @@ impl Runner {
         for setting in SETTINGS {
             command.args(["-c", setting]);
         }
+
+        // Redirects are off at first, because git would send the Authorization header to their target.
         let follows = if self.is_redirected.get().is_some() {
             "initial"
         } else {
@@ -208,12 +215,13 @@ impl Runner {
         if is_local {
             command.args(["-c", "protocol.file.allow=always"]);
         }
-        if matches!(invocation.reach, RemoteAccess::Remote(_)) {
+        if matches!(invocation.access, RemoteAccess::Remote(_)) {
             // A huge file is checked in pieces, not in memory. This is set only here, because other commands would
             // treat such a file as binary.
             command.args(["-c", "core.bigFileThreshold=16m"]);
         }
         command.args(&invocation.arguments);
+
         command.env_clear();
         command.envs(self.environment.passed());
         // Each thread may reserve an arena, and on a machine with many cores they would fill the address
@@ -235,6 +243,7 @@ impl Runner {
             self.url
                 .variables(&self.environment, self.is_redirected.get().is_some()),
         );
+
         command
             .stdin(Stdio::null())
             .stdout(Stdio::piped())
@@ -252,6 +261,7 @@ impl Runner {
                 let _ = write!(script, "ulimit {option} {value} 2>/dev/null || :; ");
             }
         };
+
         // Not `-v`: credential helpers inherit it, and runtimes such as .NET reserve far more than they use.
         set("-d", limits.memory_bytes_max.map(|bytes| bytes.div_ceil(1024)));
         // POSIX counts blocks of 512 bytes.
@@ -266,6 +276,7 @@ impl Runner {
                 .filter(|seconds| *seconds > 0)
                 .map(|seconds| seconds + 5),
         );
+
         // Without the signal, git gets and reports the write error.
         script.push_str("trap '' XFSZ 2>/dev/null; exec git \"$@\"");
         script
@@ -370,7 +381,7 @@ impl Watch {
         stderr: &mut Vec<u8>,
     ) -> Result<ExitStatus, Stop> {
         let mut printed = 0;
-        let mut spoke = Instant::now();
+        let mut last_output = Instant::now();
         process.wait(|event| {
             match event {
                 Event::Stdout(bytes) => {
@@ -381,10 +392,10 @@ impl Watch {
                     sink(bytes);
                 }
                 Event::Stderr(bytes) => keep_end(stderr, bytes, STDERR_BYTES_MAX),
-                Event::Running => return self.check(spoke.elapsed()),
+                Event::Running => return self.check(last_output.elapsed()),
             }
             self.awaited = None;
-            spoke = Instant::now();
+            last_output = Instant::now();
             Ok(())
         })
     }
@@ -412,19 +423,22 @@ fn exceeded_limit(status: ExitStatus, stderr: &[u8]) -> Option<Limit> {
     if status.success() {
         return None;
     }
+
     let text = String::from_utf8_lossy(stderr);
     // The remote's messages prove nothing about this machine.
-    let says = |words: &[&str]| {
+    let mentions = |words: &[&str]| {
         text.split(['\n', '\r'])
             .filter(|line| !line.starts_with("remote:"))
             .any(|line| words.iter().any(|word| line.contains(word)))
     };
+
     match status.signal() {
+        // SIGXCPU and SIGXFSZ.
         Some(24) => Some(Limit::Cpu),
         Some(25) => Some(Limit::FileSize),
-        _ if says(&["died of signal 24"]) => Some(Limit::Cpu),
-        _ if says(&["died of signal 25", "File too large"]) => Some(Limit::FileSize),
-        _ if says(&[
+        _ if mentions(&["died of signal 24"]) => Some(Limit::Cpu),
+        _ if mentions(&["died of signal 25", "File too large"]) => Some(Limit::FileSize),
+        _ if mentions(&[
             "ut of memory",
             "Cannot allocate memory",
             "error while loading shared libraries",

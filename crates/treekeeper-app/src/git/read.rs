@@ -48,6 +48,7 @@ impl Mirror {
                 Input::Empty,
             )
             .unwrap_or_default();
+
         let files = listing
             .split(|byte| *byte == 0)
             .filter(|name| is_tree_file(name) || is_settings_file(name))
@@ -55,6 +56,7 @@ impl Mirror {
         let mut directories: BTreeSet<&str> = files
             .map(|file| file.rsplit_once('/').map_or(".", |(directory, _)| directory))
             .collect();
+
         for configured in self.options.path.split(':') {
             directories.remove(spelled(configured).as_str());
         }
@@ -146,6 +148,8 @@ impl Mirror {
             path: path(),
             revision: revision.to_string(),
         };
+
+        // Descend one component at a time, so that a symlink or a submodule on the path is refused.
         let mut tree = revision.to_string();
         for component in &components {
             let entries = self.list(&tree, Sizes::Ignored)?;
@@ -162,6 +166,7 @@ impl Mirror {
             }
             tree = entry.id.to_string();
         }
+
         self.list(&tree, Sizes::Wanted)
     }
 

@@ -41,34 +41,34 @@ impl Mirror {
     /// # Errors
     /// A remote that can't be reached, after the configured retries.
     pub fn look(&mut self) -> Result<Option<Revision>, GitError> {
-        Ok(self.ask_tip()?.inspect(|tip| self.note_tip(tip)))
+        Ok(self.remote_tip()?.inspect(|tip| self.note_tip(tip)))
     }
 
-    pub(super) fn ask_tip(&mut self) -> Result<Option<Revision>, GitError> {
+    pub(super) fn remote_tip(&mut self) -> Result<Option<Revision>, GitError> {
         if !self.place.has_mirror()? || self.place.flaw().is_some() {
             return Ok(None);
         }
+
         let deadline = Instant::now() + self.options.fetch_max;
         self.configure_ssh()?;
         let branch = self.options.branch.as_ref().map(|name| refs::full_branch(name));
         let name = branch.as_deref().unwrap_or("HEAD");
-        let remote = self.with_retries(deadline, |this, patience| {
-            this.ask_remote(&[name], None, patience)
-        })?;
+        let remote = self.with_retries(deadline, |this, limits| this.list_remote(&[name], None, limits))?;
+
         let tip = match (&branch, &remote.head) {
             (None, Head::Detached | Head::Unborn) => None,
             (Some(_), _) | (None, Head::Branch(_)) => remote.id(name).and_then(Revision::parse),
         };
-        self.looked = Some(remote);
+        self.polled = Some(remote);
         Ok(tip)
     }
 
     /// Returns the remote's refs that match the patterns, or all of them.
-    pub(super) fn ask_remote(
+    pub(super) fn list_remote(
         &self,
         patterns: &[&str],
         lock: Option<&Lock>,
-        patience: AttemptLimits,
+        limits: AttemptLimits,
     ) -> Result<Remote, GitError> {
         let url = self.options.url.argument();
         let preferred = self.preferred_branch.as_deref().map(refs::full_branch);
@@ -78,7 +78,7 @@ impl Mirror {
             arguments.extend(preferred.as_deref());
         }
 
-        let mut remote = Remote::parse(&self.remote(None, arguments, lock, patience)?);
+        let mut remote = Remote::parse(&self.remote(None, arguments, lock, limits)?);
         if let Some(branch) = &self.preferred_branch {
             remote.prefer(branch);
         }
@@ -94,7 +94,7 @@ impl Mirror {
         repository: &Path,
         head: Option<&Head>,
         lock: &Lock,
-        patience: AttemptLimits,
+        limits: AttemptLimits,
     ) -> Result<(), GitError> {
         let all = ["+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*"];
         if self
@@ -103,31 +103,35 @@ impl Mirror {
             .is_some_and(|name| name == "HEAD" || head == Some(&Head::Detached))
         {
             let head = format!("+HEAD:{}", refs::REMOTE_HEAD);
-            return self.fetch_refs(repository, &[&all[..], &[&head]].concat(), lock, patience);
+            return self.fetch_refs(repository, &[&all[..], &[&head]].concat(), lock, limits);
         }
 
-        let fetched = self.fetch_refs(repository, &all, lock, patience);
-        let (Err(GitError::FetchFailed { url, detail, .. }), Some(branch)) = (&fetched, self.wished(head))
-        else {
+        let fetched = self.fetch_refs(repository, &all, lock, limits);
+        let Err(GitError::FetchFailed { url, detail, .. }) = &fetched else {
+            return fetched;
+        };
+        let Some(branch) = self.wished(head) else {
             return fetched;
         };
         if !is_object_error(detail) {
             return fetched;
         }
+
         let alone = format!("+refs/heads/{branch}:refs/heads/{branch}");
-        if self.fetch_refs(repository, &[&alone], lock, patience).is_err() {
+        if self.fetch_refs(repository, &[&alone], lock, limits).is_err() {
             return fetched;
         }
         tracing::warn!(target: NOTE, "only branch {} of {url} was fetched: {detail}", escape(branch));
         Ok(())
     }
 
+    /// Runs one `git fetch` of these refspecs into `repository`.
     fn fetch_refs(
         &self,
         repository: &Path,
         refs: &[&str],
         lock: &Lock,
-        patience: AttemptLimits,
+        limits: AttemptLimits,
     ) -> Result<(), GitError> {
         let arguments = [
             "fetch",
@@ -142,6 +146,7 @@ impl Mirror {
             "--no-recurse-submodules",
             "--no-show-forced-updates",
         ];
+
         // On the same machine, the search for new deltas takes longer than copying the objects as they are stored.
         let is_local = self.options.url.transport() == Transport::Local;
         let server = is_local.then_some("--upload-pack=git -c pack.window=0 upload-pack");
@@ -150,7 +155,7 @@ impl Mirror {
             .chain(server)
             .chain(["--", self.options.url.argument()])
             .chain(refs.iter().copied());
-        self.remote(Some(repository), arguments, Some(lock), patience)
+        self.remote(Some(repository), arguments, Some(lock), limits)
             .map(drop)
     }
 
@@ -160,12 +165,13 @@ impl Mirror {
         repository: Option<&Path>,
         arguments: impl IntoIterator<Item = &'a str>,
         lock: Option<&Lock>,
-        patience: AttemptLimits,
+        limits: AttemptLimits,
     ) -> Result<Vec<u8>, GitError> {
         let url = &self.options.url;
         if url.transport() == Transport::Local && !Path::new(url.argument()).exists() {
             return Err(GitError::RepositoryMissing { url: url.to_string() });
         }
+
         let mut stdout = Vec::new();
         let arguments = Vec::from_iter(arguments);
         let invocation = Invocation {
@@ -175,20 +181,22 @@ impl Mirror {
                 Some(lock) => Input::Lock(lock.file()?),
                 None => Input::Empty,
             },
-            deadline: Some(patience.until),
-            reach: RemoteAccess::Remote(patience.silence_max),
+            deadline: Some(limits.until),
+            access: RemoteAccess::Remote(limits.silence_max),
             stdout_bytes_max: LIST_BYTES_MAX,
         };
         let finished = self
             .runner
             .run(invocation, &mut |bytes| stdout.extend_from_slice(bytes))?;
+
         match finished.status.success() {
             true if finished.complaint.contains(SHALLOW) => {
                 Err(GitError::RemoteShallow { url: url.to_string() })
             }
             true => Ok(stdout),
+            // Repeat the command once, now with redirects allowed and without the extra headers.
             false if finished.complaint.contains(REDIRECT) && self.runner.follow_redirects() => {
-                self.remote(repository, arguments, lock, patience)
+                self.remote(repository, arguments, lock, limits)
             }
             false
                 if url.transport() == Transport::Local
@@ -230,18 +238,20 @@ impl Mirror {
         let mut silent_since = Instant::now();
         let mut attempts = 1;
         loop {
-            let patience = AttemptLimits {
+            let attempt_limits = AttemptLimits {
                 until: deadline,
                 silence_max: silence_max.map(|max| max.saturating_sub(silent_since.elapsed())),
             };
-            let (url, detail) = match attempt(self, patience) {
+            let (url, detail) = match attempt(self, attempt_limits) {
                 Err(GitError::FetchFailed { url, detail, .. }) => (url, detail),
                 other => return other,
             };
+
             if is_disk_full(&detail) {
                 let path = self.place.mirror().to_owned();
                 return Err(GitError::DiskFull { path, detail });
             }
+            // A remote that disconnected during a transfer was not silent until now.
             if was_cut_off(&detail) {
                 silent_since = Instant::now();
             }
@@ -254,6 +264,7 @@ impl Mirror {
                     attempts,
                 });
             }
+
             attempts += 1;
             tracing::warn!(
                 target: NOTE,

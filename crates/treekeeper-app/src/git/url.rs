@@ -75,6 +75,7 @@ impl GitUrl {
         if is_remote_helper(text) {
             return Err(refuse("remote helpers (NAME::ADDRESS) could run any program"));
         }
+
         match text.split_once("://") {
             Some((scheme, rest)) => with_scheme(&scheme.to_ascii_lowercase(), rest, refuse),
             None => match text.split_once(':') {
@@ -137,6 +138,7 @@ fn with_scheme(scheme: &str, rest: &str, refuse: impl Fn(&str) -> GitError) -> R
     }
 }
 
+/// Parses the part of a URL after `ssh://`.
 fn ssh(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
     let (authority, path) = rest.split_once('/').ok_or_else(|| refuse("it has no path"))?;
     let (user, host) = split_user(authority);
@@ -154,6 +156,7 @@ fn ssh(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError
             "its user name looks like a token, which ssh would expose to other local users",
         ));
     }
+
     let argument = format!("ssh://{rest}");
     Ok(GitUrl {
         transport: Transport::Ssh,
@@ -163,6 +166,7 @@ fn ssh(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError
     })
 }
 
+/// Parses `[USER@]HOST:PATH`, which git treats as an ssh URL.
 fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
     let (user, host) = split_user(authority);
     if SCHEMES.contains(&host.to_ascii_lowercase().as_str()) {
@@ -182,6 +186,7 @@ fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> 
             "its user name looks like a token, which ssh would expose to other local users",
         ));
     }
+
     let argument = format!("{authority}:{path}");
     Ok(GitUrl {
         transport: Transport::Ssh,
@@ -191,6 +196,7 @@ fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> 
     })
 }
 
+/// Parses the part of a URL after `https://`, and keeps its credentials out of git's argument.
 fn https(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError> {
     let (authority, path) = rest.split_once('/').ok_or_else(|| refuse("it has no path"))?;
     let (userinfo, host) = split_user(authority);
@@ -200,6 +206,7 @@ fn https(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitErr
     if !is_host_and_port(host) || path.is_empty() || rest.chars().any(char::is_whitespace) {
         return Err(refuse("it is not https://HOST[:PORT]/PATH"));
     }
+
     let userinfo = match userinfo.map(percent_decoded) {
         Some(Some(userinfo)) if !userinfo.chars().any(char::is_control) => Some(userinfo),
         Some(_) => return Err(refuse("its user or password is not valid percent-encoding")),
@@ -213,6 +220,7 @@ fn https(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitErr
             user
         }
     });
+
     let argument = format!("https://{host}/{path}");
     let shown = match userinfo {
         Some(_) => format!("https://***@{host}/{}", escape(path)),

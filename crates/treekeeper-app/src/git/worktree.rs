@@ -54,10 +54,11 @@ impl Snapshot {
         };
         let bare = snapshot.repository();
         let index = snapshot.directory.path().join("index");
+
         let is_clone = top_of_clone(top).is_some();
-        let ask = |arguments: &[&str]| run(git(top).arg("rev-parse").args(arguments));
+        let rev_parse = |arguments: &[&str]| run(git(top).arg("rev-parse").args(arguments));
         let format = if is_clone {
-            ask(&["--show-object-format"])?
+            rev_parse(&["--show-object-format"])?
         } else {
             "sha1".to_owned()
         };
@@ -71,20 +72,24 @@ impl Snapshot {
                 &format,
             ])
             .arg(&bare))?;
+
+        // Borrow the clone's objects and copy its index, so that only changed files are stored.
         let mut parent = None;
         if is_clone {
-            let place = |name| ask(&["--path-format=absolute", "--git-path", name]);
+            let place = |name| rev_parse(&["--path-format=absolute", "--git-path", name]);
             fs::write(bare.join("objects/info/alternates"), place("objects")? + "\n")?;
             copy_index(Path::new(&place("index")?), &index)?;
 
             // The history of a shallow or partial clone cannot be fetched.
             let promisors = r"^(remote\..*\.promisor|extensions\.partialclone)$";
-            snapshot.lacks_history = ask(&["--is-shallow-repository"])? == "true"
+            snapshot.lacks_history = rev_parse(&["--is-shallow-repository"])? == "true"
                 || run(git(top).args(["config", "--get-regexp", promisors])).is_ok();
             if !snapshot.lacks_history {
-                parent = ask(&["--verify", "--quiet", "HEAD"]).ok();
+                parent = rev_parse(&["--verify", "--quiet", "HEAD"]).ok();
             }
         }
+
+        // Stage the files with the temporary repository's index and object directory.
         let staging = || {
             let mut git = git(top);
             git.env("GIT_INDEX_FILE", &index)
@@ -97,6 +102,7 @@ impl Snapshot {
         };
         run(staging().args(["add", "--all"]))?;
         let tree = run(staging().arg("write-tree"))?;
+
         let mut commit = git(&bare);
         commit.env("GIT_DIR", &bare).args([
             "-c",
@@ -149,6 +155,7 @@ pub(super) struct WorktreeFiles {
 
 /// Lists the files below `directory`, which need not be in a clone.
 pub(super) fn list_worktree(directory: &Path) -> Result<WorktreeFiles, WorktreeError> {
+    // Git needs a repository to apply ignore rules and attributes, so an empty one stands in for a clone.
     let bare = top_of_clone(directory)
         .is_none()
         .then(tempfile::tempdir)
@@ -156,19 +163,22 @@ pub(super) fn list_worktree(directory: &Path) -> Result<WorktreeFiles, WorktreeE
     if let Some(bare) = &bare {
         run(git(bare.path()).args(["init", "--quiet", "--bare", "--template="]))?;
     }
-    let ask = |arguments: &str, input: &[u8]| {
+    let run_git = |arguments: &str, input: &[u8]| {
         let mut git = git(directory);
         if let Some(bare) = &bare {
             git.env("GIT_DIR", bare.path()).env("GIT_WORK_TREE", directory);
         }
         output(git.args(arguments.split(' ')).stdin(as_file(input)?))
     };
-    let ignored = ask(
+
+    let ignored = run_git(
         "ls-files -z --exclude-standard --others --ignored --directory",
         b"",
     )?;
-    let files = ask("ls-files -z --exclude-standard --others --cached", b"")?;
-    let attributes = ask("check-attr -z --stdin filter", &files)?;
+    let files = run_git("ls-files -z --exclude-standard --others --cached", b"")?;
+    let attributes = run_git("check-attr -z --stdin filter", &files)?;
+
+    // `check-attr` prints three fields for each file: its name, the attribute and the value.
     let attributes: Vec<&[u8]> = attributes.split(|byte| *byte == 0).collect();
     let filtered = attributes.as_chunks().0.iter();
     let filtered = filtered.filter(|[_, _, value]| !matches!(*value, b"unspecified" | b"unset"));
@@ -212,6 +222,8 @@ pub fn stage(directory: &Path, files: &[(&str, &[u8])]) -> Result<(), WorktreeEr
     }
     let top = top_of_clone(&directory).unwrap_or(&directory);
     let below = directory.strip_prefix(top).unwrap_or(Path::new(""));
+
+    // One `fast-import` stores all blobs, and `get-mark` prints the id of each.
     let mut blobs = Vec::new();
     for (_, data) in files {
         write!(blobs, "blob\nmark :1\ndata {}\n", data.len())?;
@@ -223,6 +235,7 @@ pub fn stage(directory: &Path, files: &[(&str, &[u8])]) -> Result<(), WorktreeEr
         .env("MALLOC_TRIM_THRESHOLD_", "16777216")
         .args(["fast-import", "--quiet", "--depth=0"])
         .stdin(as_file(&blobs)?))?;
+
     let mut entries = Vec::new();
     for ((name, _), id) in files.iter().zip(ids.lines()) {
         write!(entries, "100644 {id}\t")?;
@@ -266,9 +279,9 @@ fn run(git: &mut Command) -> Result<String, WorktreeError> {
 fn output(git: &mut Command) -> Result<Vec<u8>, WorktreeError> {
     let output = git.output()?;
     if !output.status.success() {
-        let said = String::from_utf8_lossy(&output.stderr);
+        let stderr = String::from_utf8_lossy(&output.stderr);
         return Err(WorktreeError::Git(escape(
-            &said.lines().collect::<Vec<_>>().join("; "),
+            &stderr.lines().collect::<Vec<_>>().join("; "),
         )));
     }
     Ok(output.stdout)

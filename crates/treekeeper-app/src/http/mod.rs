@@ -77,6 +77,7 @@ impl Client {
         }))
     }
 
+    /// Sends a request, follows redirects within its origin, and reads a reply of limited size.
     async fn attempt(&self, call: Call) -> Result<Response<Bytes>, HttpError> {
         let client = self.client_for(&call.address)?;
         let mut url = call.address.0.clone();
@@ -87,6 +88,7 @@ impl Client {
                 error,
             )
         };
+
         let mut redirects = 0..REDIRECTS_MAX;
         let mut reply = loop {
             let request = client
@@ -102,12 +104,17 @@ impl Client {
                 .headers()
                 .get(LOCATION)
                 .and_then(|next| url.join(next.to_str().ok()?).ok());
-            match next.filter(|next| is_moved && next.origin() == url.origin() && redirects.next().is_some())
+            if let Some(next) = next
+                && is_moved
+                && next.origin() == url.origin()
+                && redirects.next().is_some()
             {
-                Some(next) => url = next,
-                None => break reply,
+                url = next;
+            } else {
+                break reply;
             }
         };
+
         let mut body = Vec::new();
         while let Some(chunk) = reply.chunk().await.map_err(failed)? {
             if body.len() + chunk.len() > REPLY_BYTES_MAX {
@@ -118,6 +125,7 @@ impl Client {
         Ok(Response::from(reply).map(|_| body.into()))
     }
 
+    /// Builds a client with the proxy and the TLS settings that `address` needs.
     fn client_for(&self, address: &Address) -> Result<reqwest::Client, HttpError> {
         // An error means that a provider is already installed.
         let _ = rustls::crypto::ring::default_provider().install_default();
@@ -131,6 +139,7 @@ impl Client {
             // A server may close the connection after a redirect without saying so.
             .pool_max_idle_per_host(0)
             .no_proxy();
+
         let mut needs_tls = address.is_encrypted();
         if let Some((name, url)) = proxy_for(address) {
             let wrong =
@@ -140,6 +149,8 @@ impl Client {
             builder = builder.proxy(Proxy::all(&url).map_err(wrong)?.no_proxy(exceptions));
             needs_tls |= url.starts_with("https:");
         }
+
+        // Plain HTTP loads no certificate authorities, so it works on a machine that has none.
         builder = match &self.authorities {
             _ if !needs_tls => builder.tls_certs_only([]),
             Authorities::System => builder,
@@ -153,6 +164,7 @@ impl Client {
         if let Some(identity) = &self.identity {
             builder = builder.identity(identity.clone());
         }
+
         let lacking = |_| {
             let why = "no usable certificate authorities were found; install ca-certificates";
             HttpError::Setup(match self.identity {

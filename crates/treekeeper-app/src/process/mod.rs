@@ -23,7 +23,7 @@ const LINGER: Duration = Duration::from_millis(200);
 /// How long a killed process may take to end.
 const REAP_MAX: Duration = Duration::from_secs(5);
 /// The first pause before checking whether a process without open pipes has ended; it doubles up to [`POLL`].
-const NAP_MIN: Duration = Duration::from_micros(50);
+const PAUSE_MIN: Duration = Duration::from_micros(50);
 
 /// An event of a running process.
 pub enum Event<'a> {
@@ -98,30 +98,37 @@ impl Process {
         ended
     }
 
+    /// Passes events to `handle` until the process has exited and its output is read; records the exit in
+    /// `exit`.
     fn follow<E: From<io::Error>>(
         &mut self,
         exit: &mut Option<(ExitStatus, Instant)>,
         handle: &mut impl FnMut(Event<'_>) -> Result<(), E>,
     ) -> Result<ExitStatus, E> {
         let mut pipes = Pipes::new(&mut self.child, std::mem::take(&mut self.input))?;
-        let mut nap = NAP_MIN;
+        let mut pause = PAUSE_MIN;
         loop {
             let mut has_lingered = exit.is_some_and(|(_, at)| at.elapsed() >= LINGER);
+            // Without an open pipe there is nothing to wait on, so the exit is polled.
             if pipes.are_closed() && exit.is_none() {
-                thread::sleep(nap);
-                nap = (nap * 2).min(POLL);
+                thread::sleep(pause);
+                pause = (pause * 2).min(POLL);
             }
+
             match pipes.next(if pipes.are_closed() { Duration::ZERO } else { POLL })? {
                 Event::Running => {}
                 output => {
+                    // Standard output is not cut off while it still arrives.
                     has_lingered &= !matches!(output, Event::Stdout(_));
                     handle(output)?;
                 }
             }
+
             if exit.is_none() {
                 *exit = self.child.try_wait()?.map(|status| (status, Instant::now()));
             }
-            match exit.filter(|_| !(self.awaits_stdout && pipes.has_stdout())) {
+            match *exit {
+                Some(_) if self.awaits_stdout && pipes.has_stdout() => handle(Event::Running)?,
                 Some((status, _)) if pipes.are_closed() || has_lingered => return Ok(status),
                 Some(_) => {}
                 None => handle(Event::Running)?,
@@ -143,11 +150,11 @@ impl Process {
 
     fn await_exit(&mut self, at_most: Duration, mut meanwhile: impl FnMut()) {
         let began = Instant::now();
-        let mut nap = NAP_MIN;
+        let mut pause = PAUSE_MIN;
         while matches!(self.child.try_wait(), Ok(None)) && began.elapsed() < at_most {
             meanwhile();
-            thread::sleep(nap);
-            nap = (nap * 2).min(POLL);
+            thread::sleep(pause);
+            pause = (pause * 2).min(POLL);
         }
     }
 }

@@ -35,32 +35,36 @@ impl Pipes {
     /// # Errors
     /// A pipe that can't be made non-blocking.
     pub(super) fn new(child: &mut Child, input: Vec<u8>) -> io::Result<Pipes> {
+        let mut stdin = child.stdin.take();
+        if input.is_empty() {
+            // Close the pipe, so that the child sees the end of its input.
+            stdin = None;
+        }
         let pipes = Pipes {
-            stdin: child.stdin.take().filter(|_| !input.is_empty()),
+            stdin,
             stdout: child.stdout.take(),
             stderr: child.stderr.take(),
             input,
             written: 0,
             buffer: vec![0; BUFFER_BYTES],
         };
+
         #[cfg(target_os = "linux")]
         if let Some(stdout) = &pipes.stdout {
             // If refused, the pipe keeps its size.
             let _ = rustix::pipe::fcntl_setpipe_size(stdout, PIPE_BYTES);
         }
+
         // Our ends only: the child's stay blocking.
-        pipes
-            .stdin
-            .iter()
-            .try_for_each(|pipe| ioctl_fionbio(pipe, true))?;
-        pipes
-            .stdout
-            .iter()
-            .try_for_each(|pipe| ioctl_fionbio(pipe, true))?;
-        pipes
-            .stderr
-            .iter()
-            .try_for_each(|pipe| ioctl_fionbio(pipe, true))?;
+        if let Some(pipe) = &pipes.stdin {
+            ioctl_fionbio(pipe, true)?;
+        }
+        if let Some(pipe) = &pipes.stdout {
+            ioctl_fionbio(pipe, true)?;
+        }
+        if let Some(pipe) = &pipes.stderr {
+            ioctl_fionbio(pipe, true)?;
+        }
         Ok(pipes)
     }
 
@@ -74,12 +78,12 @@ impl Pipes {
         self.stdout.is_some()
     }
 
-    /// Returns the next output within `patience`, or else [`Event::Running`].
+    /// Returns the next output within `timeout`, or else [`Event::Running`].
     ///
     /// # Errors
     /// The system can't wait for the pipes.
-    pub(super) fn next(&mut self, patience: Duration) -> io::Result<Event<'_>> {
-        let [out, err, into] = self.ready(patience)?;
+    pub(super) fn next(&mut self, timeout: Duration) -> io::Result<Event<'_>> {
+        let [out, err, into] = self.ready(timeout)?;
         if out {
             return Ok(match read(&mut self.stdout, &mut self.buffer) {
                 Some(length) => Event::Stdout(&self.buffer[..length]),
@@ -99,22 +103,26 @@ impl Pipes {
     }
 
     /// Waits until a pipe is ready: standard output, standard error, standard input.
-    fn ready(&self, patience: Duration) -> io::Result<[bool; 3]> {
+    fn ready(&self, timeout: Duration) -> io::Result<[bool; 3]> {
         let stdout = self.stdout.as_ref().map(|pipe| PollFd::new(pipe, PollFlags::IN));
         let stderr = self.stderr.as_ref().map(|pipe| PollFd::new(pipe, PollFlags::IN));
-        let stdin = self.stdin.as_ref().filter(|_| self.written < self.input.len());
-        let stdin = stdin.map(|pipe| PollFd::new(pipe, PollFlags::OUT));
+        let stdin = match &self.stdin {
+            Some(pipe) if self.written < self.input.len() => Some(PollFd::new(pipe, PollFlags::OUT)),
+            _ => None,
+        };
         let are_open = [stdout.is_some(), stderr.is_some(), stdin.is_some()];
         let mut polled: Vec<_> = [stdout, stderr, stdin].into_iter().flatten().collect();
-        let patience = Timespec {
-            tv_sec: patience.as_secs() as _,
-            tv_nsec: patience.subsec_nanos() as _,
+
+        let timeout = Timespec {
+            tv_sec: timeout.as_secs() as _,
+            tv_nsec: timeout.subsec_nanos() as _,
         };
-        match poll(&mut polled, Some(&patience)) {
+        match poll(&mut polled, Some(&timeout)) {
             // Interrupted by a signal: the caller checks its deadline and calls again.
             Ok(_) | Err(Errno::INTR) => {}
             Err(error) => return Err(error.into()),
         }
+
         // Closed pipes and errors count as ready: the read or write reports them.
         let mut polled = polled.iter();
         Ok(are_open.map(|is_open| is_open && polled.next().is_some_and(|pipe| !pipe.revents().is_empty())))

@@ -38,6 +38,7 @@ pub async fn read_collections(session: &Session, roots: &[ZnodePath]) -> Result<
             nodes.push(child);
         }
     }
+
     // A `state.json` can have a megabyte, so they are not read in batches.
     let mut tree = Tree::new(LiveNode::unread());
     for scope in [Scope::new(Vec::new(), nodes), Scope::new(states, Vec::new())] {

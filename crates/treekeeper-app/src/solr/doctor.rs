@@ -24,7 +24,7 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
     let mut unlisted = BTreeSet::new();
     let mut listed_nodes = BTreeSet::new();
     for url in &solr.urls {
-        let node = match SolrNode::ask(solr, url).await {
+        let node = match SolrNode::fetch(solr, url).await {
             Ok(node) => node,
             Err(why) => {
                 let fix = if why.contains("with 403") {
@@ -37,6 +37,8 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
                 continue;
             }
         };
+
+        // A Solr node that uses this ZooKeeper has registered itself in `live_nodes`.
         let live = session.children(&node.live_nodes(session.chroot())).await?;
         let version = printable(&node.version);
         let zookeeper = printable(&node.zookeeper);
@@ -53,6 +55,7 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
                 "correct `url` in [solr], or `zookeeper` and its chroot",
             )
         });
+
         if !node.failed_cores.is_empty() {
             let cores = listed(&node.failed_cores, NAMED_MAX);
             findings.push(Finding::warning(
@@ -61,22 +64,25 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
                 "see that node's log for the cause",
             ));
         }
+
+        // Only the first node that responds gets a test query.
         if listed_nodes.is_empty() && solr.checks_handlers {
             findings.extend(query_finding(solr, url, node.collection).await);
         }
         listed_nodes.insert(node.name);
     }
+
     let unlisted: Vec<_> = unlisted
         .difference(&listed_nodes)
         .map(|name| printable(name))
         .collect();
-    findings.extend((!unlisted.is_empty()).then(|| {
-        Finding::warning(
+    if !unlisted.is_empty() {
+        findings.push(Finding::warning(
             SUBJECT,
             format!("live nodes are not listed: {}", listed(&unlisted, NAMED_MAX)),
             "add them to `url` in [solr], so that their failed cores are seen and revived",
-        )
-    }));
+        ));
+    }
     findings.extend(health_finding(solr).await);
     Ok(findings)
 }
@@ -133,7 +139,7 @@ struct SolrNode {
 }
 
 impl SolrNode {
-    async fn ask(solr: &Solr, url: &Address) -> Result<SolrNode, String> {
+    async fn fetch(solr: &Solr, url: &Address) -> Result<SolrNode, String> {
         let of_node = |why| format!("{url} {why}");
         let failed = core_status(solr, url, REQUEST_MAX).await?;
         let collections = solr

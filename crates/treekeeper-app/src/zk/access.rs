@@ -85,10 +85,11 @@ async fn take_allowed(session: &Session, plan: &Plan, needs: &mut Needs) -> Resu
                 ..Plan::default()
             })
         });
-    let asked = parts
+
+    let checks = parts
         .filter(|part| !part.changes.is_empty())
         .map(async |part| Ok((accepts(session, &part).await?, part)));
-    let mut answers = stream::iter(asked).buffered(PARTS_IN_FLIGHT_MAX);
+    let mut answers = stream::iter(checks).buffered(PARTS_IN_FLIGHT_MAX);
     while let Some((is_accepted, part)) = answers.try_next().await? {
         if is_accepted {
             take(needs, &part);

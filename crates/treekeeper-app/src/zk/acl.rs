@@ -166,8 +166,9 @@ impl NewAcls {
 
 /// Converts an ACL to the form of the wire protocol.
 pub(super) fn wire_acl(acl: &Acl) -> Vec<wire::Acl> {
-    let entry = |it: &AclEntry| wire::Acl::new(wire::Permissions(it.permissions), &it.scheme, &it.id);
-    acl.0.iter().map(entry).collect()
+    let convert =
+        |entry: &AclEntry| wire::Acl::new(wire::Permissions(entry.permissions), &entry.scheme, &entry.id);
+    acl.0.iter().map(convert).collect()
 }
 
 fn restricted(acl: &Acl, first: &ZnodePath) -> Restricted {

@@ -26,6 +26,7 @@ const READ_TOGETHER_MAX: usize = 512;
 /// A lost session or the request deadline.
 pub async fn found_acls(session: &Session, paths: &[ZnodePath]) -> Result<Vec<FoundAcl>, ZkError> {
     let read = async |path: &ZnodePath| session.found_acl(path.as_str()).await;
+    // After a broken connection, only the unfinished groups are read again.
     let groups = paths.chunks(READ_TOGETHER_MAX).map(|group| {
         let read = move || {
             stream::iter(group)
@@ -36,6 +37,7 @@ pub async fn found_acls(session: &Session, paths: &[ZnodePath]) -> Result<Vec<Fo
         session.repeat("reading the ACL of", group[0].as_str(), read)
     });
     let mut groups = stream::iter(groups).buffered(2);
+
     let mut found = Vec::with_capacity(paths.len());
     let mut known = BTreeSet::<Arc<Acl>>::new();
     while let Some(group) = groups.try_next().await? {
@@ -93,8 +95,9 @@ pub async fn survey(session: &Session, scope: Scope) -> Result<Survey, ZkError> 
                 .filter(|top| !top.is_reserved()),
         );
     }
+
+    // Skip the paths that another subtree covers. Parents come before their children.
     let mut covered = Subtrees::default();
-    // Parents come before their children.
     let subtrees = wanted.into_iter().filter(|top| {
         let is_new = !covered.covers(top);
         covered.insert(top.clone());
@@ -106,6 +109,7 @@ pub async fn survey(session: &Session, scope: Scope) -> Result<Survey, ZkError> 
         .into_iter()
         .filter(|path| !covered.covers(path))
         .collect();
+
     let empty = Tree::new(LiveNode::unread());
     let expected = ExpectedChildren::default();
     let outside = observe_more(
@@ -126,16 +130,16 @@ impl Session {
     /// Requests the ACL and the stat of a znode once.
     pub(super) async fn get_acl(&self, path: &str) -> Result<(Acl, Stat), Error> {
         let (entries, stat) = self.client.get_acl(path).await?;
-        let entry = |it: wire::Acl| AclEntry {
-            scheme: it.identity.scheme,
-            id: it.identity.id,
-            permissions: it.permissions.0,
+        let convert = |entry: wire::Acl| AclEntry {
+            scheme: entry.identity.scheme,
+            id: entry.identity.id,
+            permissions: entry.permissions.0,
         };
         // ClickHouse Keeper reports an open ACL as empty.
         if entries.is_empty() {
             return Ok((Acl::open(), stat));
         }
-        Ok((Acl(entries.into_iter().map(entry).collect()), stat))
+        Ok((Acl(entries.into_iter().map(convert).collect()), stat))
     }
 
     /// Like [`Session::get_acl`], but an absent znode and a hidden ACL are answers.
@@ -157,11 +161,11 @@ impl Session {
     /// # Errors
     /// A lost session or the request deadline.
     pub async fn identities(&self) -> Result<Option<Vec<Identity>>, ZkError> {
-        let ask = async || Ok(self.ask_identities().await);
-        self.repeat("asking for our identity at", "/", ask).await
+        let request = async || Ok(self.request_identities().await);
+        self.repeat("asking for our identity at", "/", request).await
     }
 
-    pub(super) async fn ask_identities(&self) -> Option<Vec<Identity>> {
+    pub(super) async fn request_identities(&self) -> Option<Vec<Identity>> {
         // A server that does not know the request may just close the connection, so it is repeated only once.
         let named = match self.client.who_am_i().await {
             Err(error) if error.is_interrupted() => self.client.who_am_i().await,
@@ -171,10 +175,11 @@ impl Session {
             let is_known = self.own_identity.is_some() || !self.is_authenticated;
             return is_known.then(|| self.own_identity.iter().cloned().collect());
         };
+
         // The server names a digest by its user alone.
-        let complete = |it: wire::Identity| match &self.own_identity {
-            Some(own) if own.scheme == "digest" && it.scheme == "digest" => own.clone(),
-            _ => Identity::new(&it.scheme, &it.id),
+        let complete = |identity: wire::Identity| match &self.own_identity {
+            Some(own) if own.scheme == "digest" && identity.scheme == "digest" => own.clone(),
+            _ => Identity::new(&identity.scheme, &identity.id),
         };
         Some(named.into_iter().map(complete).collect())
     }

@@ -103,6 +103,7 @@ pub async fn read_backup(
     let damaged = || BackupFault::Damaged(number);
     let mut parts: BTreeMap<usize, (Vec<u8>, Acl)> = BTreeMap::new();
     let identities = session.identities().await?.unwrap_or_default();
+
     let mut originals = Vec::with_capacity(wanted.len());
     for located in wanted {
         // Only the parts that are needed are read: an ACL may forbid reading others.
@@ -116,12 +117,14 @@ pub async fn read_backup(
                     let DataPart { acl, bytes } = DataPart::parse(&data).ok_or_else(damaged)?;
                     let acl = match acl {
                         Some(acl) => acl,
+                        // In format 1, the saved ACL is that of the part's own znode.
                         None => session.acl_of(&name.path()).await?.ok_or_else(damaged)?.0,
                     };
                     parts.insert(part, (bytes.to_vec(), acl));
                 }
             }
         };
+
         originals.push(OriginalZnode {
             path: ZnodePath::of_server(&located.path).ok_or_else(damaged)?,
             data: if located.null {

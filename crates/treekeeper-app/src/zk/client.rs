@@ -53,12 +53,13 @@ impl Client for Session {
         )
     }
 
-    async fn ask(&self, ask: &ZkRequest) -> Result<ZkReply, ZkError> {
-        self.repeat_ask(ask).await
+    async fn ask(&self, request: &ZkRequest) -> Result<ZkReply, ZkError> {
+        self.send_with_retries(request).await
     }
 
-    async fn ask_once(&self, ask: &ZkRequest) -> Result<ZkReply, ZkError> {
-        self.ask_until(ask, Instant::now() + self.request_timeout).await
+    async fn ask_once(&self, request: &ZkRequest) -> Result<ZkReply, ZkError> {
+        self.send_until(request, Instant::now() + self.request_timeout)
+            .await
     }
 
     async fn watch(&self, path: &str) -> Result<(Found, Self::Watch), ZkError> {
@@ -70,6 +71,7 @@ impl Client for Session {
                 Ok((data, stat, watch)) => {
                     return Ok((Found::Data(data.into(), stat_of(&stat)), watch.fired().boxed()));
                 }
+                // A read of an absent znode sets no watch.
                 Err(ZkError::NoNode(_)) => {
                     self.repeat("watching", path, || self.client.watch_exists(path))
                         .await
@@ -80,6 +82,7 @@ impl Client for Session {
                 Ok((None, watch)) => return Ok((Found::Absent, watch.fired().boxed())),
                 // It was created in between.
                 Ok((Some(_), _)) => {}
+                // A denied read sets no watch either, so a timer takes its place.
                 Err(ZkError::Denied { .. }) => {
                     return Ok((
                         Found::Refused(OpFault::NoAuth),

@@ -30,15 +30,15 @@ pub async fn read_cluster(session: &Session, depth: Depth) -> Result<ClusterRead
 
 /// Runs a query about links, reading each znode that it needs.
 ///
-/// `question` is called again with more znodes known until it needs no more.
+/// `query` is called again with more znodes known until it needs no more.
 ///
 /// # Errors
-/// NoAuth on a znode on the way, a lost session, the request deadline; the inner result is that of `question`.
+/// NoAuth on a znode on the way, a lost session, the request deadline; the inner result is that of `query`.
 pub async fn read_links<T>(
     session: &Session,
-    question: impl FnMut(&KnownZnodes) -> Result<T, LinkError>,
+    query: impl FnMut(&KnownZnodes) -> Result<T, LinkError>,
 ) -> Result<Result<T, LinkError>, ZkError> {
-    session.run(&mut FollowLinks::new(question)).await
+    session.run(&mut FollowLinks::new(query)).await
 }
 
 /// Returns the znodes that the state lists as holding decrypted data; all, if it is unreadable.

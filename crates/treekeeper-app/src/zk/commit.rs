@@ -37,6 +37,7 @@ pub async fn commit(
             return (rejected, Vec::new());
         }
     };
+
     let mut pipeline = Pipeline::new(Arc::clone(commitment));
     let mut in_flight = FuturesOrdered::new();
     let guards = Guards::new(session, plan);
@@ -44,7 +45,9 @@ pub async fn commit(
         if halt.is_cancelled() {
             pipeline.halt();
         }
+
         while let Some(multi) = pipeline.send() {
+            // A znode that receives decrypted data must not be replaced meanwhile; see `guard`.
             let refusal = guards.place(&multi).await;
             let deadline = Instant::now() + session.request_timeout;
             // This sends the request; the future only waits for the reply.
@@ -55,28 +58,32 @@ pub async fn commit(
                     Err(refusal)
                 }
             };
+            // A refusal is queued like a reply, so that the pipeline gets the outcomes in order.
             in_flight.push_back(async move {
                 let reply = match sent {
                     Ok(reply) => reply,
                     Err(refusal) => return refusal,
                 };
                 match session.once("applying", "the plan", deadline, reply).await {
-                    Ok(Ok(heard)) => heard,
+                    Ok(Ok(reply)) => reply,
                     Ok(Err(error)) => ZkReply::Lost(error.to_string()),
                     Err(deadline) => ZkReply::Lost(deadline.to_string()),
                 }
             });
         }
+
+        // ZooKeeper cannot set an ACL within a transaction.
         if let Some(calls) = pipeline.acl_calls() {
             let replies = set_acls(session, calls).await;
             pipeline.handle_acl_replies(replies);
             continue;
         }
-        let Some(heard) = in_flight.next().await else {
+
+        let Some(reply) = in_flight.next().await else {
             guards.remove().await;
             return (pipeline.end(), acls.restricted_of(plan));
         };
-        session.progress().advance(pipeline.heard(heard));
+        session.progress().advance(pipeline.heard(reply));
     }
 }
 

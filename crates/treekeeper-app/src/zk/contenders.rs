@@ -106,6 +106,8 @@ pub async fn break_candidate(session: &Session, candidate: &Contender) -> Result
     let path = candidate.path.as_str();
     let name = path.rsplit('/').next().unwrap_or(path);
     let deadline = Instant::now() + session.request_timeout;
+
+    // After an interrupted delete, a missing candidate counts as removed by us.
     let mut sent = false;
     for _ in 0..DELETE_TRIES_MAX {
         match contender(session, candidate.queue, name).await? {
@@ -116,6 +118,7 @@ pub async fn break_candidate(session: &Session, candidate: &Contender) -> Result
             }
             Some(_) => {}
         }
+
         let version = candidate
             .stat
             .known()
@@ -136,6 +139,7 @@ pub async fn break_candidate(session: &Session, candidate: &Contender) -> Result
             Err(error) => return Err(ZkError::of("deleting", path, &error)),
         }
     }
+
     Err(ZkError::Other {
         action: format!("deleting {}", printable(path)),
         reason: format!("the connection was lost {DELETE_TRIES_MAX} times"),

@@ -8,7 +8,7 @@ use treekeeper_zookeeper::sasl::{DigestMd5, Mechanism};
 use treekeeper_zookeeper::{Client, ConnectError, DialError, End, Options, SessionKey, Tls, TlsError};
 
 use super::ZkError;
-use super::four_letters::{NOT_SERVING, ask};
+use super::four_letters::{NOT_SERVING, send_word};
 use super::options::{Credentials, SessionOptions, TlsFiles};
 use super::servers::{refuse_plaintext, split};
 
@@ -40,6 +40,8 @@ pub(super) async fn connect(options: &SessionOptions, resume: Option<SessionKey>
             format!("no server accepted a session: {}", printable(&cause))
         }
     };
+
+    // A server without a quorum refuses sessions but answers four-letter words, which are not sent over TLS.
     if options.tls.is_none() && lacks_quorum(&servers).await {
         return Err(ZkError::NoQuorum(servers.join(",")));
     }
@@ -50,6 +52,7 @@ pub(super) async fn connect(options: &SessionOptions, resume: Option<SessionKey>
     })
 }
 
+/// Converts the configuration to the client's options; refuses a password without TLS unless that is allowed.
 fn client_options(options: &SessionOptions, resume: Option<SessionKey>) -> Result<Options, ZkError> {
     let (servers, chroot) = split(&options.connect)?;
     let has_password = matches!(
@@ -59,12 +62,14 @@ fn client_options(options: &SessionOptions, resume: Option<SessionKey>) -> Resul
     if has_password && options.tls.is_none() && !options.allow_plaintext {
         refuse_plaintext(&servers)?;
     }
+
     // Certificates are renewed in place. While only one file of a pair is new, the original files are used.
     let tls = options
         .tls
         .clone()
         .map(|files| tls_of(&files).map(|tls| tls.renewed_by(move || tls_of(&files.renewed()?).ok())));
     let unusable = |error| ZkError::Configuration(format!("the TLS files cannot be used: {error}"));
+
     let (digest, sasl): (_, Option<Arc<dyn Mechanism>>) = match options.credentials.clone() {
         Some(Credentials::Digest(pair)) => (Some(pair), None),
         Some(Credentials::Sasl(user, password)) => (None, Some(Arc::new(DigestMd5 { user, password }))),
@@ -94,7 +99,7 @@ fn tls_of(files: &TlsFiles) -> Result<Tls, TlsError> {
 
 /// Returns whether any server reports that it has lost its quorum.
 async fn lacks_quorum(servers: &[String]) -> bool {
-    let answers = join_all(servers.iter().map(|server| ask(server, "srvr"))).await;
+    let answers = join_all(servers.iter().map(|server| send_word(server, "srvr"))).await;
     let lacks = |answer: &String| answer.contains("Mode: read-only") || answer.contains(NOT_SERVING);
     answers.iter().flatten().any(lacks)
 }

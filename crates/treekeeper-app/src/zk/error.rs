@@ -181,7 +181,7 @@ impl ZkError {
 
     /// Returns the next step, if there is one.
     fn remedy(&self) -> Option<Remedy> {
-        let said = match self {
+        let hint = match self {
             ZkError::Unreachable { tls: false, .. } => {
                 "check --zookeeper (or TREEKEEPER_ZOOKEEPER), that a server is listening there, \
                  and whether it requires TLS ([auth.tls])"
@@ -245,7 +245,7 @@ impl ZkError {
             | ZkError::Breaks { .. }
             | ZkError::Other { .. } => return None,
         };
-        Some(Remedy::custom(said))
+        Some(Remedy::custom(hint))
     }
 }
 

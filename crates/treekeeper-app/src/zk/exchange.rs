@@ -40,13 +40,13 @@ impl Session {
         loop {
             reply = match exchange.next(reply, origin.elapsed()) {
                 ExchangeStep::End(end) => return end.map_err(|fault| self.error_of(fault)),
-                ExchangeStep::Ask(ask, Delivery::Repeat) => self.repeat_ask(&ask).await?,
-                ExchangeStep::Ask(ask, Delivery::Try) => match self.repeat_ask(&ask).await {
+                ExchangeStep::Ask(request, Delivery::Repeat) => self.send_with_retries(&request).await?,
+                ExchangeStep::Ask(request, Delivery::Try) => match self.send_with_retries(&request).await {
                     Ok(reply) => reply,
                     Err(error) => ZkReply::Lost(error.to_string()),
                 },
-                ExchangeStep::Ask(ask, Delivery::Once { deadline }) => {
-                    self.ask_until(&ask, origin + deadline).await?
+                ExchangeStep::Ask(request, Delivery::Once { deadline }) => {
+                    self.send_until(&request, origin + deadline).await?
                 }
                 ExchangeStep::Observe(scope, Need::Permitted) => {
                     ZkReply::Tree(Box::new(observe_past_denials(self, &scope).await?))
@@ -67,15 +67,19 @@ impl Session {
     }
 
     /// Sends a request again after each broken connection, until the request deadline.
-    pub(super) async fn repeat_ask(&self, ask: &ZkRequest) -> Result<ZkReply, ZkError> {
-        let (action, path) = ask.subject();
-        self.repeat(action, path, || self.attempt(ask)).await
+    pub(super) async fn send_with_retries(&self, request: &ZkRequest) -> Result<ZkReply, ZkError> {
+        let (action, path) = request.subject();
+        self.repeat(action, path, || self.attempt(request)).await
     }
 
     /// Sends a request once; an uncertain outcome counts as lost.
-    pub(super) async fn ask_until(&self, ask: &ZkRequest, deadline: Instant) -> Result<ZkReply, ZkError> {
-        let (action, path) = ask.subject();
-        match self.once(action, path, deadline, self.attempt(ask)).await? {
+    pub(super) async fn send_until(
+        &self,
+        request: &ZkRequest,
+        deadline: Instant,
+    ) -> Result<ZkReply, ZkError> {
+        let (action, path) = request.subject();
+        match self.once(action, path, deadline, self.attempt(request)).await? {
             Ok(reply) => Ok(reply),
             Err(error) if self.client.has_ended() => {
                 Err(ZkError::SessionLost(format!("{}: {error}", about(action, path))))
@@ -86,8 +90,8 @@ impl Session {
     }
 
     /// Makes one attempt; an error means that the outcome is unknown.
-    async fn attempt(&self, ask: &ZkRequest) -> Attempt {
-        match ask {
+    async fn attempt(&self, request: &ZkRequest) -> Attempt {
+        match request {
             ZkRequest::Read(reads) => match reads.as_slice() {
                 [read] => certain(self.read_one(read).await),
                 reads => certain(self.read_many(reads).await),
@@ -181,12 +185,14 @@ impl Session {
         Ok(ZkReply::Found(all))
     }
 
+    /// Creates one znode with the ACL of its kind; for a candidate in a queue, also lists its siblings.
     async fn create_znode(&self, node: &NewNode) -> Result<Created, Error> {
         let (data, kind) = match node {
             NewNode::Persistent(_, data) => (data, Kind::Own(Mode::Persistent)),
             NewNode::EphemeralSequential { data, .. } => (data, Kind::Own(Mode::EphemeralSequential)),
             NewNode::Other(_, data, kind) => (data, *kind),
         };
+
         // Exchanges create only our own nodes.
         let named = ZnodePath::of_server(node.path()).ok_or(Error::Server(ErrorCode::BadArguments))?;
         let (Kind::Open(mode) | Kind::Own(mode)) = kind;
@@ -198,6 +204,7 @@ impl Session {
             }
             (None, Kind::Own(_)) => self.new_acls([]).await?.own,
         };
+
         let mode = match mode {
             Mode::Persistent => CreateMode::Persistent,
             Mode::PersistentSequential => CreateMode::PersistentSequential,
@@ -216,6 +223,7 @@ impl Session {
             }
         };
         let path = ZnodePath::of_server(&created.path).ok_or(Error::Server(ErrorCode::BadArguments))?;
+
         // Only a candidate in a queue needs its creation time.
         let ctime_ms = match (created.stat, node) {
             (Some(stat), _) => stat.ctime,
@@ -244,6 +252,7 @@ impl Session {
         if let Some(connection) = only_on {
             writer.only_on(connection);
         }
+
         // Neighboring creates usually share their ACL.
         let mut last = None;
         let mut converted = Vec::new();
@@ -261,6 +270,7 @@ impl Session {
                 Write::Delete(path, version) => writer.delete(path.as_str(), version.0),
             }
         }
+
         let reply = writer.send();
         async move {
             match reply.await {

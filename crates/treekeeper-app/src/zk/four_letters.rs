@@ -23,7 +23,7 @@ const ANSWER_MAX: Duration = Duration::from_secs(1);
 const ANSWER_BYTES_MAX: u64 = 2 << 20;
 
 /// Sends a word to one server; `None` if it does not answer in time, closes the connection, or does not allow the word.
-pub(super) async fn ask(server: &str, word: &str) -> Option<String> {
+pub(super) async fn send_word(server: &str, word: &str) -> Option<String> {
     tokio::time::timeout(ANSWER_MAX, conversation(server, word))
         .await
         .ok()?
@@ -67,7 +67,7 @@ pub async fn addresses(options: &SessionOptions, sessions: &[i64]) -> Vec<Option
     if options.tls.is_some() || sessions.is_empty() {
         return nobody;
     }
-    let answers = join_all(servers.iter().map(|server| ask(server, "cons"))).await;
+    let answers = join_all(servers.iter().map(|server| send_word(server, "cons"))).await;
     let lines: Vec<&str> = answers
         .iter()
         .flatten()

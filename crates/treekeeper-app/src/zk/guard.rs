@@ -82,12 +82,16 @@ impl<'a> Guards<'a> {
         let Some(acl) = acl else {
             return Ok(Some(OpFault::BadVersion));
         };
+
         if !acl.is_replaceable_below(&parent.into_acl().unwrap_or_else(Acl::open)) {
             return Ok(None);
         }
+        // A guard is no protection if any client can create or delete the znode's children.
         if acl.anonymous_permissions() & (CREATE | DELETE) != 0 {
             return Ok(Some(OpFault::Unguarded));
         }
+
+        // Record the guard first, so that it is removed even if the reply is lost.
         let guard = path.join(&format!("treekeeper-guard-{:x}", self.session.id()));
         self.placed
             .lock()
@@ -105,6 +109,8 @@ impl<'a> Guards<'a> {
             Err(error) if error.is_definite() => Some(op_fault(&error)),
             Err(error) => return Err(error),
         };
+
+        // The znode may have been replaced before the guard existed.
         Ok(read().await?.map_or(Some(OpFault::BadVersion), |_| refusal))
     }
 

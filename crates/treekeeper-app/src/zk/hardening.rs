@@ -76,6 +76,7 @@ async fn read(
         Err(ZkError::Denied { .. }) => (None, Stat::default(), Vec::new()),
         read => read?,
     };
+
     Ok(Some((
         OwnZnode {
             path,
@@ -139,17 +140,20 @@ pub async fn harden(session: &Session, changes: &[(&OwnZnode, Acl)]) -> Result<(
     each.buffered(IN_FLIGHT_MAX).try_collect().await
 }
 
+/// Gives one znode its hardened ACL, and recreates the znode where setting the ACL is not enough or is
+/// denied.
 async fn harden_one(session: &Session, znode: &OwnZnode, acl: &Acl) -> Result<(), ZkError> {
     let path = znode.path.as_str();
     let acl = wire_acl(&session.ruled_acl(acl));
     let read = || session.repeat("reading", path, || session.client.get_data(path));
+
     // The ACL of a backup part of format 1 is the saved one, which must move into its data first.
     if let (HardeningArea::Copies, Some(saved), Some(name)) =
         (znode.area, &znode.acl, PartName::parse(znode.path.name()))
     {
         let (data, stat) = read().await?;
         let is_intact = stat.version == 0 && data.len() == name.bytes;
-        if let Some(DataPart { acl: None, bytes }) = DataPart::parse(&data).filter(|_| is_intact) {
+        if is_intact && let Some(DataPart { acl: None, bytes }) = DataPart::parse(&data) {
             let data = DataPart::encode(saved, bytes);
             let new = PartName {
                 bytes: data.len(),
@@ -159,6 +163,7 @@ async fn harden_one(session: &Session, znode: &OwnZnode, acl: &Acl) -> Result<()
             return replace(session, path, stat.version, new.as_str(), &data, &acl).await;
         }
     }
+
     let set = async || match session.client.set_acl(path, &acl, znode.stat.aversion).await {
         Err(Error::Server(ErrorCode::BadVersion)) => Ok(()),
         set => set.map(drop),

@@ -36,6 +36,7 @@ pub async fn change_host_property(
             action: about("setting", text),
             reason: error.to_string(),
         })?;
+
         let mut writer = MultiWrite::new(&session.client);
         writer.set_data(text, Some(&data), stat.version);
         let deadline = std::time::Instant::now() + session.request_timeout;
@@ -48,6 +49,7 @@ pub async fn change_host_property(
             Err(error) => judge(session, text, error)?,
         }
     }
+
     Err(session.error_of(Fault::Contended {
         action: "writing",
         path: text.to_owned(),

@@ -20,8 +20,10 @@ pub struct LiveCache {
     refusals: usize,
     /// When the cache was filled by a full read; later reads cover only changed znodes.
     since: Option<Instant>,
-    /// The index of the next znode whose stat is checked, and the server's zxid when this pass over the tree began.
-    sweep: (usize, i64),
+    /// The index of the next znode whose stat is checked.
+    sweep_index: usize,
+    /// The server's zxid when this pass over the tree began.
+    sweep_zxid: i64,
 }
 
 /// After this many refusals, no more watches are requested on this session.
@@ -51,24 +53,26 @@ impl LiveCache {
     /// # Errors
     /// A lost session, the request deadline.
     pub async fn sweep(&mut self, session: &Session) -> Result<bool, ZkError> {
-        let next = self.sweep.0;
+        let next = self.sweep_index;
         let zxid = session.client.last_zxid();
-        if next == 0 && std::mem::replace(&mut self.sweep.1, zxid) == zxid {
+        if next == 0 && std::mem::replace(&mut self.sweep_zxid, zxid) == zxid {
             return Ok(false);
         }
+
         let sample = self.cache.sample(next, SWEPT_MAX);
         // A sweep that fails is repeated.
-        let began = std::mem::take(&mut self.sweep.1);
+        let began = std::mem::take(&mut self.sweep_zxid);
         let stats = try_join_all(sample.iter().map(|it| session.presence(it.path.as_str()))).await?;
-        self.sweep = (
-            if sample.len() < SWEPT_MAX {
-                0
-            } else {
-                next + SWEPT_MAX
-            },
-            began,
-        );
-        let stats = stats.into_iter().map(|it| it.stat().map(|stat| stat_of(&stat)));
+        self.sweep_index = if sample.len() < SWEPT_MAX {
+            0
+        } else {
+            next + SWEPT_MAX
+        };
+        self.sweep_zxid = began;
+
+        let stats = stats
+            .into_iter()
+            .map(|presence| presence.stat().map(|stat| stat_of(&stat)));
         Ok(self.apply_reports() && self.cache.check_sample(sample.into_iter().zip(stats).collect()))
     }
 

@@ -77,10 +77,12 @@ impl Session {
     /// saved ACL if its current ACL allows more, so that the old data reach no new readers.
     pub(super) async fn acls_for(&self, commitment: &Commitment) -> Result<NewAcls, ZkError> {
         let acls = self.acls_of(commitment.plan()).await?;
+
+        // Read the ACLs that our own new znodes inherit, and the ACL that limits the copies in a backup.
         let ops = commitment
             .transactions()
             .iter()
-            .flat_map(|it| it.head.iter().chain(&it.tail));
+            .flat_map(|transaction| transaction.head.iter().chain(&transaction.tail));
         let planned = commitment.plan().parts().0.iter().map(Change::path);
         let created = ops
             .clone()
@@ -101,6 +103,8 @@ impl Session {
             Ok((acls, store))
         };
         let (mut acls, store) = self.repeat(READING, NEW, own).await?;
+
+        // Later entries replace earlier ones: the plan's ACLs, then saved ACLs, then those of backup parts.
         for (path, acl) in &commitment.plan().acls.created {
             acls.given.insert(path.as_str().to_owned(), self.ruled_acl(acl));
         }
@@ -114,6 +118,8 @@ impl Session {
                     .insert(path.as_str().to_owned(), self.copy_acl(data, limit, &store));
             }
         }
+
+        // Restrict existing znodes before the restored data is written to them.
         for path in commitment.plan().parts().1.iter().map(Change::path) {
             if let Some(saved) = commitment.acls().get(path)
                 && let Some((live, _)) = self.acl_of(path).await?
@@ -152,6 +158,7 @@ impl Session {
             let open = Acl::open();
             return Ok(of_all(open.clone(), open.clone(), open));
         }
+
         let root = self.root_acl.get_or_try_init(|| self.read_root_acl()).await?;
         // We must be able to write the znodes that we create, regardless of who may write in `/`.
         let shared = if self.is_authenticated && !root.is_open() {
@@ -162,19 +169,21 @@ impl Session {
         if let NewAcl::Given(given) = &self.new_acl {
             return Ok(of_all(readable(given, root), shared, given.clone()));
         }
+
+        // No ACL is configured, so each new znode inherits its parent's.
         let read = parents.into_iter().map(|path| self.live_acl(path));
         let mut found: HashMap<String, Acl> = stream::iter(read)
             .buffered(IN_FLIGHT_MAX)
             .try_filter_map(async |found| Ok(found))
             .try_collect()
             .await?;
-        let is_one = found.values().all(|acls| acls == root);
+        let all_match_root = found.values().all(|acls| acls == root);
         found.insert(String::new(), root.clone());
         Ok(NewAcls {
             own: shared.clone(),
             of_hosts: shared,
             hosts: hosts.clone(),
-            others: is_one.then(|| root.clone()),
+            others: all_match_root.then(|| root.clone()),
             found,
             given: HashMap::new(),
         })

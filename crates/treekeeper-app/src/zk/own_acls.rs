@@ -36,7 +36,9 @@ impl Session {
         else {
             return Ok(None);
         };
-        let (principals, session) = tokio::join!(self.visible_acl(PRINCIPALS_PATH), self.ask_identities());
+
+        let (principals, session) =
+            tokio::join!(self.visible_acl(PRINCIPALS_PATH), self.request_identities());
         let principals = principals?.flatten();
         let inheritance = Inheritance {
             path,
@@ -45,6 +47,7 @@ impl Session {
             session: session.as_deref(),
         };
         let (acl, is_widened) = inheritance.acl(&model);
+
         if is_widened {
             static WARNED: Once = Once::new();
             WARNED.call_once(|| {
@@ -70,12 +73,14 @@ impl Session {
                     return Ok(acl);
                 }
             }
+
             if at.as_str() == AGENT_LOCKS {
                 // Where agents may create znodes in `/treekeeper`, its ACL names all of them.
                 let own = self.visible_acl(OWN_PATH).await?.flatten();
-                let session = self.ask_identities().await.unwrap_or_default();
+                let session = self.request_identities().await.unwrap_or_default();
                 return Ok(own.filter(|acl| acl.granted_to(&session) & CREATE != 0));
             }
+
             let Some(parent) = at.parent().filter(|parent| !parent.is_root()) else {
                 break;
             };
@@ -107,11 +112,17 @@ impl Session {
         {
             created.retain(|path| acls.is_own(path));
         }
+
         // The many parts of a backup have one parent.
         let is_part = |path: &ZnodePath| path.parent().is_some_and(|it| it.as_str() == BACKUPS_PATH);
         let (parts, others): (Vec<_>, Vec<_>) = created.into_iter().partition(|path| is_part(path));
-        let groups = others.chunks(1).chain((!parts.is_empty()).then_some(&parts[..]));
-        let read = groups.map(async |group| Ok::<_, Error>((group, self.inherited_acl(group[0]).await?)));
+        let mut groups: Vec<_> = others.chunks(1).collect();
+        if !parts.is_empty() {
+            groups.push(&parts[..]);
+        }
+        let read = groups
+            .into_iter()
+            .map(async |group| Ok::<_, Error>((group, self.inherited_acl(group[0]).await?)));
         for (group, inherited) in try_join_all(read).await? {
             let entry = |path: &&ZnodePath| Some((path.as_str().to_owned(), inherited.clone()?));
             acls.given.extend(group.iter().filter_map(entry));

@@ -9,7 +9,7 @@ use treekeeper_core::model::cluster::{HOSTS_PATH, STATE_PATH};
 use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_zookeeper::{Acl, CreateMode, End, Error, ErrorCode, MultiRead, MultiWrite};
 
-use super::four_letters::{NOT_SERVING, ask, hangs, listens};
+use super::four_letters::{NOT_SERVING, hangs, listens, send_word};
 use super::servers::split;
 use super::session::Presence;
 use super::{Session, SessionOptions, ZkError};
@@ -77,7 +77,7 @@ pub async fn servers(options: &SessionOptions) -> Vec<(String, ServerAnswer)> {
     let answers = servers.iter().map(|server| async move {
         let answer = match options.tls {
             Some(_) => None,
-            None => ask(server, "srvr").await,
+            None => send_word(server, "srvr").await,
         };
         match answer.as_deref().and_then(facts) {
             Some(facts) => ServerAnswer::Facts(facts),
@@ -238,6 +238,7 @@ pub async fn quotas(bare: &Session, chroot: &str, nodes: &[ZnodePath]) -> Result
                 }
             }
         };
+
         if let Some(limits) = text("zookeeper_limits").await? {
             found.push(Quota {
                 path: printable(node.as_str()).into_owned(),

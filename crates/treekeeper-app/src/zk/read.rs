@@ -129,9 +129,10 @@ async fn finish(
             let Some(batch) = reader.next(in_flight.len(), &expected.lock()) else {
                 break;
             };
-            in_flight.push_back(ask(session, batch));
+            in_flight.push_back(read_batch(session, batch));
             sent.push_back(Instant::now());
         }
+
         let answered = in_flight.next().await.transpose()?;
         if let Some(sent) = sent.pop_front() {
             reader.measure(sent.elapsed());
@@ -152,7 +153,7 @@ async fn finish(
 }
 
 /// Returns a batch with its answers; `None` if it is a multi-read that is to be repeated as single reads.
-async fn ask(session: &Session, batch: Batch) -> Result<(Batch, Option<Vec<ReadAnswer>>), ZkError> {
+async fn read_batch(session: &Session, batch: Batch) -> Result<(Batch, Option<Vec<ReadAnswer>>), ZkError> {
     let client = &session.client;
     let first = batch.first_path();
     let answers = if batch.is_one_request {
@@ -196,7 +197,9 @@ async fn read_apart(client: &Client, batch: &Batch) -> Result<Vec<ReadAnswer>, E
 
 async fn read_together(client: &Client, batch: &Batch) -> Result<Option<Vec<ReadAnswer>>, Error> {
     let mut reader = MultiRead::new(client);
-    batch.reads().for_each(|(_, path)| reader.get_data(path));
+    for (_, path) in batch.reads() {
+        reader.get_data(path);
+    }
     match reader.send().await {
         Ok(reads) => Ok(Some(found(reads).into_iter().map(ReadAnswer::Found).collect())),
         // The request may have crashed the server, so it must not reach the next one.

@@ -29,6 +29,7 @@ pub fn split(connect: &str) -> Result<(Vec<String>, String), ZkError> {
             quoted(scheme)
         )));
     }
+
     let (servers, chroot) = connect.split_at(connect.find('/').unwrap_or(connect.len()));
     let chroot = chroot.trim_end_matches('/');
     if chroot.contains(',') {
@@ -42,6 +43,7 @@ pub fn split(connect: &str) -> Result<(Vec<String>, String), ZkError> {
             quoted(chroot)
         )));
     }
+
     let servers = servers
         .split(',')
         .map(str::trim)
@@ -67,6 +69,7 @@ fn with_port(server: &str) -> Result<String, String> {
             quoted(&odd.to_string())
         ));
     }
+
     let is_bare = |text: &str| text.parse::<Ipv6Addr>().is_ok();
     if is_bare(server) || server.rsplit_once(':').is_some_and(|(host, _)| is_bare(host)) {
         return Err(format!(
@@ -74,6 +77,8 @@ fn with_port(server: &str) -> Result<String, String> {
             quoted(server)
         ));
     }
+
+    // The colons within the brackets of an IPv6 address do not begin a port.
     let after_host = server.rfind(']').unwrap_or(0);
     let Some(colon) = server[after_host..].find(':') else {
         return Ok(format!("{server}:{PORT}"));

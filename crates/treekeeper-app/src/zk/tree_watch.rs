@@ -50,7 +50,7 @@ pub struct TreeWatch {
 
 #[derive(Default)]
 struct Shared {
-    heard: Mutex<PendingReports>,
+    pending: Mutex<PendingReports>,
     /// Fires at the first report since the reports were last taken.
     news: Notify,
 }
@@ -101,16 +101,16 @@ impl TreeWatch {
         mem::take(&mut self.shared.lock().reports)
     }
 
-    /// Passes the reports to `look` without removing them.
-    pub fn with_reports(&self, look: impl FnOnce(&Reports)) {
-        look(&self.shared.lock().reports);
+    /// Passes the reports to `inspect` without removing them.
+    pub fn with_reports(&self, inspect: impl FnOnce(&Reports)) {
+        inspect(&self.shared.lock().reports);
     }
 }
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, PendingReports> {
         // No thread panics while holding the lock.
-        self.heard.lock().unwrap_or_else(PoisonError::into_inner)
+        self.pending.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn handle_event(&self, event: WatchEvent) {

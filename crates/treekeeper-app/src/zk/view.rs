@@ -70,15 +70,16 @@ pub async fn children_after(
     let first = names.partition_point(|name| name.as_str() <= after);
     let shown: Vec<String> = names.into_iter().skip(first).take(shown_max).collect();
     let has_more = first + shown.len() < total;
-    let look = async |name: String| {
+
+    let stat_child = async |name: String| {
         let child = path.join(&name);
         let presence = session.presence(child.as_str()).await?;
         let stat = presence.stat().map(|stat| stat_of(&stat));
         Ok::<_, ZkError>((presence != Presence::Absent).then_some((name, stat)))
     };
-    let looks = shown.into_iter().map(look);
+    let requests = shown.into_iter().map(stat_child);
     // Children that were deleted meanwhile are skipped.
-    let shown = stream::iter(looks).buffered(IN_FLIGHT_MAX);
+    let shown = stream::iter(requests).buffered(IN_FLIGHT_MAX);
     Ok(Children {
         shown: shown
             .try_filter_map(async |found| Ok(found))

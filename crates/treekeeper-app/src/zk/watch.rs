@@ -79,10 +79,12 @@ impl ClusterWatches {
             let listener = move |event| listen(&event, &shared, &watched);
             watches.push(session.watch_subtree(path.as_str(), listener).await?);
         }
+
         let mut trees = TreeWatch::default();
         trees
             .add(session, &roots.iter().cloned().collect::<Vec<_>>())
             .await?;
+
         Ok(ClusterWatches {
             session: session.id(),
             roots,
@@ -146,12 +148,18 @@ fn listen(event: &WatchEvent, shared: &Shared, watched: &WatchSubject) {
         }
         (WatchEvent::Restored, _) => {
             shared.is_interrupted.store(false, Ordering::Relaxed);
-            shared.note(|changes| (changes.coordination, changes.everything) = (true, true));
+            shared.note(|changes| {
+                changes.coordination = true;
+                changes.everything = true;
+            });
         }
         // Another session is needed, and with it another candidate.
         (WatchEvent::Ended, _) => {
             shared.is_interrupted.store(true, Ordering::Relaxed);
-            shared.note(|changes| (changes.coordination, changes.everything) = (true, true));
+            shared.note(|changes| {
+                changes.coordination = true;
+                changes.everything = true;
+            });
         }
         (WatchEvent::Node(..), WatchSubject::Hosts) => shared.note(|changes| changes.hosts = true),
         (WatchEvent::Node(kind, path), WatchSubject::Own(aborts)) => {

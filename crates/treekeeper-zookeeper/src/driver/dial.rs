@@ -49,9 +49,9 @@ pub(super) struct Round {
     /// The index of the server to try first.
     pub first: usize,
     /// How long one name or one address may take.
-    pub patience: Duration,
+    pub attempt_timeout: Duration,
     /// How long a handshake that resumes a session may take.
-    pub handshake_patience: Duration,
+    pub handshake_timeout: Duration,
     /// Held during a handshake that resumes a session; `None` for a new session.
     pub turn: Option<Mutex<()>>,
 }
@@ -63,7 +63,7 @@ impl Round {
     }
 
     async fn server(&self, server: usize) -> Result<EstablishedConnection, DialError> {
-        let resolved = timeout(self.patience, lookup_host(&self.options.servers[server])).await;
+        let resolved = timeout(self.attempt_timeout, lookup_host(&self.options.servers[server])).await;
         let addresses: Vec<SocketAddr> = resolved
             .map_err(|_| DialError::Silence)?
             .map_err(unreachable)?
@@ -72,24 +72,28 @@ impl Round {
         race(attempts).await
     }
 
+    /// Connects to one address of a server, and exchanges the handshake.
     async fn address(&self, server: usize, address: SocketAddr) -> Result<EstablishedConnection, DialError> {
         let host = host(&self.options.servers[server]);
         let began = Instant::now();
-        let connected = timeout(self.patience, self.connect(host, address)).await;
+        let connected = timeout(self.attempt_timeout, self.connect(host, address)).await;
         let mut stream = connected.map_err(|_| DialError::Silence)??;
-        let patience = self.patience.saturating_sub(began.elapsed());
-        let (turn, patience) = match &self.turn {
+
+        let remaining = self.attempt_timeout.saturating_sub(began.elapsed());
+        let (turn, handshake_timeout) = match &self.turn {
             // One silent server must leave time for the others.
-            Some(turn) => (Some(turn.lock().await), self.handshake_patience),
-            None => (None, patience),
+            Some(turn) => (Some(turn.lock().await), self.handshake_timeout),
+            None => (None, remaining),
         };
-        let message = timeout(patience, exchange(&mut stream, &self.handshake)).await;
+        let message = timeout(handshake_timeout, exchange(&mut stream, &self.handshake)).await;
         let message = message.map_err(|_| DialError::Silence)?;
         let message = message.map_err(|error| tls::failure(&error, host))?;
+
         if message.starts_with(&TRY_ANOTHER_SERVER.to_be_bytes()) {
             return Err(DialError::NoLeader);
         }
         let greeting = client::decode_connected(&message).map_err(|_| DialError::NotZooKeeper)?;
+
         // The session is here now, so no other attempt of this round may move it.
         std::mem::forget(turn);
         Ok(EstablishedConnection {

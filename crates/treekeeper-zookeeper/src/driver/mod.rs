@@ -93,12 +93,14 @@ pub(crate) fn spawn(options: Options) -> (mpsc::UnboundedSender<Command>, watch:
 }
 
 impl Driver {
+    /// Connects and reconnects, starting with the next server each time, until the session ends.
     async fn run(mut self) {
         // Clients spread over the servers, and do not all come back at the same moment.
         let random = uuid::Uuid::new_v4().into_bytes();
         let mut next = usize::from(random[0]);
         let jitter = 0.5 + f64::from(random[1]) / 512.0;
         let mut pause = Duration::ZERO;
+
         while !self.session.has_ended() {
             let connections = self.status.borrow().connections;
             if let Some(greeted) = self.dial(next, pause.mul_f64(jitter)).await {
@@ -106,6 +108,8 @@ impl Driver {
                 self.run_connection(greeted).await;
             }
             next += 1;
+
+            // Back off, but keep the pause short enough for several rounds before the session expires.
             let was_connected = self.status.borrow().connections > connections;
             let longest = PAUSE_MAX.min(self.session.timeout() / 10);
             pause = if was_connected {
@@ -113,6 +117,7 @@ impl Driver {
             } else {
                 (pause * 2).min(longest).max(PAUSE_MIN)
             };
+
             if self.commands.is_none() && !was_connected {
                 // The servers expire a session that cannot be closed.
                 self.session.end(End::Closed);
@@ -124,21 +129,25 @@ impl Driver {
     /// Runs one round of attempts after a pause, while it takes commands and watches for expiry.
     async fn dial(&mut self, first: usize, pause: Duration) -> Option<EstablishedConnection> {
         let is_first = self.status.borrow().connections == 0;
-        let patience = self.session.timeout() / if is_first { 1 } else { 3 };
+        // A reconnect must leave time for further attempts before the session expires.
+        let attempt_timeout = self.session.timeout() / if is_first { 1 } else { 3 };
         let servers = u32::try_from(self.options.servers.len()).unwrap_or(u32::MAX);
         let time = if is_first {
-            self.options.connect_timeout.min(patience)
+            self.options.connect_timeout.min(attempt_timeout)
         } else {
             self.session.timeout()
         };
         let round = Round {
-            handshake_patience: (time / servers.max(1)).min(patience).max(ATTEMPT_TIMEOUT_MIN),
+            handshake_timeout: (time / servers.max(1))
+                .min(attempt_timeout)
+                .max(ATTEMPT_TIMEOUT_MIN),
             turn: self.session.key().map(|_| Mutex::new(())),
             options: Arc::clone(&self.options),
             handshake: self.session.handshake(),
             first,
-            patience: patience.max(ATTEMPT_TIMEOUT_MIN),
+            attempt_timeout: attempt_timeout.max(ATTEMPT_TIMEOUT_MIN),
         };
+
         let mut attempts = pin!(async {
             if !pause.is_zero() {
                 sleep(pause).await;
@@ -171,9 +180,12 @@ impl Driver {
         let (mut reader, writer) = tokio::io::split(greeted.stream);
         let mut input = Vec::new();
         let mut output = Outgoing::new(writer);
+
+        // Requests whose callers have stopped waiting must not be sent on the new connection.
         self.session.abandon(Replier::is_closed);
         self.session
             .greeted(&greeted.greeting, greeted.is_read_only, self.origin.elapsed());
+
         loop {
             while let Some(challenge) = self.dispatch_outputs() {
                 login = self.step(login, challenge).await;
@@ -181,6 +193,7 @@ impl Driver {
             if !self.session.has_connection() {
                 break;
             }
+
             output.refill(|| self.session.take_outgoing());
             input.reserve(if input.is_empty() { 1024 } else { READ_BYTES });
             let deadline = self.session.deadline().map(|deadline| self.origin + deadline);
@@ -199,6 +212,8 @@ impl Driver {
                 () = until(deadline) => self.session.tick(self.origin.elapsed()),
             }
         }
+
+        // A session that has ended may still have to send its close request.
         output.refill(|| self.session.take_outgoing());
         if self.session.has_ended() && !output.is_done() {
             let _ = timeout(CLOSE_TIMEOUT, output.finish()).await;
@@ -267,15 +282,15 @@ impl Driver {
             .borrow()
             .zxid
             .store(self.session.last_zxid(), Ordering::Relaxed);
+
         while let Some(output) = self.session.poll() {
             match output {
                 Output::Challenge(challenge) => return Some(challenge),
                 Output::Reply(replier, result) => drop(replier.send(result)),
                 Output::Event(id, event, is_last) => {
-                    self.listeners
-                        .get_mut(&id)
-                        .into_iter()
-                        .for_each(|listener| listener(event.clone()));
+                    if let Some(listener) = self.listeners.get_mut(&id) {
+                        listener(event);
+                    }
                     if is_last {
                         self.listeners.remove(&id);
                     }

@@ -17,7 +17,7 @@ pub struct DigestMd5 {
 struct DigestLogin {
     credentials: DigestMd5,
     client_nonce: String,
-    stage: LoginStep,
+    step: LoginStep,
 }
 
 enum LoginStep {
@@ -32,12 +32,13 @@ impl Mechanism for DigestMd5 {
         Box::new(DigestLogin {
             credentials: self.clone(),
             client_nonce: uuid::Uuid::new_v4().simple().to_string(),
-            stage: LoginStep::Begin,
+            step: LoginStep::Begin,
         })
     }
 }
 
 impl Login for DigestLogin {
+    /// Advances the login: requests a challenge, answers it, and then verifies the server's proof.
     fn step(&mut self, challenge: &[u8]) -> Result<SaslStep, SaslError> {
         let directives = directives(&String::from_utf8_lossy(challenge));
         let find = |name: &str| {
@@ -45,9 +46,10 @@ impl Login for DigestLogin {
             found.map(|(_, value)| value.as_str())
         };
         let failed = |why: &str| SaslError::Failed(why.to_owned());
-        match &self.stage {
+
+        match &self.step {
             LoginStep::Begin => {
-                self.stage = LoginStep::Challenge;
+                self.step = LoginStep::Challenge;
                 Ok(SaslStep::Respond(Vec::new()))
             }
             LoginStep::Challenge => {
@@ -81,6 +83,7 @@ impl DigestLogin {
             let all = format!("{session_key:x}:{nonce}:00000001:{client_nonce}:auth:{request:x}");
             format!("{:x}", Md5::digest(all))
         };
+
         let [user, realm, nonce] =
             [user, realm, nonce].map(|text| text.replace('\\', "\\\\").replace('"', "\\\""));
         let response = format!(
@@ -88,7 +91,7 @@ impl DigestLogin {
              cnonce=\"{client_nonce}\",digest-uri=\"{URI}\",response={},qop=auth",
             digest("AUTHENTICATE")
         );
-        self.stage = LoginStep::Proof(digest(""));
+        self.step = LoginStep::Proof(digest(""));
         response.into_bytes()
     }
 }
@@ -110,7 +113,11 @@ fn directives(challenge: &str) -> Vec<(String, String)> {
             '\\' if is_quoted && !was_escaped => is_escaped = true,
             '"' if !was_escaped => is_quoted = !is_quoted,
             ',' if !is_quoted => parts.push(String::new()),
-            _ => parts.last_mut().into_iter().for_each(|part| part.push(character)),
+            _ => {
+                if let Some(part) = parts.last_mut() {
+                    part.push(character);
+                }
+            }
         }
     }
     let pairs = parts.iter().filter_map(|part| part.split_once('='));
@@ -132,7 +139,7 @@ mod tests {
                 password: password.to_owned(),
             },
             client_nonce: "ours".to_owned(),
-            stage: LoginStep::Begin,
+            step: LoginStep::Begin,
         };
         assert_eq!(login.step(b""), Ok(SaslStep::Respond(Vec::new())));
         let challenge = br#"realm="zk-sasl-md5",nonce="a,b=",charset=utf-8,algorithm=md5-sess"#;

@@ -145,11 +145,14 @@ fn reads(body: &[u8], operations: usize) -> Result<Reads, Malformed> {
         });
     }
     reads.data.shrink_to_fit();
-    (reads.results.len() == operations)
-        .then_some(reads)
-        .ok_or(Malformed::Length)
+    if reads.results.len() != operations {
+        return Err(Malformed::Length);
+    }
+    Ok(reads)
 }
 
+/// Decodes the reply to a transaction: the zxid if it set any data, or the operation that failed.
+///
 /// In a transaction that was rolled back every operation has an error: 0 before the one that failed, and "runtime
 /// inconsistency" after it.
 fn transaction(body: &[u8], operations: usize) -> Result<Result<Option<i64>, MultiError>, Malformed> {
@@ -165,12 +168,14 @@ fn transaction(body: &[u8], operations: usize) -> Result<Result<Option<i64>, Mul
             MultiPart::Data(..) | MultiPart::Children(_) => return Err(Malformed::Number),
         }
     }
+
     if count != operations || ![0, operations].contains(&codes.len()) {
         return Err(Malformed::Length);
     }
     if codes.is_empty() {
         return Ok(Ok(zxid));
     }
+
     let is_cause = |code: &i32| ![0, ErrorCode::RuntimeInconsistency.code()].contains(code);
     let operation = codes.iter().position(is_cause).ok_or(Malformed::Number)?;
     Ok(Err(MultiError {

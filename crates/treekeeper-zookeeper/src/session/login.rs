@@ -119,7 +119,7 @@ impl<T> Session<T> {
         self.unavailable_since = None;
         self.was_rejected = false;
         self.connections += 1;
-        self.emit(self.watches.tell_persistent(&WatchEvent::Restored));
+        self.emit(self.watches.notify_persistent(&WatchEvent::Restored));
         let state = if self.is_read_only {
             State::ReadOnly
         } else {

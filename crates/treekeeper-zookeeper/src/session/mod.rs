@@ -76,7 +76,7 @@ pub struct Session<T> {
     is_closing: bool,
     last_xid: i32,
     /// The time of the last bytes from a server; `None` before the first greeting.
-    last_heard: Option<Duration>,
+    last_received: Option<Duration>,
     /// Since when the SASL mechanism has been unable to log in.
     unavailable_since: Option<Duration>,
     last_sent: Duration,
@@ -130,7 +130,7 @@ impl<T> Session<T> {
             is_read_only: false,
             is_closing: false,
             last_xid: 0,
-            last_heard: None,
+            last_received: None,
             unavailable_since: None,
             last_sent: Duration::ZERO,
             queued: VecDeque::new(),
@@ -184,19 +184,21 @@ impl<T> Session<T> {
         if self.phase != Phase::Disconnected {
             return;
         }
+
         // ClickHouse Keeper resumes no session, and opens a new one without saying so.
         let is_another = self.key.as_ref().is_some_and(|key| key.id != greeting.session.0);
-        let granted = u64::try_from(greeting.timeout).ok();
-        let Some(granted) = granted.filter(|granted| *granted > 0 && !is_another) else {
+        let granted = u64::try_from(greeting.timeout).unwrap_or(0);
+        if granted == 0 || is_another {
             return self.end(End::Expired);
-        };
+        }
+
         self.timeout = Duration::from_millis(granted);
         self.key = Some(SessionKey {
             id: greeting.session.0,
             password: greeting.password.to_vec(),
         });
         self.features.greeted(greeting);
-        self.last_heard = Some(now);
+        self.last_received = Some(now);
         self.last_sent = now;
         self.is_read_only = is_read_only;
         self.log_in(now);
@@ -222,8 +224,11 @@ impl<T> Session<T> {
             self.outputs
                 .push_back(Output::Reply(token, Err(Error::ConnectionLoss)));
         }
+
         // The next connection restores only the remaining watches, so a removal need not wait for it.
-        if let Some(path) = self.forget_watch(id).filter(|_| self.phase == Phase::Ready) {
+        if let Some(path) = self.forget_watch(id)
+            && self.phase == Phase::Ready
+        {
             let kind = WatchKind::Any;
             self.queued
                 .push_back((Call::new(&Request::RemoveWatches { path, kind }), None));
@@ -248,7 +253,7 @@ impl<T> Session<T> {
         self.outgoing.clear();
         // Notify the watches first: a caller that retries must not trust a cache that they keep current.
         if was_ready {
-            self.emit(self.watches.tell_persistent(&WatchEvent::Interrupted));
+            self.emit(self.watches.notify_persistent(&WatchEvent::Interrupted));
         }
         let was_closing = self
             .pending
@@ -265,19 +270,19 @@ impl<T> Session<T> {
 
     /// Returns when [`Session::tick`] has something to do.
     pub fn deadline(&self) -> Option<Duration> {
-        let heard = self.last_heard?;
+        let received = self.last_received?;
         match self.phase {
             Phase::Ended(_) => None,
-            Phase::Disconnected => Some(heard + self.timeout * 4 / 3),
-            Phase::Ready => Some((heard + self.timeout * 2 / 3).min(self.last_sent + self.timeout / 3)),
-            _ => Some(heard + self.timeout * 2 / 3),
+            Phase::Disconnected => Some(received + self.timeout * 4 / 3),
+            Phase::Ready => Some((received + self.timeout * 2 / 3).min(self.last_sent + self.timeout / 3)),
+            _ => Some(received + self.timeout * 2 / 3),
         }
     }
 
     /// Pings after a third of the timeout, gives up a silent connection after two thirds, which leaves time to try
     /// another server, and gives up the session after four thirds, when the servers have expired it.
     pub fn tick(&mut self, now: Duration) {
-        let Some(silence) = self.last_heard.map(|heard| now.saturating_sub(heard)) else {
+        let Some(silence) = self.last_received.map(|received| now.saturating_sub(received)) else {
             return;
         };
         if self.phase == Phase::Disconnected && silence >= self.timeout * 4 / 3 {
@@ -346,6 +351,7 @@ impl<T> Session<T> {
         is_other.then_some(Error::WatchConflict)
     }
 
+    /// Numbers a request, registers its watch, and appends it to the outgoing bytes.
     fn send(&mut self, mut call: Call, token: Option<T>, now: Duration) {
         // Negative numbers are those of events, pings and authentication.
         self.last_xid = self.last_xid.checked_add(1).unwrap_or(1);
@@ -353,14 +359,19 @@ impl<T> Session<T> {
         let operation = self.features.variant(call.operation);
         let code = operation.code();
         client::set_header(&mut call.frame, Header { xid, code });
+
         let watch = call.watch.map(|(id, path, kind)| {
-            if kind == Kind::Data && self.watches.mode_at(&path).is_some() {
-                // The last byte of a read asks for the watch, which would replace the persistent one.
-                call.frame.last_mut().into_iter().for_each(|flag| *flag = 0);
+            // The last byte of a read asks for the watch, which would replace the persistent one.
+            if kind == Kind::Data
+                && self.watches.mode_at(&path).is_some()
+                && let Some(flag) = call.frame.last_mut()
+            {
+                *flag = 0;
             }
             self.watches.add(id, path, kind);
             id
         });
+
         if self.outgoing.is_empty() {
             self.outgoing = call.frame;
         } else {

@@ -15,7 +15,7 @@ impl<T> Session<T> {
     pub fn receive(&mut self, input: &[u8], now: Duration) -> usize {
         // Part of a long reply is a sign of life too.
         if self.has_connection() {
-            self.last_heard = Some(now);
+            self.last_received = Some(now);
         }
         let mut rest = input;
         while self.has_connection() {
@@ -37,6 +37,7 @@ impl<T> Session<T> {
         self.lose_connection_at(oldest, Error::ReplyTooLong);
     }
 
+    /// Handles one message from the server; a malformed header or event ends the connection.
     fn frame(&mut self, message: &[u8], now: Duration) {
         let Ok((header, body)) = client::decode_reply_header(message) else {
             return self.disconnected();
@@ -44,12 +45,15 @@ impl<T> Session<T> {
         if self.phase != Phase::Ready {
             return self.login_reply(header, body, now);
         }
+
+        // These errors concern the session or the connection, whichever request they answer.
         match ErrorCode::from_code(header.error) {
             Some(ErrorCode::SessionExpired) => return self.end(End::Expired),
             Some(ErrorCode::AuthRequired) => return self.end(End::AuthRequired),
             Some(ErrorCode::SessionMoved | ErrorCode::ConnectionLoss) => return self.disconnected(),
             _ => {}
         }
+
         match header.xid {
             XID_PING => {}
             XID_EVENT => match client::decode_event(message) {
@@ -66,6 +70,7 @@ impl<T> Session<T> {
         }
     }
 
+    /// Completes the pending request that a reply answers.
     fn reply(&mut self, header: ReplyHeader, body: &[u8]) {
         let place = self.pending.iter().position(|pending| pending.xid == header.xid);
         // A server refuses an unknown request at once, ahead of earlier ones, and then closes the connection.
@@ -76,15 +81,18 @@ impl<T> Session<T> {
             let unknown = self.pending.remove(place);
             return self.lose_connection_at(unknown, Error::Server(ErrorCode::Unimplemented));
         }
-        let Some(pending) = place
-            .filter(|place| *place == 0)
-            .and_then(|_| self.pending.pop_front())
-        else {
+
+        // Any other reply must answer the oldest request.
+        if place != Some(0) {
+            return self.disconnected();
+        }
+        let Some(pending) = self.pending.pop_front() else {
             return self.disconnected();
         };
         if pending.operation == Operation::CloseSession {
             return self.end(End::Closed);
         }
+
         self.last_zxid = self.last_zxid.max(header.zxid);
         let result = match header.error {
             0 => decode_answer(body, pending.operation, pending.operations).map_err(Error::from),

@@ -125,7 +125,7 @@ impl Table {
     }
 
     /// Returns `event` for every persistent watch. One-shot watches miss nothing: the server compares zxids.
-    pub(super) fn tell_persistent(&self, event: &WatchEvent) -> Vec<Fired> {
+    pub(super) fn notify_persistent(&self, event: &WatchEvent) -> Vec<Fired> {
         let persistent = self
             .by_path
             .values()
@@ -145,14 +145,18 @@ impl Table {
         let all = self.by_path.iter();
         let all = all.flat_map(|(path, watches)| watches.iter().map(move |watch| (path, watch)));
         let (persistent, once): (Vec<_>, Vec<_>) = all.partition(|(_, watch)| watch.mode().is_some());
+
         let mut requests = Vec::new();
+        // Start at the limit, so that the first watch opens a request.
         let mut bytes = RESTORE_BYTES_MAX;
         for (path, watch) in once.into_iter().chain(persistent) {
+            // Each path is encoded after its length, which takes four bytes.
             bytes += path.len() + 4;
             if bytes > RESTORE_BYTES_MAX {
                 requests.push(Watches::default());
                 bytes = path.len();
             }
+
             let last = requests.len() - 1;
             let request: &mut Watches = &mut requests[last];
             let list = match watch.kind {

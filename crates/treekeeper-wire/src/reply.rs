@@ -73,6 +73,7 @@ fn reply_frame(out: &mut Vec<u8>, xid: i32, zxid: i64, error: i32) -> Writer<'_>
     writer
 }
 
+/// Writes the body of a successful reply.
 fn write_response(writer: &mut Writer<'_>, operation: i32, response: &Response) {
     match response {
         // Of the operations without a result, this one alone has an error code as its body.
@@ -114,7 +115,7 @@ fn write_multi(writer: &mut Writer<'_>, results: &[MultiResult]) {
             MultiResult::Error(error) => error.map_or(0, ErrorCode::code),
             _ => 0,
         };
-        write_multi_header(writer, multi_type(result), false, error);
+        write_multi_header(writer, multi_type(result), error);
         match result {
             MultiResult::Path(path) => writer.text(path),
             MultiResult::Created(path, stat) => {
@@ -131,13 +132,21 @@ fn write_multi(writer: &mut Writer<'_>, results: &[MultiResult]) {
             MultiResult::Error(_) => writer.int(error),
         }
     }
-    write_multi_header(writer, MULTI_ERROR, true, -1);
+
+    write_multi_end(writer);
 }
 
-fn write_multi_header(writer: &mut Writer<'_>, kind: i32, done: bool, error: i32) {
+fn write_multi_header(writer: &mut Writer<'_>, kind: i32, error: i32) {
     writer.int(kind);
-    writer.bool(done);
+    writer.bool(false);
     writer.int(error);
+}
+
+/// Writes the header that ends a multi: the only one whose `done` flag is set.
+fn write_multi_end(writer: &mut Writer<'_>) {
+    writer.int(MULTI_ERROR);
+    writer.bool(true);
+    writer.int(-1);
 }
 
 fn multi_type(result: &MultiResult) -> i32 {

@@ -77,6 +77,7 @@ pub fn decode_sasl(body: &[u8]) -> Result<&[u8], Malformed> {
     Reader::new(body).bytes()?.ok_or(Malformed::Null)
 }
 
+/// Reads the body of a request that only reads znodes.
 fn read(operation: Operation, reader: &mut Reader<'_>) -> Result<Request, Malformed> {
     if operation == Operation::GetEphemerals {
         let prefix = reader.text_or_empty()?;

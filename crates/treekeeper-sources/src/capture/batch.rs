@@ -90,16 +90,20 @@ impl Batch {
             let key = (file, part.start, part.end, self.accepted.len());
             let before = self.accepted.range(..&key).next_back();
             let after = self.accepted.range(&key..).next();
-            if before.is_some_and(|(it, _)| it.0 == key.0 && it.2 > part.start)
-                || after.is_some_and(|(it, _)| it.0 == key.0 && it.1 < part.end)
+            if before.is_some_and(|((file, _, end, _), _)| *file == key.0 && *end > part.start)
+                || after.is_some_and(|((file, start, ..), _)| *file == key.0 && *start < part.end)
                 || self.texts.get(&key.0).is_none_or(|text| text.has_mixed_line_ends)
             {
-                taken.iter().for_each(|key| drop(self.accepted.remove(key)));
+                for key in &taken {
+                    self.accepted.remove(key);
+                }
                 return None;
             }
+
             self.accepted.insert(key.clone(), with);
             taken.push(key);
         }
+
         Some(taken.into_iter().map(|key| key.0).collect())
     }
 

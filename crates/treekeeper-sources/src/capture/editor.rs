@@ -101,26 +101,30 @@ impl<'a> Editor<'a> {
         let mut edited = self.edit(drifted, read_deployed);
         let mut spliced = Vec::new();
         if let Some(batch) = &mut self.batch {
-            batch.pending.retain(|_| edited.is_ok());
+            if edited.is_err() {
+                batch.pending.clear();
+            }
             match batch.accept() {
                 Some(files) => spliced = files,
                 None => edited = Err(Reason::NOT_IN_BATCH),
             }
         }
+
         let replaced = std::mem::take(&mut self.replaced);
         let path = drifted.path.clone();
         match edited {
             Ok(Some(data)) => self.znodes.insert(path.clone(), data),
             Ok(None) => self.znodes.remove(&path),
             Err(reason) => {
-                replaced
-                    .into_iter()
-                    .rev()
-                    .for_each(|(name, bytes)| self.write(&name, bytes));
+                // Undo the writes of the failed edit, the last one first.
+                for (name, bytes) in replaced.into_iter().rev() {
+                    self.write(&name, bytes);
+                }
                 self.replaced.clear();
                 return Err(reason);
             }
         };
+
         self.captured.insert(
             path,
             replaced
@@ -139,23 +143,26 @@ impl<'a> Editor<'a> {
         read_deployed: &mut ReadDeployed<'_>,
     ) -> Vec<&'d DriftedZnode> {
         self.batch = Some(self.propose_leaves(drift));
+
+        // A batch edits the unchanged text, so an edit that builds on its parent's or child's must wait.
         let mut created = BTreeSet::new();
         let mut emptied = BTreeSet::new();
         let mut rest = Vec::new();
-        for one in drift {
-            let parent = one.path.parent();
-            let must_wait = match one.live {
+        for drifted in drift {
+            let parent = drifted.path.parent();
+            let must_wait = match drifted.live {
                 Some(_) => parent.as_ref().is_some_and(|parent| created.contains(parent)),
-                None => emptied.contains(&one.path),
+                None => emptied.contains(&drifted.path),
             };
-            if must_wait || self.apply(one, read_deployed).is_err() {
-                rest.push(*one);
-            } else if one.live.is_none() {
+            if must_wait || self.apply(drifted, read_deployed).is_err() {
+                rest.push(*drifted);
+            } else if drifted.live.is_none() {
                 emptied.extend(parent);
-            } else if one.deployed.is_none() {
-                created.insert(one.path.clone());
+            } else if drifted.deployed.is_none() {
+                created.insert(drifted.path.clone());
             }
         }
+
         let batch = self.batch.take().unwrap_or_default();
         for (name, bytes) in batch.edited() {
             self.files.insert(name.clone(), bytes.into());
@@ -177,20 +184,24 @@ impl<'a> Editor<'a> {
         if is_same(ours.as_ref(), live.as_ref(), is_mounted) {
             return Ok(ours);
         }
+
+        // Tree files are merged property by property, so a local edit need not be a conflict.
         if let (false, Some(ours), Some(deployed), Some(live)) = (is_mounted, &ours, deployed, live) {
             return self
                 .change_in_tree_files(path, [ours, deployed, live], read_deployed)
                 .map(Some);
         }
+
+        // Any other edit replaces the whole znode, and must not overwrite a local change.
         let layout = layers.last().map(|declared| declared.mount.layout);
-        let both = ours
-            .as_ref()
-            .zip(deployed.as_ref())
-            .filter(|_| layout == Some(Layout::Files));
-        let is_checked_out = both.is_some_and(|(ours, deployed)| is_checkout(ours, deployed));
+        let is_checked_out = match (layout, &ours, deployed) {
+            (Some(Layout::Files), Some(ours), Some(deployed)) => is_checkout(ours, deployed),
+            _ => false,
+        };
         if !is_checked_out && !is_same(ours.as_ref(), deployed.as_ref(), is_mounted) {
             return Err(Reason::Conflict);
         }
+
         self.check_place(path, live.is_some(), &layers)?;
         match (layout, live) {
             (Some(Layout::Files), Some(live)) => self.write_mounted(path, live, &layers)?,
@@ -251,6 +262,7 @@ impl<'a> Editor<'a> {
         let Some(ours) = self.copy.files.get(name) else {
             return Ok(());
         };
+
         let deployed = read_deployed(name);
         let is_deployed = self
             .files
@@ -263,18 +275,23 @@ impl<'a> Editor<'a> {
                     .filter(|(line, count)| after.get(*line) < Some(count));
                 removed.all(|(line, _)| ours.get(line) <= deployed.get(line))
             });
-        is_deployed.then_some(()).ok_or(Reason::Conflict)
+        if is_deployed {
+            Ok(())
+        } else {
+            Err(Reason::Conflict)
+        }
     }
 
     /// Returns the tree that the files evaluate to, if it equals the intended tree.
     pub fn proved(&self) -> Result<DesiredTree, Reason> {
         let desired = self.copy.evaluate(&self.files).map_err(|found| {
-            let said = found.first().map(|it| it.said(&self.copy.rules.secret_names));
+            let message = found.first().map(|it| it.said(&self.copy.rules.secret_names));
             Reason::Inexpressible(format!(
                 "the files would be invalid: {}",
-                said.unwrap_or_default()
+                message.unwrap_or_default()
             ))
         })?;
+
         let found = znodes(&desired);
         let is_intended = |(path, data): (&ZnodePath, &SharedBytes)| {
             let intended = self.znodes.get(path);

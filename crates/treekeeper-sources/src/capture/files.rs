@@ -14,6 +14,7 @@ impl Editor<'_> {
         data: &SharedBytes,
         layers: &[&DeclaredMount],
     ) -> Result<(), Reason> {
+        // A znode that an export would leave out cannot be stored as a file.
         let (tree, _) = alone(path, data);
         if let Some(left_out) = export_files(&tree, tree.root(), &self.copy.rules.layer_limits)
             .left_out
@@ -21,8 +22,9 @@ impl Editor<'_> {
         {
             return Err(Reason::Inexpressible(left_out.reason));
         }
-        let has_file = |it: &&&DeclaredMount| self.file_with_data(it, path).is_some();
-        let has_directory = |it: &&&DeclaredMount| self.has_files(it, path);
+
+        let has_file = |layer: &&&DeclaredMount| self.file_with_data(layer, path).is_some();
+        let has_directory = |layer: &&&DeclaredMount| self.has_files(layer, path);
         let layer = layers
             .iter()
             .rfind(has_file)
@@ -30,12 +32,13 @@ impl Editor<'_> {
         let Some(declared) = layer.or(layers.last()) else {
             unreachable!("a mount has a layer")
         };
+
         let mount = &declared.mount;
         let mut name = place(&declared.mount, path);
         let is_directory = |name: &str| {
             let mut inside = below(&self.files, name)
-                .map(|it| it.0)
-                .chain(below(&self.copy.others, name).map(|it| it.0));
+                .map(|(path, _)| path)
+                .chain(below(&self.copy.others, name).map(|(path, _)| path));
             inside.any(|path| !path.is_empty())
         };
         if is_directory(&name) {
@@ -45,6 +48,7 @@ impl Editor<'_> {
         } else if declared.skips(mount.path_of(path).unwrap_or_default()) {
             return Err(Reason::because("its mount ignores files with this name"));
         }
+
         let above = std::iter::successors(path.parent(), ZnodePath::parent);
         for ancestor in above.take_while(|it| it.is_within(&mount.at)) {
             // A file becomes a directory. Even empty data override the data of an earlier layer.
@@ -60,6 +64,7 @@ impl Editor<'_> {
                 }
             }
         }
+
         self.write(&name, Some(data.clone()));
         Ok(())
     }
@@ -82,6 +87,7 @@ impl Editor<'_> {
                 self.check_hidden(read_deployed)?;
             }
         }
+
         for declared in layers.iter().filter(|declared| declared.mount.directory_files) {
             let marker = file_path::below(&place(&declared.mount, path), KEEP_FILE);
             if self.files.contains_key(&marker) {
@@ -118,9 +124,8 @@ impl Editor<'_> {
             .data_files()
             .iter()
             .map(|file| file_path::below(&name, file));
-        inside
-            .chain((!is_skipped).then(|| name.clone()))
-            .find(|name| self.files.contains_key(name))
+        let file = if is_skipped { None } else { Some(name.clone()) };
+        inside.chain(file).find(|name| self.files.contains_key(name))
     }
 
     /// Returns whether a layer has files for a znode or its descendants.

@@ -64,15 +64,16 @@ impl Editor<'_> {
     /// Returns a batch with the first edit that would be tried for each of these znodes that is a key.
     pub(super) fn propose_leaves(&self, drift: &[&DriftedZnode]) -> Batch {
         let mut by_mount: BTreeMap<&ZnodePath, Vec<&DriftedZnode>> = BTreeMap::new();
-        for one in drift {
+        for drifted in drift {
             if let Some(last) = self
-                .layers_at(&one.path)
+                .layers_at(&drifted.path)
                 .pop()
                 .filter(|it| it.mount.layout == Layout::Leaves)
             {
-                by_mount.entry(&last.mount.at).or_default().push(one);
+                by_mount.entry(&last.mount.at).or_default().push(drifted);
             }
         }
+
         let mut batch = Batch::default();
         for (at, drift) in by_mount {
             let mounts = self.layers_at(at).into_iter().rev().map(|it| &it.mount);
@@ -82,8 +83,9 @@ impl Editor<'_> {
                 .iter()
                 .map(|(mount, file)| (mount, file, Keys::new(file, mount)))
                 .collect();
-            for one in drift {
-                let edits = match one.live.as_deref().map(std::str::from_utf8) {
+
+            for drifted in drift {
+                let edits = match drifted.live.as_deref().map(std::str::from_utf8) {
                     Some(Ok(text)) => vec![Edit::Replace(text), Edit::Insert(text)],
                     Some(Err(_)) => Vec::new(),
                     None => vec![Edit::Remove],
@@ -92,12 +94,12 @@ impl Editor<'_> {
                     .into_iter()
                     .flat_map(|edit| layers.iter().map(move |layer| (edit, layer)));
                 let splice = tried.find_map(|(edit, (mount, file, keys))| {
-                    let edited = keys.edited(mount, &one.path, edit).into_iter().next()?;
+                    let edited = keys.edited(mount, &drifted.path, edit).into_iter().next()?;
                     Some(Splice::between(&mount.from, &file.text, &edited))
                 });
-                batch
-                    .leaves
-                    .extend(splice.map(|splice| (one.path.clone(), splice)));
+                if let Some(splice) = splice {
+                    batch.leaves.insert(drifted.path.clone(), splice);
+                }
             }
         }
         batch
@@ -123,6 +125,7 @@ impl Editor<'_> {
         let files = self.files_of(layers);
         let mut wanted = self.copy.znodes_of(layers, &files).unwrap_or_default();
         wanted.insert(path.clone(), data.clone());
+
         for edit in [
             Edit::Replace(text),
             Edit::Insert(text),
@@ -154,6 +157,7 @@ impl Editor<'_> {
             znodes
         };
         let wanted = without(self.copy.znodes_of(layers, &self.files).unwrap_or_default());
+
         for number in 0..DEFINITIONS_MAX {
             let files = self.files_of(layers);
             let all = layers
@@ -161,6 +165,8 @@ impl Editor<'_> {
                 .rev()
                 .flat_map(|it| proposals(&files, it, path, Edit::Remove));
             let all: Vec<(&DeclaredMount, Files)> = all.collect();
+
+            // Prefer the edit that removes the znode; otherwise, uncover the next overridden definition.
             let last = all
                 .iter()
                 .find(|(_, files)| self.is_result(layers, files, &wanted));
@@ -172,6 +178,7 @@ impl Editor<'_> {
             let Some((declared, edited)) = last.or_else(|| all.iter().find(uncovers_another)) else {
                 break;
             };
+
             self.take(declared, edited);
             if number > 0 {
                 self.check_hidden(read_deployed)?;

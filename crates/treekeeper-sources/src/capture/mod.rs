@@ -58,9 +58,10 @@ pub fn capture(
     read_deployed: &mut dyn FnMut(&str) -> SharedBytes,
 ) -> Result<Capture, Vec<Diagnostic>> {
     let before = copy.evaluate(&copy.files)?;
+
     // A new child would turn an encrypted file into a directory.
-    let is_secret = |it: &&DriftedZnode| {
-        iter::successors(Some(it.path.clone()), ZnodePath::parent)
+    let is_secret = |drifted: &&DriftedZnode| {
+        iter::successors(Some(drifted.path.clone()), ZnodePath::parent)
             .take(2)
             .any(|path| copy.secret.has(&path))
     };
@@ -70,6 +71,7 @@ pub fn capture(
         .iter()
         .map(|it| (it.path.clone(), Reason::Encrypted))
         .collect();
+
     // Each round but the last leaves out at least one more znode.
     loop {
         let mut search = Search {
@@ -80,19 +82,22 @@ pub fn capture(
             read_deployed: &mut *read_deployed,
         };
         search.run(wanted.clone());
+
+        // Leave out the changes that violate a validation rule, and start again without them.
         let count = wanted.len();
-        for found in copy
+        for violation in copy
             .checks
             .violations(&search.desired, Some(&before), &copy.rules.secret_names)
         {
             // A znode that has not drifted breaks a rule by losing its children.
-            let has_drifted = drift.iter().any(|it| it.path == found.path);
-            let is_cause = |it: &mut &DriftedZnode| {
-                it.path == found.path || (!has_drifted && it.path.is_within(&found.path))
+            let has_drifted = drift.iter().any(|it| it.path == violation.path);
+            let is_cause = |drifted: &mut &DriftedZnode| {
+                drifted.path == violation.path || (!has_drifted && drifted.path.is_within(&violation.path))
             };
             let causes = wanted.extract_if(.., is_cause);
-            invalid.extend(causes.map(|it| (it.path.clone(), Reason::Invalid(found.message.clone()))));
+            invalid.extend(causes.map(|it| (it.path.clone(), Reason::Invalid(violation.message.clone()))));
         }
+
         if wanted.len() == count {
             invalid.append(&mut search.skipped);
             let files = search.editor.edited_files();
@@ -115,9 +120,9 @@ pub fn relative_to_working_copy(
     drift: &[DriftedZnode],
 ) -> Result<Vec<DriftedZnode>, Vec<Diagnostic>> {
     let ours = working_copy::znodes(&copy.evaluate(&copy.files)?);
-    let over = |it: &DriftedZnode| DriftedZnode {
-        deployed: ours.get(&it.path).cloned(),
-        ..it.clone()
+    let over = |drifted: &DriftedZnode| DriftedZnode {
+        deployed: ours.get(&drifted.path).cloned(),
+        ..drifted.clone()
     };
     Ok(drift.iter().map(over).collect())
 }
@@ -129,7 +134,7 @@ fn sort(drift: &mut [&DriftedZnode]) {
         let parts = name.split('[').map(|part| (part.find(']'), part.to_owned()));
         parts.collect::<Vec<_>>()
     };
-    let rank = |it: &DriftedZnode| (it.deployed.is_none(), it.live.is_none());
+    let rank = |drifted: &DriftedZnode| (drifted.deployed.is_none(), drifted.live.is_none());
     drift.sort_by_cached_key(|it| (rank(it), it.path.names().map(name).collect::<Vec<_>>()));
     for run in drift.chunk_by_mut(|one, other| rank(one) == rank(other)) {
         if run[0].live.is_none() {
@@ -185,14 +190,15 @@ impl Search<'_, '_> {
     fn take(&mut self, drift: &[&DriftedZnode]) {
         let mut editor = self.editor.clone();
         let mut failed = Vec::new();
-        for one in drift {
-            if let Err(reason) = editor.apply(one, self.read_deployed) {
-                failed.push((one.path.clone(), reason));
+        for drifted in drift {
+            if let Err(reason) = editor.apply(drifted, self.read_deployed) {
+                failed.push((drifted.path.clone(), reason));
             }
         }
         if failed.len() == drift.len() {
             return self.skipped.extend(failed);
         }
+
         self.evaluations += 1;
         match editor.proved() {
             Ok(desired) => {

@@ -26,6 +26,7 @@ pub fn files_with_secrets(
         ..rules.parse_limits.clone()
     };
     let (tree, _) = treefile::parse_with(Arc::new(file), &limits, values);
+
     let source = &tree.source;
     let file_of = |property: &FileProperty| {
         let line = source.bytes[property.at as usize..]
@@ -37,22 +38,24 @@ pub fn files_with_secrets(
             |it| file_path::below(treefile::directory_of(&source.name), &it),
         )
     };
+
     let mut found = BTreeSet::new();
     let mut waiting = vec![(0, above.clone())];
     while let Some((node, path)) = waiting.pop() {
         let node = &tree.nodes[node];
         let mut by_file: BTreeMap<String, Vec<_>> = BTreeMap::new();
-        for it in &node.properties {
+        for property in &node.properties {
             by_file
-                .entry(file_of(it))
+                .entry(file_of(property))
                 .or_default()
-                .push((it.key.clone(), it.value.clone()));
+                .push((property.key.clone(), property.value.clone()));
         }
         by_file.retain(|_, entries| {
             let data = encode(&Properties::from_entries(std::mem::take(entries))).unwrap_or_default();
             has_secrets(&path, &data, &rules.secret_names)
         });
         found.extend(by_file.into_keys());
+
         let child = |child: usize| {
             (
                 child,
@@ -93,6 +96,7 @@ pub(super) fn of_edited(
             found.extend(files_with_secrets(file, &ZnodePath::root(), &values, &copy.rules));
         }
     }
+
     for declared in &copy.mounts {
         let mount = &declared.mount;
         for (name, data) in super::working_copy::below(edited, &mount.from) {
@@ -109,9 +113,12 @@ pub(super) fn of_edited(
                         || !secrets_in(&String::from_utf8_lossy(data), names).is_empty()
                 }
             };
-            found.extend(is_secret.then(|| mount.file_of(name)));
+            if is_secret {
+                found.insert(mount.file_of(name));
+            }
         }
     }
+
     found.retain(|name| edited.contains_key(name));
     found
 }

@@ -17,8 +17,14 @@ pub(super) struct TextFile {
     mark: Vec<u8>,
     /// The encoder of a code unit, if the file is UTF-16.
     utf16: Option<fn(u16) -> [u8; 2]>,
-    /// Each line's content and end, as the file has them.
-    lines: Vec<(Vec<u8>, Vec<u8>)>,
+    lines: Vec<Line>,
+}
+
+/// A line as the file has it.
+struct Line {
+    content: Vec<u8>,
+    /// Empty if the file ends without a line break.
+    end: Vec<u8>,
 }
 
 impl TextFile {
@@ -32,6 +38,7 @@ impl TextFile {
         };
         let bytes = utf16.as_ref().map_or(bytes, String::as_bytes);
         let content = &bytes[text_file::text_start(bytes)..];
+
         let mut lines = Vec::new();
         let mut rest = content;
         while !rest.is_empty() {
@@ -41,18 +48,24 @@ impl TextFile {
             } else {
                 after.len().min(1)
             });
-            lines.push((line.to_vec(), end.to_vec()));
+            lines.push(Line {
+                content: line.to_vec(),
+                end: end.to_vec(),
+            });
             rest = after;
         }
+
         let plain: Vec<u8> = lines
             .iter()
-            .flat_map(|(line, _)| line.iter().chain(b"\n"))
+            .flat_map(|line| line.content.iter().chain(b"\n"))
             .copied()
             .collect();
         let text = String::from_utf8(plain);
         TextFile {
             is_latin1: text.is_err(),
-            has_mixed_line_ends: lines.iter().any(|(_, end)| !end.is_empty() && *end != lines[0].1),
+            has_mixed_line_ends: lines
+                .iter()
+                .any(|line| !line.end.is_empty() && line.end != lines[0].end),
             text: text.unwrap_or_else(|error| latin1(error.as_bytes())),
             mark: bytes[..bytes.len() - content.len()].to_vec(),
             utf16: utf16.is_some().then_some(unit),
@@ -67,22 +80,27 @@ impl TextFile {
         let before = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
         let after = old[before..].iter().rev().zip(new[before..].iter().rev());
         let after = after.take_while(|(old, new)| old == new).count();
+
+        // Changed lines take the line end that the file uses at that place.
         let near = self
             .lines
             .iter()
             .take(before + 1)
-            .rfind(|(_, end)| !end.is_empty());
-        let usual = near.map_or(&b"\n"[..], |(_, end)| end);
+            .rfind(|line| !line.end.is_empty());
+        let usual = near.map_or(&b"\n"[..], |line| &line.end[..]);
         let changed: Vec<Vec<u8>> = new[before..new.len() - after]
             .iter()
             .map(|it| self.encoded(it))
             .collect();
+
         let lines = self.lines[..before].iter().map(parts);
         let lines = lines.chain(changed.iter().map(|line| (&line[..], usual)));
         let mut lines = lines
             .chain(self.lines[old.len() - after..].iter().map(parts))
             .peekable();
-        let is_open = self.lines.last().is_some_and(|(_, end)| end.is_empty());
+
+        // A file without a final line break stays without one.
+        let is_open = self.lines.last().is_some_and(|line| line.end.is_empty());
         let mut bytes = self.mark.to_vec();
         while let Some((line, end)) = lines.next() {
             bytes.extend_from_slice(line);
@@ -90,6 +108,7 @@ impl TextFile {
                 bytes.extend_from_slice(if end.is_empty() { usual } else { end });
             }
         }
+
         let Some(unit) = self.utf16 else {
             return bytes;
         };
@@ -110,8 +129,8 @@ impl TextFile {
     }
 }
 
-fn parts((line, end): &(Vec<u8>, Vec<u8>)) -> (&[u8], &[u8]) {
-    (line, end)
+fn parts(line: &Line) -> (&[u8], &[u8]) {
+    (&line.content, &line.end)
 }
 
 /// Returns a text with a part replaced.

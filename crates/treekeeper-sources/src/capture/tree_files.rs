@@ -30,6 +30,8 @@ impl Editor<'_> {
     ) -> Result<SharedBytes, Reason> {
         let found = self.origins(path).ok_or(Reason::Conflict)?;
         let mut spelled = self.spelled(path, live)?;
+
+        // Data that is one text cannot be merged by property, so it is replaced as a whole.
         let text = found
             .properties
             .first()
@@ -52,6 +54,7 @@ impl Editor<'_> {
         } else {
             merged([ours, deployed, live].map(|data| decode(data).into_properties()))?
         };
+
         for key in keys {
             match spelled.iter().find(|it| it.key == key) {
                 Some(property) => self.set_property(path, property)?,
@@ -133,11 +136,10 @@ impl Editor<'_> {
             };
             self.edit_lines_at(&property.origin, edit::remove_property);
             if self.batch.is_some() {
-                return property
-                    .overridden
-                    .is_empty()
-                    .then_some(())
-                    .ok_or(Reason::NOT_IN_BATCH);
+                if !property.overridden.is_empty() {
+                    return Err(Reason::NOT_IN_BATCH);
+                }
+                return Ok(());
             }
             if number > 0 {
                 self.check_hidden(read_deployed)?;
@@ -218,14 +220,14 @@ impl Editor<'_> {
         let text = self.exported(path, data)?;
         let node = self.parsed("export.zk", text.clone()).nodes.pop();
         let properties = node.map(|node| node.properties).unwrap_or_default().into_iter();
-        let spelled = properties.map(|it| {
-            if edit::is_node(&text, it.at as usize) {
-                spell(it.key, it.value)
+        let spelled = properties.map(|property| {
+            if edit::is_node(&text, property.at as usize) {
+                spell(property.key, property.value)
             } else {
                 PropertyStatement {
-                    statement: edit::statement_at(&text, it.at as usize).to_owned(),
-                    key: it.key,
-                    value: it.value,
+                    statement: edit::statement_at(&text, property.at as usize).to_owned(),
+                    key: property.key,
+                    value: property.value,
                 }
             }
         });

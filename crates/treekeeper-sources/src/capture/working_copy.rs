@@ -47,6 +47,7 @@ impl WorkingCopy {
         Some(znodes(&desired))
     }
 
+    /// Adds the mounts to a desired tree, selecting their files as a sync does.
     fn mount<'a>(
         &self,
         desired: DesiredTree,
@@ -59,6 +60,7 @@ impl WorkingCopy {
             let regular = below(files, from).map(|(path, data)| (path, Kind::File, data.clone()));
             let others = below(&self.others, from).map(|(path, kind)| (path, *kind, SharedBytes::default()));
             let all: Vec<_> = regular.chain(others).collect();
+
             let listed = all.iter().map(|(path, kind, data)| MountEntry {
                 path: path.as_bytes(),
                 kind: *kind,
@@ -75,6 +77,7 @@ impl WorkingCopy {
             };
             Ok((declared.clone(), chosen.into_iter().map(file).collect()))
         };
+
         let mounts = mounts.map(with_files).collect::<Result<_, Vec<Diagnostic>>>()?;
         Ok(layer::mount(desired, mounts, limits)?.0)
     }

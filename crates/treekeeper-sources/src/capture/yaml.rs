@@ -157,10 +157,12 @@ impl<'a> Keys<'a> {
             node,
             rest: key,
         };
+
         let mut waiting: Vec<_> = self.documents.iter().map(top).collect();
         let mut found: Vec<_> = Vec::new();
         while let Some(place) = waiting.pop() {
             for (index, entry) in entries(place.node).iter().enumerate() {
+                // Rule out most keys without allocating; a dot in a key may stand for the separator.
                 let is_other = |name: &str| {
                     let differs = |(ours, wanted): (u8, u8)| ours != wanted && ours != b'.';
                     name.bytes().zip(place.rest.bytes()).any(differs)
@@ -168,6 +170,7 @@ impl<'a> Keys<'a> {
                 if entry.key_text().is_some_and(is_other) {
                     continue;
                 }
+
                 let name = entry
                     .key_text()
                     .map_or_else(|| format!("[{index}]"), str::to_owned);
@@ -183,11 +186,13 @@ impl<'a> Keys<'a> {
                         rest.strip_prefix(self.separator)
                     }
                 });
-                waiting.extend(rest.map(|rest| Place {
-                    chain: [&place.chain[..], &[(place.node, index)]].concat(),
-                    node: &entry.value,
-                    rest,
-                }));
+                if let Some(rest) = rest {
+                    waiting.push(Place {
+                        chain: [&place.chain[..], &[(place.node, index)]].concat(),
+                        node: &entry.value,
+                        rest,
+                    });
+                }
             }
             found.push(place);
         }
@@ -230,9 +235,12 @@ impl<'a> Keys<'a> {
         let is_printable = value
             .chars()
             .all(|it| it == '\n' || !(it.is_control() || unprintable(it)));
-        let entry = place
-            .entry()
-            .filter(|_| value.contains('\n') && is_printable && !self.is_flow(place))?;
+        let entry = place.entry()?;
+        if !value.contains('\n') || !is_printable || self.is_flow(place) {
+            return None;
+        }
+
+        // Keep the indentation of the old value, if it had several lines.
         let old = self.text[place.node.span.clone()]
             .lines()
             .skip(1)
@@ -240,6 +248,7 @@ impl<'a> Keys<'a> {
         let width = old.map_or(self.column(entry.start) + self.indent(), |it| {
             it.len() - it.trim_start().len()
         });
+
         let header = if value.ends_with('\n') { "|" } else { "|-" };
         let line = |line: &str| {
             format!(
@@ -256,13 +265,11 @@ impl<'a> Keys<'a> {
 
     /// Returns the comment after the `|` or `>` of a block scalar, with the blanks before it.
     fn header_comment(&self, node: &OutlineNode) -> &str {
-        let header = self.text[node.span.clone()]
-            .lines()
-            .next()
-            .filter(|_| is_block_scalar(node));
-        header
-            .and_then(|it| it.find(' ').map(|at| &it[at..]))
-            .unwrap_or_default()
+        let header = self.text[node.span.clone()].lines().next();
+        match header {
+            Some(header) if is_block_scalar(node) => header.find(' ').map_or("", |at| &header[at..]),
+            _ => "",
+        }
     }
 
     /// Adds an entry after the last entry of a collection, with the same layout.
@@ -275,6 +282,7 @@ impl<'a> Keys<'a> {
     ) -> Option<String> {
         let (last, end) = collection.entries.last().map(|it| (it, it.value.span.end))?;
         let column = self.column(last.start);
+
         let (at, entry) = if collection.is_flow {
             let start = line_start(self.text, last.start);
             let gap = if start > node.span.start {
@@ -285,8 +293,9 @@ impl<'a> Keys<'a> {
             let gap = if gap.trim().is_empty() { gap } else { " " };
             // A comment after the last entry stays with it.
             let line_end = next_line(self.text, end) - 1;
-            let comment = Some(&self.text[end..line_end]).filter(|it| it.trim_start().starts_with('#'));
-            let comment = comment.filter(|_| gap != " ").unwrap_or_default();
+            let rest = &self.text[end..line_end];
+            let has_comment = gap != " " && rest.trim_start().starts_with('#');
+            let comment = if has_comment { rest } else { "" };
             (
                 end..end + comment.len(),
                 format!(",{comment}{gap}{}", self.flow(steps, scalar)),
@@ -317,6 +326,7 @@ impl<'a> Keys<'a> {
             Kind::Alias => return None,
             _ => None,
         };
+
         if self.is_flow(place) {
             let entries: Vec<String> = own.into_iter().chain([self.flow(steps, scalar)]).collect();
             let gap = if span.is_empty() { " " } else { "" };
@@ -326,6 +336,7 @@ impl<'a> Keys<'a> {
                 &format!("{gap}{}", bracketed(steps, &entries.join(", "))),
             ));
         }
+
         let start = self.text[..span.start].trim_end_matches(' ').len();
         let comment = &self.text[span.end..next_line(self.text, span.end) - 1];
         let column = self.column(entry.start) + if entry.key.is_some() { self.indent() } else { 2 };
@@ -441,10 +452,10 @@ impl<'a> Keys<'a> {
     /// Returns how far the file indents a level.
     fn indent(&self) -> usize {
         let outer = self.documents.iter().flat_map(entries);
-        let mut maps = outer.filter(|it| matches!(&it.value.kind, Kind::Map(map) if !map.is_flow));
-        let width = maps.next().and_then(|it| {
-            self.column(it.value.span.start)
-                .checked_sub(self.column(it.start))
+        let mut maps = outer.filter(|entry| matches!(&entry.value.kind, Kind::Map(map) if !map.is_flow));
+        let width = maps.next().and_then(|entry| {
+            self.column(entry.value.span.start)
+                .checked_sub(self.column(entry.start))
         });
         width.filter(|width| *width > 0).unwrap_or(INDENT)
     }
@@ -488,11 +499,11 @@ fn bracketed(steps: &[PathSegment<'_>], entries: &str) -> String {
 
 /// Returns a string that JSON and YAML read alike.
 fn quoted(text: &str) -> String {
-    let escape = |it: char| {
-        if it.is_control() || (unprintable(it) && it <= '\u{ffff}') {
-            format!("\\u{:04x}", u32::from(it))
+    let escape = |character: char| {
+        if character.is_control() || (unprintable(character) && character <= '\u{ffff}') {
+            format!("\\u{:04x}", u32::from(character))
         } else {
-            it.to_string()
+            character.to_string()
         }
     };
     Value::from(text).to_string().chars().map(escape).collect()

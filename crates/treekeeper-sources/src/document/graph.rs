@@ -66,9 +66,18 @@ struct Size {
     depth: usize,
 }
 
+/// The kind of a node that has children.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum CollectionKind {
+    /// Keys with their values.
+    Map,
+    /// Items in order.
+    List,
+}
+
 /// A map or a list that is still open.
 struct Open {
-    is_map: bool,
+    kind: CollectionKind,
     /// The items, or keys and values in turn.
     children: Vec<usize>,
     anchor: usize,
@@ -147,7 +156,8 @@ impl Builder {
             at,
             size: Size::default(),
         };
-        (node.size.nodes, node.size.bytes) = (1, node.spelling().map_or(0, str::len));
+        node.size.nodes = 1;
+        node.size.bytes = node.spelling().map_or(0, str::len);
         self.add(node, anchor);
     }
 
@@ -181,12 +191,12 @@ impl Builder {
     ///
     /// # Errors
     /// Too many levels.
-    pub fn begin(&mut self, is_map: bool, anchor: usize, at: Range<usize>) -> Result<(), GraphError> {
+    pub fn begin(&mut self, kind: CollectionKind, anchor: usize, at: Range<usize>) -> Result<(), GraphError> {
         if self.open.len() == DEPTH_MAX {
             return Err(GraphError::too_deep(at));
         }
         self.open.push(Open {
-            is_map,
+            kind,
             children: Vec::new(),
             anchor,
             at,
@@ -204,11 +214,12 @@ impl Builder {
         };
         let sizes = open.children.iter().map(|child| self.graph.nodes[*child].size);
         let mut size = sizes.fold(Size::default(), Size::plus);
-        (size.nodes, size.depth) = (size.nodes + 1, size.depth + 1);
-        let value = if open.is_map {
-            Value::Map(self.entries(&open.children)?)
-        } else {
-            Value::List(open.children)
+        size.nodes += 1;
+        size.depth += 1;
+
+        let value = match open.kind {
+            CollectionKind::Map => Value::Map(self.entries(&open.children)?),
+            CollectionKind::List => Value::List(open.children),
         };
         let at = open.at;
         self.add(GraphNode { value, at, size }, open.anchor);
@@ -242,14 +253,18 @@ impl Builder {
         let mut merges = Vec::new();
         let mut known = HashSet::new();
         let mut is_new = |key: usize| nodes[key].spelling().is_none_or(|text| known.insert(text));
+
         for &[key, value] in children.as_chunks::<2>().0 {
             if nodes[key].is_plain(&["<<"]) {
                 merges.push((key, value));
                 continue;
             }
             entries.push((key, value));
-            self.graph.duplicates.extend((!is_new(key)).then_some(key));
+            if !is_new(key) {
+                self.graph.duplicates.push(key);
+            }
         }
+
         for (key, value) in merges {
             let maps = match &nodes[value].value {
                 Value::List(items) => items.as_slice(),

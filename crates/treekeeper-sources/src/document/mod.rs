@@ -169,8 +169,12 @@ pub fn latin1(bytes: &[u8]) -> String {
 fn in_other_encoding(bytes: &[u8], format: Format) -> Option<String> {
     let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         let (pairs, odd) = rest.as_chunks::<2>();
-        let text = char::decode_utf16(pairs.iter().copied().map(unit)).collect::<Result<String, _>>();
-        text.ok().filter(|_| odd.is_empty())
+        if !odd.is_empty() {
+            return None;
+        }
+        char::decode_utf16(pairs.iter().copied().map(unit))
+            .collect::<Result<String, _>>()
+            .ok()
     };
     match (format, bytes) {
         (Format::Xml | Format::Yaml, [0xff, 0xfe, rest @ ..]) => utf16(rest, u16::from_le_bytes),

@@ -166,10 +166,11 @@ impl<'a> Reader<'a> {
     /// Reads the node that begins with this event, somewhere `after` a colon, a dash or another node.
     fn node(
         &mut self,
-        (event, span): SpannedEvent<'a>,
+        first: SpannedEvent<'a>,
         after: usize,
         depth: usize,
     ) -> Result<OutlineNode, SyntaxError> {
+        let (event, span) = first;
         let node = |span, kind| OutlineNode { span, kind };
         Ok(match event {
             _ if depth > DEPTH_MAX => {
@@ -211,6 +212,7 @@ impl<'a> Reader<'a> {
             }
             span.start..span.start + (at + 1).min(rest.len())
         };
+
         let trimmed = self.text[..span.end]
             .trim_end_matches([' ', '\t', '\r', '\n'])
             .len();
@@ -228,6 +230,7 @@ impl<'a> Reader<'a> {
         }
     }
 
+    /// Reads the entries of a map or a list with `entry`, and returns them with the collection's span.
     fn collection(
         &mut self,
         span: Range<usize>,
@@ -239,16 +242,18 @@ impl<'a> Reader<'a> {
         if is_flow {
             after = span.start + 1;
         }
+
         let mut entries: Vec<Entry> = Vec::new();
         loop {
-            let placed = self.next()?;
-            if matches!(placed.0, Event::MappingEnd | Event::SequenceEnd) {
+            let event = self.next()?;
+            if matches!(event.0, Event::MappingEnd | Event::SequenceEnd) {
                 break;
             }
-            let entry = entry(self, placed, after, depth + 1)?;
+            let entry = entry(self, event, after, depth + 1)?;
             after = entry.value.span.end;
             entries.push(entry);
         }
+
         let span = if is_flow {
             span.start..self.sign(after, &['}', ']']).map_or(after, |at| at + 1)
         } else {
@@ -274,9 +279,11 @@ impl<'a> Reader<'a> {
     fn item(&mut self, first: SpannedEvent<'a>, after: usize, depth: usize) -> Result<Entry, SyntaxError> {
         let before = self.text.get(after..first.1.start.max(after)).unwrap_or_default();
         let is_left_out = matches!(&first.0, Event::Scalar(text, ScalarStyle::Plain, ..) if text.is_empty());
-        let dash = (is_left_out || before.contains('-'))
-            .then(|| self.sign(after, &['-']))
-            .flatten();
+        let dash = if is_left_out || before.contains('-') {
+            self.sign(after, &['-'])
+        } else {
+            None
+        };
         let dash = dash.filter(|dash| is_left_out || *dash < first.1.start);
         let value = self.node(first, dash.map_or(after, |dash| dash + 1), depth)?;
         Ok(Entry {

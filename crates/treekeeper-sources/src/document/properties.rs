@@ -48,17 +48,18 @@ pub fn entries(text: &str) -> Result<Vec<Entry>, SyntaxError> {
     loop {
         rest = rest.trim_start_matches(|it| BLANKS.contains(&it) || is_line_end(it));
         // A line that is only a backslash continues nothing.
-        if let Some(next) = continued(rest).or((rest == "\\").then_some("")) {
+        if let Some(next) = continued(rest) {
             rest = next;
             continue;
         }
-        if rest.is_empty() {
+        if rest.is_empty() || rest == "\\" {
             return Ok(found);
         }
         if rest.starts_with(['#', '!']) {
             rest = rest.trim_start_matches(|it| !is_line_end(it));
             continue;
         }
+
         let malformed =
             |rest| SyntaxError::new(place(rest), "\\u must be followed by four hexadecimal digits");
         let start = place(rest);
@@ -68,6 +69,7 @@ pub fn entries(text: &str) -> Result<Vec<Entry>, SyntaxError> {
         rest = skip_blanks(rest.strip_prefix(['=', ':']).unwrap_or(rest));
         let value_start = place(rest);
         let value = take(&mut rest, |_| false).map_err(malformed)?;
+
         found.push(Entry {
             has_lone_surrogate: [&key, &value]
                 .iter()
@@ -111,6 +113,8 @@ fn take<'a>(rest: &mut &'a str, ends: fn(char) -> bool) -> Result<Vec<u16>, &'a 
         *rest = skip_continuations(rest);
         rest.chars().next()
     };
+
+    // A `\u` escape is one UTF-16 code unit, so two of them may form one character.
     let mut units: Vec<u16> = Vec::new();
     while let Some(character) = next(rest).filter(|it| !is_line_end(*it) && !ends(*it)) {
         let escape = *rest;
@@ -118,6 +122,7 @@ fn take<'a>(rest: &mut &'a str, ends: fn(char) -> bool) -> Result<Vec<u16>, &'a 
         after.next();
         let escaped = (character == '\\').then(|| after.next());
         *rest = after.as_str();
+
         let character = match escaped {
             None => character,
             Some(None) => break,

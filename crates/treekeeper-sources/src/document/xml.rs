@@ -49,6 +49,7 @@ pub fn xml_contents(text: &str) -> Option<XmlContents> {
     contents(text).or_else(|| contents(&format!("<{WRAPPER}>{text}</{WRAPPER}>")))
 }
 
+/// Returns the elements of a well-formed document, and the external entities that it refers to.
 fn contents(text: &str) -> Option<XmlContents> {
     let external_entities = RefCell::new(Vec::new());
     let options = ParsingOptions {
@@ -112,6 +113,7 @@ fn check_entities(text: &str) -> Result<(), SyntaxError> {
     let Some(at) = text.find("<!DOCTYPE") else {
         return Ok(());
     };
+
     let declared = text.match_indices("<!ENTITY");
     let declared = declared.filter_map(|(at, keyword)| declaration(&text[at + keyword.len()..]));
     let declared: Vec<(&str, &str)> = declared.take(ENTITIES_MAX + 1).collect();
@@ -121,6 +123,8 @@ fn check_entities(text: &str) -> Result<(), SyntaxError> {
             format!("it declares more than {ENTITIES_MAX} entities"),
         ));
     }
+
+    // Each round accounts for one more level of entities within entities.
     let mut sizes = BTreeMap::new();
     for _ in 0..=ENTITY_DEPTH_MAX {
         let mut deeper = BTreeMap::new();
@@ -130,6 +134,7 @@ fn check_entities(text: &str) -> Result<(), SyntaxError> {
         }
         sizes = deeper;
     }
+
     if expansion(text, &sizes) > EXPANDED_BYTES_MAX.min(EXPANSION_MAX * text.len()) {
         let limits = format!(
             "{EXPANSION_MAX} times its size or {} MiB",
@@ -167,11 +172,13 @@ fn expansion(text: &str, sizes: &BTreeMap<&str, usize>) -> usize {
 /// Returns the first error and its offset. References to entities that an unread DTD may declare are not errors.
 fn first_error(text: &str) -> Option<(Error, usize)> {
     let mut text = Cow::Borrowed(text);
+    // A quote in the head of the DOCTYPE names an external DTD, which is never read.
     let doctype = text.split_once("<!DOCTYPE").map_or("", |(_, rest)| rest);
     let mut is_partly_read = doctype
         .split(['[', '>'])
         .next()
         .is_some_and(|head| head.contains(['"', '\'']));
+
     let mut found = parse(&text)?;
     for _ in 0..UNDECLARED_MAX {
         let (before, rest) = text.split_at(found.1);

@@ -6,7 +6,7 @@ use std::ops::Range;
 use saphyr_parser::{Event, Marker, Parser, ScalarStyle};
 use serde_json::{Number, Value as Json};
 
-use super::graph::{Builder, Graph, GraphError, Value};
+use super::graph::{Builder, CollectionKind, Graph, GraphError, Value};
 use super::{BYTE_ORDER_MARK, SyntaxError};
 
 /// A YAML file.
@@ -25,6 +25,7 @@ pub fn read(text: &str) -> Result<Yaml, GraphError> {
     if let Some(at) = text.find('\0') {
         return Err(GraphError::syntax("it contains a NUL byte", at..at + 1));
     }
+
     let mut places = OffsetMap::new(text);
     let mut parser = Parser::new_from_str(&text[places.lines[0]..]);
     let mut builder = Builder::default();
@@ -41,6 +42,7 @@ pub fn read(text: &str) -> Result<Yaml, GraphError> {
         {
             first_tagged.get_or_insert(at.clone());
         }
+
         match event {
             Event::Scalar(value, ScalarStyle::Plain, anchor, tag)
                 if tag.as_ref().is_none_or(|it| it.suffix != "str") =>
@@ -58,13 +60,14 @@ pub fn read(text: &str) -> Result<Yaml, GraphError> {
                 builder.scalar(Value::Quoted(value), anchor, at);
             }
             Event::Alias(anchor) => builder.alias(anchor, at)?,
-            Event::SequenceStart(anchor, _) => builder.begin(false, anchor, at)?,
-            Event::MappingStart(anchor, _) => builder.begin(true, anchor, at)?,
+            Event::SequenceStart(anchor, _) => builder.begin(CollectionKind::List, anchor, at)?,
+            Event::MappingStart(anchor, _) => builder.begin(CollectionKind::Map, anchor, at)?,
             Event::SequenceEnd | Event::MappingEnd => builder.end()?,
             Event::StreamEnd => break,
             Event::Nothing | Event::StreamStart | Event::DocumentStart(_) | Event::DocumentEnd => {}
         }
     }
+
     let graph = builder.finish();
     Ok(Yaml { graph, first_tagged })
 }

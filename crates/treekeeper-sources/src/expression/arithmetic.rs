@@ -111,6 +111,7 @@ pub fn binary(operator: &str, left: &PyValue, right: &PyValue) -> EvalResult<PyV
             _ => integers(operator, &left_number, &right_number),
         };
     }
+
     match (operator, left, right) {
         ("+", _, _) => concatenate(left, right),
         ("%", PyValue::Bytes(_) | PyValue::Text(_), _) => format::format(left, right),
@@ -138,7 +139,9 @@ fn times_of(sequence: &PyValue, times: &PyValue) -> EvalResult<PyValue> {
     }
 }
 
+/// Returns `left operator right` for two integers.
 fn integers(operator: &str, left: &Number, right: &Number) -> EvalResult<PyValue> {
+    // Most results fit 64 bits, and need no big integers.
     if let (Number::Int(left), Number::Int(right)) = (left, right) {
         let quick = match operator {
             "+" => left.checked_add(*right),
@@ -153,12 +156,17 @@ fn integers(operator: &str, left: &Number, right: &Number) -> EvalResult<PyValue
             return Ok(PyValue::Int(value));
         }
     }
+
     // The one quotient that does not fit an int makes its remainder a long, too.
     let overflows = matches!((left, right), (Number::Int(i64::MIN), Number::Int(-1)));
     let is_long = overflows || matches!(left, Number::Long(_)) || matches!(right, Number::Long(_));
-    let (Some(a), Some(b)) = (big(left), big(right)) else {
+    let Some(a) = big(left) else {
         unreachable!("both are integers")
     };
+    let Some(b) = big(right) else {
+        unreachable!("both are integers")
+    };
+
     let value = match operator {
         "+" => a + b,
         "-" => a - b,
@@ -207,6 +215,7 @@ fn power(base: &BigInt, exponent: &BigInt, is_long: bool) -> EvalResult<PyValue>
         let exponent = float(&Number::Long(exponent.clone()))?;
         return float_power(base, exponent);
     }
+
     let is_small = base.bits() <= 1;
     let Some(times) = exponent.to_u32() else {
         if !is_small {
@@ -216,6 +225,7 @@ fn power(base: &BigInt, exponent: &BigInt, is_long: bool) -> EvalResult<PyValue>
         let times = if exponent.is_even() { 2 } else { 1 };
         return integer(base.pow(times), is_long);
     };
+
     // |base| >= 2^(bits-1), so this never refuses a result that would fit by more than a factor of the base.
     if !is_small && (base.bits() - 1).saturating_mul(u64::from(times)) > INTEGER_BITS_MAX {
         return Err(too_many_bits());

@@ -108,6 +108,7 @@ pub fn order(left: &PyValue, right: &PyValue) -> EvalResult<Option<Ordering>> {
     if let (Some(left), Some(right)) = (number(left), number(right)) {
         return Ok(compare_numbers(&left, &right));
     }
+
     match (left, right) {
         (PyValue::None, PyValue::None) => Ok(Some(Ordering::Equal)),
         (PyValue::Bytes(left), PyValue::Bytes(right)) => Ok(Some(left.cmp(right))),
@@ -159,12 +160,12 @@ pub fn contains(container: &PyValue, item: &PyValue) -> EvalResult<bool> {
             if let (PyValue::Bytes(text), PyValue::Bytes(part)) = (container, item) {
                 return Ok(part.is_empty() || finds(text, part));
             }
-            let (Some(text), Some(part)) = (characters(container), characters(item)) else {
-                return Err(type_error(
+            match (characters(container), characters(item)) {
+                (Some(text), Some(part)) => Ok(part.is_empty() || finds(&text, &part)),
+                _ => Err(type_error(
                     "a non-ASCII byte string cannot be combined with a unicode string",
-                ));
-            };
-            Ok(part.is_empty() || finds(&text, &part))
+                )),
+            }
         }
         other => Err(type_error(format!("`in` cannot search {}", other.type_name()))),
     }
@@ -210,6 +211,7 @@ pub fn hash_key(key: &PyValue) -> EvalResult<Vec<u8>> {
             None => format!("f{}", key.repr()).into_bytes(),
         });
     }
+
     match key {
         PyValue::None => Ok(b"0".to_vec()),
         PyValue::Bytes(bytes) if !bytes.is_ascii() => Ok([b"b".as_slice(), bytes].concat()),

@@ -78,6 +78,7 @@ impl Evaluator {
         }
     }
 
+    /// Returns the value of one node of the syntax tree.
     fn compute(&mut self, expr: Expr) -> EvalResult<PyValue> {
         match expr {
             Expr::Value(value) => Ok(value),
@@ -170,6 +171,7 @@ impl Evaluator {
         Ok(PyValue::Bool(true))
     }
 
+    /// Returns the first operand that decides an `and` or an `or`, or else the last one, as Python does.
     fn logic(&mut self, is_and: bool, operands: Vec<SyntaxNode>) -> EvalResult<PyValue> {
         let mut value = PyValue::None;
         for operand in operands {

@@ -177,11 +177,10 @@ impl<'a> Arguments<'a> {
     /// Takes the integer for a `*`.
     fn take_integer(&mut self) -> EvalResult<BigInt> {
         let value = self.take()?;
-        let is_int = !matches!(value, PyValue::Long(_));
-        value
-            .integer()
-            .filter(|_| is_int)
-            .ok_or_else(|| wrong(format!("* requires an integer, not {}", value.type_name())))
+        match value.integer() {
+            Some(integer) if !matches!(value, PyValue::Long(_)) => Ok(integer),
+            _ => Err(wrong(format!("* requires an integer, not {}", value.type_name()))),
+        }
     }
 }
 
@@ -192,7 +191,7 @@ fn conversion(
     arguments: &mut Arguments<'_>,
     is_unicode: bool,
 ) -> EvalResult<Option<Part>> {
-    let mut looked_up = None;
+    let mut named_value = None;
     if format.get(*at) == Some(&u32::from(b'(')) {
         let key = key(format, at, is_unicode)?;
         let Some(mapping @ PyValue::Dict(_)) = arguments.mapping else {
@@ -201,10 +200,11 @@ fn conversion(
         let found = super::sequence::index(mapping, &key).map_err(|_| {
             ExpressionError::new(Code::MISSING_KEY, format!("the dict has no key {}", key.repr()))
         })?;
-        looked_up = Some(found);
+        named_value = Some(found);
         // From here on only names count: a bare conversion finds no arguments, as in Python.
         arguments.values = &[];
     }
+
     let spec = spec(format, at, arguments)?;
     if matches!(letter(format, *at), Some('h' | 'l' | 'L')) {
         *at += 1;
@@ -216,7 +216,8 @@ fn conversion(
     if kind == '%' {
         return pad(Part::Bytes(b"%".to_vec()), &spec, ' ').map(Some);
     }
-    let value = match &looked_up {
+
+    let value = match &named_value {
         Some(value) => value,
         None => arguments.take()?,
     };
@@ -226,6 +227,7 @@ fn conversion(
         _ => None,
     };
     let value = decoded.as_ref().unwrap_or(value);
+
     let part = match kind {
         's' | 'r' => text_part(kind, value, &spec),
         'd' | 'i' | 'u' | 'o' | 'x' | 'X' => Part::Bytes(integer_part(kind, value, &spec)?),
@@ -237,6 +239,7 @@ fn conversion(
                 .with_help("use %s for any value, %d for an integer and %% for a percent sign"));
         }
     };
+
     if matches!(part, Part::Text(_)) && !is_unicode {
         return Ok(None);
     }
@@ -246,6 +249,7 @@ fn conversion(
         let text = Part::Text(decode_ascii(bytes)?);
         return pad(text, &spec, ' ').map(Some);
     }
+
     let fill = if spec.zero && !spec.left && !matches!(kind, 's' | 'r' | 'c') {
         '0'
     } else {
@@ -283,6 +287,7 @@ fn key(format: &[u32], at: &mut usize, is_unicode: bool) -> EvalResult<PyValue> 
     Err(wrong("a name in the format string has no closing bracket"))
 }
 
+/// Reads the flags, the width and the precision of a conversion; a `*` takes an argument.
 fn spec(format: &[u32], at: &mut usize, arguments: &mut Arguments<'_>) -> EvalResult<Spec> {
     let mut spec = Spec::default();
     loop {
@@ -296,6 +301,7 @@ fn spec(format: &[u32], at: &mut usize, arguments: &mut Arguments<'_>) -> EvalRe
         }
         *at += 1;
     }
+
     if letter(format, *at) == Some('*') {
         *at += 1;
         let width = arguments.take_integer()?;
@@ -304,6 +310,7 @@ fn spec(format: &[u32], at: &mut usize, arguments: &mut Arguments<'_>) -> EvalRe
     } else {
         spec.width = digits(format, at).unwrap_or(0);
     }
+
     if letter(format, *at) == Some('.') {
         *at += 1;
         spec.precision = Some(if letter(format, *at) == Some('*') {
@@ -318,6 +325,7 @@ fn spec(format: &[u32], at: &mut usize, arguments: &mut Arguments<'_>) -> EvalRe
             digits(format, at).unwrap_or(0)
         });
     }
+
     fits(spec.width)?;
     fits(spec.precision.unwrap_or(0))?;
     Ok(spec)
@@ -395,6 +403,7 @@ fn str(value: &PyValue) -> String {
     }
 }
 
+/// Formats a number for `%d`, `%i`, `%u`, `%o`, `%x` or `%X`, without padding it to the width.
 fn integer_part(kind: char, value: &PyValue, spec: &Spec) -> EvalResult<Vec<u8>> {
     let number = match value {
         PyValue::Float(float) => BigInt::from_f64(float.trunc()),
@@ -402,12 +411,14 @@ fn integer_part(kind: char, value: &PyValue, spec: &Spec) -> EvalResult<Vec<u8>>
     };
     let number =
         number.ok_or_else(|| type_error(format!("%{kind} requires a number, not {}", value.type_name())))?;
+
     let digits = match kind {
         'o' => number.magnitude().to_str_radix(8),
         'x' => number.magnitude().to_str_radix(16),
         'X' => number.magnitude().to_str_radix(16).to_uppercase(),
         _ => number.magnitude().to_str_radix(10),
     };
+
     let is_int = !matches!(value, PyValue::Long(_));
     let digits = if spec.precision == Some(0) && digits == "0" && is_int {
         String::new()
@@ -416,6 +427,7 @@ fn integer_part(kind: char, value: &PyValue, spec: &Spec) -> EvalResult<Vec<u8>>
     };
     let zeros = "0".repeat(spec.precision.unwrap_or(0).saturating_sub(digits.len()));
     let digits = format!("{zeros}{digits}");
+
     let prefix = match kind {
         'x' | 'X' if spec.alternate => format!("0{kind}"),
         'o' if spec.alternate && !digits.starts_with('0') => "0".to_owned(),

@@ -67,6 +67,7 @@ pub fn tokens(text: &str) -> EvalResult<Vec<Token>> {
     Ok(tokens)
 }
 
+/// Returns the token that begins at the offset `at`.
 fn token(text: &str, at: usize) -> EvalResult<Token> {
     let rest = &text[at..];
     if let Some((value, length)) = strings::literal(rest, at)? {
@@ -75,6 +76,7 @@ fn token(text: &str, at: usize) -> EvalResult<Token> {
             span: at..at + length,
         });
     }
+
     let first = rest.as_bytes()[0];
     let second_is_digit = rest.as_bytes().get(1).is_some_and(u8::is_ascii_digit);
     if first.is_ascii_digit() || (first == b'.' && second_is_digit) {
@@ -85,6 +87,7 @@ fn token(text: &str, at: usize) -> EvalResult<Token> {
             span: at..at + length,
         });
     }
+
     if first.is_ascii_alphabetic() || first == b'_' {
         let length = rest
             .bytes()
@@ -95,6 +98,7 @@ fn token(text: &str, at: usize) -> EvalResult<Token> {
             span: at..at + length,
         });
     }
+
     match OPERATORS.iter().find(|operator| rest.starts_with(**operator)) {
         Some(operator) => Ok(Token {
             kind: Kind::Operator(operator),
@@ -128,6 +132,7 @@ fn number_length(bytes: &[u8]) -> usize {
             .count();
         return suffix(2 + body);
     }
+
     let mut end = digits(bytes, 0);
     let mut is_float = false;
     if bytes.get(end) == Some(&b'.') {
@@ -143,6 +148,8 @@ fn number_length(bytes: &[u8]) -> usize {
             end = signed + exponent;
         }
     }
+
+    // A complex number is one token, so that `number` can refuse it by name.
     if matches!(bytes.get(end), Some(b'j' | b'J')) {
         return end + 1;
     }
@@ -161,10 +168,12 @@ pub fn decimal(digits: &[u8]) -> Option<i64> {
     })
 }
 
+/// Returns the value of a number literal; a leading 0 makes an integer octal, as in Python 2.
 fn number(text: &str) -> EvalResult<PyValue> {
     if let Some(small) = decimal(text.as_bytes()) {
         return Ok(PyValue::Int(small));
     }
+
     let lower = text.to_ascii_lowercase();
     if lower.starts_with("0x") || lower.starts_with("0o") || lower.starts_with("0b") {
         let radix = match lower.as_bytes()[1] {
@@ -174,6 +183,7 @@ fn number(text: &str) -> EvalResult<PyValue> {
         };
         return integer(text, &lower[2..], radix);
     }
+
     if lower.ends_with('j') {
         return Err(ExpressionError::new(
             Code::UNSUPPORTED_PYTHON,
@@ -183,6 +193,7 @@ fn number(text: &str) -> EvalResult<PyValue> {
     if lower.contains(['.', 'e']) {
         return lower.parse().map(PyValue::Float).map_err(|_| malformed(text));
     }
+
     let is_octal = lower.len() > 1 && lower.starts_with('0') && lower.as_bytes()[1].is_ascii_digit();
     if is_octal {
         integer(text, &lower[1..], 8)

@@ -47,22 +47,28 @@ pub fn evaluate_within(expression: &str, steps_left: &mut usize) -> Result<PyVal
     let within = |mut error: ExpressionError| {
         error = error.at(0..end);
         error.span = error.span.start.min(end)..error.span.end.min(end);
-        match (error.code == Code::BAD_NUMBER).then(|| accidental_arithmetic(expression)) {
-            Some(Some(text)) if text.contains(&error.span.start) => error
-                .with_help("this looks like a date, an address or a range: put the whole value in quotes"),
-            _ => error,
+        if error.code == Code::BAD_NUMBER
+            && let Some(text) = accidental_arithmetic(expression)
+            && text.contains(&error.span.start)
+        {
+            let help = "this looks like a date, an address or a range: put the whole value in quotes";
+            return error.with_help(help);
         }
+        error
     };
+
     if let Some((value, length)) = strings::literal(expression, 0).map_err(within)?
         && length == end
     {
         // The value is one literal, most likely with escapes.
         return Ok(value);
     }
+
     if *steps_left == 0 {
         let message = "the expressions in this file exceed the evaluation limit";
         return Err(error::limit(message).at(0..expression.len()));
     }
+
     let tokens = lexer::tokens(expression).map_err(within)?;
     let node = parser::parse(expression, tokens).map_err(within)?;
     let mut evaluator = evaluator::Evaluator::new(end);

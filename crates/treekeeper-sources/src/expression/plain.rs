@@ -139,10 +139,11 @@ impl<'a> Cursor<'a> {
     }
 
     fn word(&mut self, word: &str, value: Scalar<'a>) -> Option<Scalar<'a>> {
-        self.text[self.at..].starts_with(word).then(|| {
-            self.at += word.len();
-            value
-        })
+        if !self.text[self.at..].starts_with(word) {
+            return None;
+        }
+        self.at += word.len();
+        Some(value)
     }
 
     /// Takes the text between two quotes of one kind, if it needs no unescaping.

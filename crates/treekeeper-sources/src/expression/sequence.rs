@@ -104,6 +104,7 @@ pub fn repeat(sequence: &PyValue, times: &BigInt) -> EvalResult<PyValue> {
     };
     let (elements, bytes) = sequence.size();
     fits(bytes.saturating_mul(times))?;
+
     Ok(match sequence {
         PyValue::Bytes(bytes) => PyValue::Bytes(if bytes.is_empty() {
             Vec::new()
@@ -170,6 +171,7 @@ pub fn index(owner: &PyValue, index: &PyValue) -> EvalResult<PyValue> {
             ExpressionError::new(Code::MISSING_KEY, format!("the dict has no key {}", index.repr()))
         });
     }
+
     let length = length(owner).ok_or_else(|| not_indexable(owner))?;
     let place = index
         .integer()
@@ -179,6 +181,7 @@ pub fn index(owner: &PyValue, index: &PyValue) -> EvalResult<PyValue> {
     } else {
         place
     };
+
     match place.to_usize().filter(|place| *place < length) {
         None => Err(ExpressionError::new(
             Code::MISSING_KEY,
@@ -206,10 +209,13 @@ pub fn slice(owner: &PyValue, bounds: &[Option<PyValue>; 3]) -> EvalResult<PyVal
             ))
         }),
     };
+
     let step = bound(&bounds[2])?.unwrap_or_else(|| BigInt::from(1));
     if step.is_zero() {
         return Err(type_error("the step of a slice cannot be zero"));
     }
+
+    // As in Python, negative bounds count from the end, and bounds out of range are not errors.
     let is_forward = step.is_positive();
     let length = length as i64;
     let (lowest, highest) = if is_forward { (0, length) } else { (-1, length - 1) };
@@ -232,6 +238,7 @@ pub fn slice(owner: &PyValue, bounds: &[Option<PyValue>; 3]) -> EvalResult<PyVal
     let step = step
         .to_i64()
         .unwrap_or(if is_forward { i64::MAX } else { i64::MIN });
+
     let mut places = Vec::new();
     let mut at = start;
     while (is_forward && at < stop) || (!is_forward && at > stop) {

@@ -25,6 +25,7 @@ pub fn literal(text: &str, at: usize) -> EvalResult<Option<(PyValue, usize)>> {
         "ur" => (true, true),
         _ => return Ok(None),
     };
+
     let quote = match bytes.get(letters) {
         Some(quote @ (b'\'' | b'"')) => *quote,
         _ => return Ok(None),
@@ -42,6 +43,7 @@ pub fn literal(text: &str, at: usize) -> EvalResult<Option<(PyValue, usize)>> {
                 .at(at..at + text.len()),
         );
     };
+
     let body = &text[start..start + length];
     if !is_triple && body.contains('\r') {
         return Err(ExpressionError::new(
@@ -51,6 +53,7 @@ pub fn literal(text: &str, at: usize) -> EvalResult<Option<(PyValue, usize)>> {
         .with_help("write \\r")
         .at(at..at + start + length));
     }
+
     let end = start + length + quotes;
     // The lines of a text end as those of other files do.
     let body = &*if is_triple && body.contains("\r\n") {
@@ -76,10 +79,10 @@ pub fn literal_length(text: &str) -> Option<usize> {
         "" | "b" | "r" | "br" | "u" | "ur"
     );
     let is_text = is_prefix && text[letters..].starts_with(['\'', '"']);
-    is_text
-        .then(|| length(&text[letters..]))
-        .flatten()
-        .map(|length| letters + length)
+    if !is_text {
+        return None;
+    }
+    Some(letters + length(&text[letters..])?)
 }
 
 /// Returns the length of the literal that begins with the quote at the start of `text`, if it ends.
@@ -182,10 +185,12 @@ fn simple(letter: u8) -> Option<u8> {
     })
 }
 
+/// Resolves the escapes of a byte string; an unknown escape keeps its backslash.
 fn byte_string(body: &str) -> EvalResult<Vec<u8>> {
     if !body.contains('\\') {
         return Ok(body.as_bytes().to_vec());
     }
+
     let mut out = Vec::with_capacity(body.len());
     let mut rest = body;
     while let Some(place) = rest.find('\\') {
@@ -213,10 +218,12 @@ fn byte_string(body: &str) -> EvalResult<Vec<u8>> {
     Ok(out)
 }
 
+/// Resolves the escapes of a unicode string; an unknown escape keeps its backslash.
 fn unicode(body: &str) -> EvalResult<Text> {
     if !body.contains('\\') {
         return Ok(Text::from(body));
     }
+
     let mut out: Vec<u32> = Vec::with_capacity(body.len());
     let mut rest = body;
     while let Some(place) = rest.find('\\') {

@@ -121,6 +121,8 @@ impl Assembly {
                 Arc::make_mut(group).edit(&mut edits.mounts, &mut vault, limits)?;
             }
         }
+
+        // Merge the sources again, but only at the paths where one of them has changed.
         let mut tree = self.desired.tree.clone();
         let mut tops = next.tops.clone();
         let mut sealed = next.sealed.clone();
@@ -135,10 +137,13 @@ impl Assembly {
         walk.run()?;
         tree.tidy();
         sealed.retain(|path, _| tree.find(path).is_some());
+
         let mut desired = DesiredTree::new(tree, Arc::clone(&tops));
-        next.mounts
-            .iter()
-            .for_each(|group| desired.add_mount(group.mounted()));
+        for group in &next.mounts {
+            desired.add_mount(group.mounted());
+        }
+
+        // Placeholders become plaintext last, when it is known which znodes hold them.
         vault.recall(std::mem::take(&mut next.secrets), &edits.changed);
         (next.desired, next.secrets) = vault.open_at(desired, sealed.clone(), limits).ok()?;
         next.tops = tops;
@@ -150,8 +155,8 @@ impl Assembly {
     fn sources(&self, older: &Assembly, empty: &Tree<Part>) -> Vec<Source> {
         let orders: BTreeSet<&Order> = older.files.keys().chain(self.files.keys()).collect();
         let files = orders.into_iter().map(|order| {
-            let [old, new] =
-                [older, self].map(|it| it.files.get(order).map_or(empty, |file| &file.tree).clone());
+            let [old, new] = [older, self]
+                .map(|assembly| assembly.files.get(order).map_or(empty, |file| &file.tree).clone());
             let rank = order.0;
             let is_zkx = order.1;
             let origin = Origin::File { rank, is_zkx };

@@ -140,6 +140,7 @@ impl EncryptedFiles {
                 "decrypt the file to correct it; without its suffix, its name must end in its format",
             )
         })?;
+
         // A program that fails silently must not delete every key.
         if plaintext.trim_ascii().is_empty() {
             let message = format!("the plaintext of {file} is empty");
@@ -147,6 +148,7 @@ impl EncryptedFiles {
                 self.fault(&message, "to define no keys, encrypt a comment or `{}`"),
             ));
         }
+
         // Any line is a key in this format, so a bare password would become the name of a znode.
         if source.name.to_lowercase().ends_with(".properties")
             && found.leaves.iter().any(|it| it.text.trim_matches('=').is_empty())
@@ -157,6 +159,7 @@ impl EncryptedFiles {
                 "keys become znode names, which are not secret: give each one a value",
             )));
         }
+
         let is_allowed = |leaf: &Leaf| {
             destination
                 .paths

@@ -34,8 +34,10 @@ pub(super) fn finish(
         data: ChunkBuilder::default(),
         live_parents: Vec::new(),
     };
+
     let roots = roots(&drafts);
     let places = finisher.tree(&mut drafts, base);
+
     if finisher.diagnostics.is_empty() {
         let data = std::mem::take(&mut finisher.data).finish();
         let tree = places.map(|place| DesiredNode {
@@ -87,67 +89,80 @@ impl Finisher<'_> {
             path_bytes: base_bytes,
         };
         self.check_child_names(drafts, 0);
+
         let mut stack = Vec::new();
         push_children(drafts, &top, tree.root(), &mut stack);
         let mut znodes = 0;
-        while let Some(step) = stack.pop() {
-            if drafts.nodes[step.draft].defined {
+        while let Some(pending) = stack.pop() {
+            if drafts.nodes[pending.draft].defined {
                 znodes += 1;
             }
-            if drafts.nodes[step.draft].defined && znodes == self.limits.znodes + 1 {
-                let place = drafts.nodes[step.draft].place;
+            // The limit is reported once, at the first znode that exceeds it.
+            if drafts.nodes[pending.draft].defined && znodes == self.limits.znodes + 1 {
+                let place = drafts.nodes[pending.draft].place;
                 self.refuse(
                     drafts,
-                    step.draft,
+                    pending.draft,
                     place,
                     Limit::Znodes,
-                    (all, self.limits.znodes),
+                    all,
+                    self.limits.znodes,
                 );
             }
-            self.check(drafts, &step);
-            let data = self.data(drafts, step.draft);
-            let Draft { name, defined, .. } = &drafts.nodes[step.draft];
-            let id = tree.add(step.parent, name, data);
+            self.check(drafts, &pending);
+
+            let data = self.data(drafts, pending.draft);
+            let Draft { name, defined, .. } = &drafts.nodes[pending.draft];
+            let id = tree.add(pending.parent, name, data);
             if !*defined {
                 self.live_parents.push(id);
             }
-            push_children(drafts, &step, id, &mut stack);
+            push_children(drafts, &pending, id, &mut stack);
         }
         tree
     }
 
     /// Checks the limits at one node; a limit of paths is reported where a branch first exceeds it.
-    fn check(&mut self, drafts: &Drafts, step: &PendingNode) {
+    fn check(&mut self, drafts: &Drafts, pending: &PendingNode) {
         let limits = self.limits;
-        let place = drafts.nodes[step.draft].place;
-        let name_bytes = drafts.nodes[step.draft].name.len() + 1;
-        if step.depth == limits.depth + 1 {
+        let place = drafts.nodes[pending.draft].place;
+        let name_bytes = drafts.nodes[pending.draft].name.len() + 1;
+
+        if pending.depth == limits.depth + 1 {
             self.refuse(
                 drafts,
-                step.draft,
+                pending.draft,
                 place,
                 Limit::Depth,
-                (step.depth, limits.depth),
+                pending.depth,
+                limits.depth,
             );
         }
-        if step.path_bytes > limits.path_bytes && step.path_bytes - name_bytes <= limits.path_bytes {
+        if pending.path_bytes > limits.path_bytes && pending.path_bytes - name_bytes <= limits.path_bytes {
             self.refuse(
                 drafts,
-                step.draft,
+                pending.draft,
                 place,
                 Limit::Path,
-                (step.path_bytes, limits.path_bytes),
+                pending.path_bytes,
+                limits.path_bytes,
             );
         }
-        self.check_child_names(drafts, step.draft);
+
+        self.check_child_names(drafts, pending.draft);
     }
 
     fn check_child_names(&mut self, drafts: &Drafts, id: DraftId) {
         let children = &drafts.nodes[id].children;
         let bytes: usize = children.iter().map(|child| drafts.nodes[*child].name.len()).sum();
-        let Some(last) = children.last().filter(|_| bytes > self.limits.child_names_bytes) else {
+        if bytes <= self.limits.child_names_bytes {
+            return;
+        }
+        let Some(last) = children.last() else {
             return;
         };
+
+        // No line defines the root, so its last child stands for it.
         let place = if id == 0 {
             drafts.nodes[*last].place
         } else {
@@ -158,14 +173,23 @@ impl Finisher<'_> {
             id,
             place,
             Limit::ChildNames,
-            (bytes, self.limits.child_names_bytes),
+            bytes,
+            self.limits.child_names_bytes,
         );
     }
 
-    fn refuse(&mut self, drafts: &Drafts, id: DraftId, place: Place, limit: Limit, numbers: (usize, usize)) {
+    fn refuse(
+        &mut self,
+        drafts: &Drafts,
+        id: DraftId,
+        place: Place,
+        limit: Limit,
+        actual: usize,
+        allowed: usize,
+    ) {
         let path = if id == 0 { "/".to_owned() } else { drafts.path(id) };
         self.diagnostics
-            .push(refusal::limit(self.sources, place, limit, &path, numbers));
+            .push(refusal::limit(self.sources, place, limit, &path, actual, allowed));
     }
 
     /// Encodes the data of a node, removes its properties from the draft, and returns the data's span.
@@ -173,18 +197,21 @@ impl Finisher<'_> {
         if !drafts.nodes[id].defined {
             return Span::default();
         }
+
         let (properties, owners) = sorted_properties(&mut drafts.nodes[id]);
         let place = drafts.nodes[id].place;
         let entries = properties.iter().map(|property| (&property.key, &property.value));
         match self.data.add(|out| encode_entries(entries, out)) {
             Ok(span) => {
-                let numbers = ((span.1 - span.0) as usize, self.limits.node_data_bytes);
-                if numbers.0 > numbers.1 {
-                    self.refuse(drafts, id, place, Limit::Data, numbers);
+                let bytes = (span.1 - span.0) as usize;
+                let allowed = self.limits.node_data_bytes;
+                if bytes > allowed {
+                    self.refuse(drafts, id, place, Limit::Data, bytes, allowed);
                 }
                 span
             }
             Err(error) => {
+                // Point at the offending property, which may come from another file than the node.
                 let key = match &error {
                     EncodeError::StringValueNotBytes => "string_value",
                     EncodeError::NotUtf8 { key } => key,

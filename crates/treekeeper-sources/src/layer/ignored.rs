@@ -14,6 +14,7 @@ pub fn ignored_znodes(
 ) -> Vec<Diagnostic> {
     let source = file.readable();
     let text = String::from_utf8_lossy(&source.bytes);
+
     let warning = |(path, rule): (ZnodePath, &OwnershipRule)| Diagnostic {
         code: Code::IGNORED_ZNODE,
         message: rule.overriding(&path),
@@ -29,6 +30,7 @@ pub fn ignored_znodes(
             "to manage the znode, remove the glob; otherwise, remove the znode from the files".to_owned(),
         ),
     };
+
     ownership
         .ignored_in(&desired.tree)
         .into_iter()

@@ -42,6 +42,7 @@ pub(super) fn join(
     let ranks: Vec<usize> = files.iter().map(|file| layers.rank(&file.source.name)).collect();
     let is_base = |(file, rank): &(&FileTree, &usize)| **rank == 0 && !is_overlay(&file.source.name);
     let base_count = files.iter().zip(&ranks).take_while(is_base).count();
+
     let mut joiner = Joiner {
         drafts: Drafts::new(files.iter().map(|file| file.nodes.len()).sum()),
         sources: files.iter().map(|file| file.source.clone()).collect(),
@@ -62,6 +63,7 @@ pub(super) fn join(
         diagnostics: Vec::new(),
     };
     joiner.run();
+
     Joined {
         drafts: joiner.drafts,
         sources: joiner.sources,
@@ -156,6 +158,7 @@ impl Joiner {
             if target == 0 && self.refuse_reserved(written, None) {
                 continue;
             }
+
             let name = &self.files[file][node].name;
             while let Some(before) = old.next_if(|child| self.drafts.nodes[*child].name < *name) {
                 all.push(before);
@@ -166,6 +169,7 @@ impl Joiner {
                 .last()
                 .copied()
                 .filter(|child| self.drafts.nodes[*child].name == *name);
+
             let id = match twin.or(twin_of_sibling) {
                 Some(twin) => self.lay_over(written, twin),
                 None => Some(self.create(written, target)),
@@ -173,10 +177,13 @@ impl Joiner {
             if twin_of_sibling.is_none() {
                 all.extend(twin.or(id));
             }
-            if let Some(id) = id.filter(|_| !self.files[file][node].children.is_empty()) {
+            if let Some(id) = id
+                && !self.files[file][node].children.is_empty()
+            {
                 stack.push((node, id));
             }
         }
+
         all.extend(old);
         self.drafts.nodes[target].children = all;
     }
@@ -213,6 +220,8 @@ impl Joiner {
             draft.properties = std::mem::take(&mut self.files[written.file][written.node].properties);
             return Some(id);
         }
+
+        // Only an overlay may define a znode again, and only one that another file has defined.
         if written.file < self.base_count || first.file == place.file {
             let path = self.drafts.path(id);
             let at_top = self.drafts.nodes[id].parent == 0;
@@ -223,6 +232,7 @@ impl Joiner {
             });
             return None;
         }
+
         match self.overlay {
             Overlay::Replace => self.replace(written, id, place),
             Overlay::Merge => self.merge(written, id, place),
@@ -244,6 +254,8 @@ impl Joiner {
     fn merge(&mut self, written: FileNodeRef, id: DraftId, place: Place) {
         let mut added = std::mem::take(&mut self.files[written.file][written.node].properties);
         added.sort_by(|left, right| left.key.cmp(&right.key));
+
+        // The properties may now come from different files, so each one records its own.
         let draft = &mut self.drafts.nodes[id];
         if draft.owners.is_empty() {
             draft.owners = vec![draft.place.file; draft.properties.len()];
@@ -255,6 +267,7 @@ impl Joiner {
             .zip(owners)
             .collect();
         old.sort_by(|left, right| left.0.key.cmp(&right.0.key));
+
         let mut merged = Vec::with_capacity(old.len() + added.len());
         let mut old = old.into_iter().peekable();
         for property in added {
@@ -262,23 +275,31 @@ impl Joiner {
                 merged.push(before);
             }
             if let Some((other, owner)) = old.next_if(|other| other.0.key == property.key) {
-                self.judge_override(id, (place.file, &property), (owner, &other));
+                self.check_override(id, place.file, &property, owner, &other);
             }
             merged.push((property, place.file));
         }
         merged.extend(old);
+
         let draft = &mut self.drafts.nodes[id];
         (draft.properties, draft.owners) = merged.into_iter().unzip();
     }
 
     /// Refuses a property that another overlay of the same layer has set to another value.
-    fn judge_override(&mut self, id: DraftId, new: (u32, &FileProperty), old: (u32, &FileProperty)) {
-        let is_of_layer = self.ranks[old.0 as usize] == self.ranks[new.0 as usize];
-        if old.0 as usize >= self.base_count && is_of_layer && old.1.value != new.1.value {
-            let here = property_place(new.0, new.1);
-            let there = property_place(old.0, old.1);
+    fn check_override(
+        &mut self,
+        id: DraftId,
+        new_file: u32,
+        new: &FileProperty,
+        old_file: u32,
+        old: &FileProperty,
+    ) {
+        let is_of_layer = self.ranks[old_file as usize] == self.ranks[new_file as usize];
+        if old_file as usize >= self.base_count && is_of_layer && old.value != new.value {
+            let here = property_place(new_file, new);
+            let there = property_place(old_file, old);
             let path = self.drafts.path(id);
-            let key = new.1.key.to_str_lossy();
+            let key = new.key.to_str_lossy();
             self.diagnostics
                 .push(refusal::overlays_differ(&self.sources, here, there, &path, &key));
         }

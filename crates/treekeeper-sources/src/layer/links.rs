@@ -29,10 +29,12 @@ pub fn dangling_links(files: &[Arc<SourceFile>], desired: &DesiredTree, rules: &
     if found.is_empty() {
         return Vec::new();
     }
+
     // Desired trees keep no source locations, so the files are parsed again when there is a warning.
     let parse =
         |file: &Arc<SourceFile>| treefile::parse_with(Arc::clone(file), &rules.parse_limits, &rules.files).0;
     let trees: Vec<FileTree> = files.iter().map(parse).collect();
+
     let warning = |link: &Dangling| {
         let origins = origins(&trees, rules, &link.node)?;
         let property = origins
@@ -55,6 +57,7 @@ pub fn dangling_links(files: &[Arc<SourceFile>], desired: &DesiredTree, rules: &
             ),
         })
     };
+
     let mut warnings: Vec<Diagnostic> = found.iter().filter_map(warning).collect();
     warnings.sort_by_key(|warning| (warning.primary.source.name.clone(), warning.primary.span.start));
     warnings
@@ -122,13 +125,14 @@ fn followed(
     known: &mut KnownZnodes,
 ) -> Result<(), LinkError> {
     let at = if node.is_root() { "" } else { node.as_str() };
+    // The resolver names each znode that it lacks; supply that znode, and resolve again.
     loop {
-        let answer = match key.strip_suffix(" ->") {
+        let result = match key.strip_suffix(" ->") {
             Some(name) => links::resolve(&format!("{at}/{name}"), known).map(drop),
             None => links::property(at, key.trim_end_matches(" =>"), known).map(drop),
         };
-        let Err(LinkError::Need(path)) = answer else {
-            return answer;
+        let Err(LinkError::Need(path)) = result else {
+            return result;
         };
         let properties = desired.tree.find(&path).map(|id| {
             let is_root = path.is_root();

@@ -119,13 +119,19 @@ pub fn read(files: &[Arc<SourceFile>], rules: &Rules) -> (Option<DesiredTree>, V
 pub fn evaluate(files: Vec<SourceFile>, rules: &Rules) -> Result<DesiredTree, Vec<Diagnostic>> {
     let files: Vec<_> = files.into_iter().map(Arc::new).collect();
     let (desired, diagnostics) = read_non_incrementally(&files, rules);
-    desired.filter(|_| diagnostics.is_empty()).ok_or(diagnostics)
+    match desired {
+        Some(desired) if diagnostics.is_empty() => Ok(desired),
+        _ => Err(diagnostics),
+    }
 }
 
 fn assemble(files: &[Arc<SourceFile>], rules: &Rules) -> Option<Assembly> {
     // An assembly identifies a file by its name.
     let names: BTreeSet<&str> = files.iter().map(|file| file.name.as_str()).collect();
-    (names.len() == files.len()).then_some(())?;
+    if names.len() != files.len() {
+        return None;
+    }
+
     let files = files.iter().map(|file| EvaluatedFile::of(file, rules));
     let edits = Edits {
         files: files.collect::<Option<_>>()?,
@@ -194,10 +200,11 @@ fn merge_layers(files: Vec<FileTree>, rules: &Rules) -> Result<DesiredTree, Vec<
     let joined = join::join(files, rules.overlay, layers, &root, join::Parents::Defined);
     let mut desired = finish::finish(joined, &root, &rules.layer_limits)?.desired;
     if rules.overlay == Overlay::Merge {
-        let scopes = Arc::make_mut(&mut desired.roots).values_mut();
-        scopes
-            .filter(|scope| **scope == RootScope::Keep)
-            .for_each(|scope| *scope = RootScope::Add);
+        for scope in Arc::make_mut(&mut desired.roots).values_mut() {
+            if *scope == RootScope::Keep {
+                *scope = RootScope::Add;
+            }
+        }
     }
     Ok(desired)
 }

@@ -62,12 +62,14 @@ pub struct PropertyOrigins {
 /// Returns the definitions of the node at `path` and of its properties, if a file defines it; `files` must merge
 /// without errors.
 pub fn origins(files: &[FileTree], rules: &Rules, path: &ZnodePath) -> Option<NodeOrigins> {
+    // Use the order of `join`, so that the last definition is the one that takes effect.
     let mut ordered: Vec<&FileTree> = files.iter().collect();
     let order = |file: &&FileTree| {
         let name = &file.source.name;
         (rules.layers.rank(name), name.ends_with(".zkx"), name.clone())
     };
     ordered.sort_by_key(order);
+
     let wanted: Vec<&str> = path.names().collect();
     let mut found = NodeOrigins {
         nodes: Vec::new(),
@@ -86,6 +88,7 @@ pub fn origins(files: &[FileTree], rules: &Rules, path: &ZnodePath) -> Option<No
                 let kept = |old: &PropertyOrigins| node.properties.iter().any(|new| new.key == old.key);
                 found.properties.retain(kept);
             }
+
             found.nodes.push(at(node.at));
             for property in &node.properties {
                 let origin = at(property.at);
@@ -109,6 +112,7 @@ pub fn origins(files: &[FileTree], rules: &Rules, path: &ZnodePath) -> Option<No
             }
         }
     }
+
     found.properties.sort_by(|left, right| left.key.cmp(&right.key));
     (!found.nodes.is_empty()).then_some(found)
 }

@@ -179,7 +179,8 @@ pub(super) fn limit(
     place: Place,
     limit: Limit,
     path: &str,
-    (actual, allowed): (usize, usize),
+    actual: usize,
+    allowed: usize,
 ) -> Diagnostic {
     let (code, message, help) = limit.exceeded(path, actual);
     let label = label(sources, place, format!("the limit is {allowed}"));

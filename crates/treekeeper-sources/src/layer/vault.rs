@@ -138,13 +138,18 @@ impl Vault {
         (declared, files): &mut (DeclaredMount, Vec<MountedFile>),
         limits: &LayerLimits,
     ) -> Result<(), Vec<Diagnostic>> {
+        if self.rules.is_empty() {
+            return Ok(());
+        }
+
         let rules = &Arc::clone(&self.rules);
         let mut names: Option<BTreeSet<String>> = None;
-        for place in (0..files.len()).filter(|_| !rules.is_empty()) {
+        for place in 0..files.len() {
             let file = declared.mount.file_of(&files[place].path);
             let Some(rule) = EncryptedFiles::of(rules, &file) else {
                 continue;
             };
+
             // No key is needed to see that these cannot be decrypted.
             let data = &files[place].data;
             if GitFilterOutput::of(data).is_some_and(|it| it.code == Code::LFS_POINTER) {
@@ -156,10 +161,12 @@ impl Vault {
                     rule.fault(&message, "merge the plaintexts, and encrypt the result"),
                 ]);
             }
+
             if declared.mount.layout == Layout::Leaves {
                 declared.decrypted = Some(self.seal_leaves(rule, declared, &files[place].data, limits));
                 continue;
             }
+
             let names = names.get_or_insert_with(|| files.iter().map(|it| it.path.clone()).collect());
             let MountedFile { path, data } = &mut files[place];
             let plain = rule.plain_name(path).to_owned();
@@ -174,6 +181,7 @@ impl Vault {
                     format!("without its suffix, {file} has no name, or that of another file or directory");
                 return Err(vec![rule.fault(&message, "rename or delete one of them")]);
             }
+
             *path = plain;
             self.seal_file(rule, &file, data);
         }
@@ -208,23 +216,27 @@ impl Vault {
             Some(destination) => self
                 .programs
                 .decrypt(&rule.with, data)
-                .map(|it| (destination, it)),
+                .map(|plaintext| (destination, plaintext)),
             None => Err(rule.unknown()),
         };
+
         let mut found = Vec::new();
-        match plaintext.map(|(destination, it)| rule.checked_leaves(declared, &it, &destination, limits)) {
+        match plaintext
+            .map(|(destination, plaintext)| rule.checked_leaves(declared, &plaintext, &destination, limits))
+        {
             Ok(Ok(leaves)) => found = leaves,
-            Ok(Err(wrong)) => self.wrong.push(*wrong),
-            Err(why) => {
+            Ok(Err(diagnostic)) => self.wrong.push(*diagnostic),
+            Err(reason) => {
                 let encrypted = Encrypted {
                     file: file.clone(),
                     with: rule.with.clone(),
                     sealed: sealed.clone().into(),
-                    plaintext: Plaintext::MissingBelow(why),
+                    plaintext: Plaintext::MissingBelow(reason),
                 };
                 self.closed.push((at.clone(), encrypted));
             }
         }
+
         for leaf in &mut found {
             let secret = Secret {
                 file: file.clone(),
@@ -240,6 +252,7 @@ impl Vault {
             leaf.text = String::from_utf8_lossy(&text).into_owned();
             leaf.at = 0..0;
         }
+
         Leaves {
             source: Arc::new(SourceFile {
                 name: file.clone(),
@@ -256,14 +269,11 @@ impl Vault {
     /// Plaintext that the machine configuration does not allow at its znode, or that is not valid as the znode's data.
     pub fn open(self, desired: DesiredTree, limits: &LayerLimits) -> Result<DesiredTree, Vec<Diagnostic>> {
         let tree = &desired.tree;
-        let all = (!self.secrets.is_empty())
-            .then(|| tree.walk())
-            .into_iter()
-            .flatten();
-        let marked = all.filter(|id| has_placeholder(&tree.content(*id).data));
-        let sealed: Vec<_> = marked
-            .map(|id| (tree.path(id), tree.content(id).data.clone()))
-            .collect();
+        let mut sealed = Vec::new();
+        if !self.secrets.is_empty() {
+            let marked = tree.walk().filter(|id| has_placeholder(&tree.content(*id).data));
+            sealed.extend(marked.map(|id| (tree.path(id), tree.content(id).data.clone())));
+        }
         Ok(self.open_at(desired, sealed, limits)?.0)
     }
 
@@ -287,8 +297,11 @@ impl Vault {
             if let Some(id) = tree.find(&path).filter(|id| tree.content(*id).data != data) {
                 tree.content_mut(id).data = data;
             }
-            encrypted.extend(origin.map(|origin| (path, origin)));
+            if let Some(origin) = origin {
+                encrypted.insert(path, origin);
+            }
         }
+
         encrypted.extend(self.closed);
         self.wrong.truncate(DIAGNOSTICS_MAX);
         desired.encrypted = Arc::new(encrypted);
@@ -306,6 +319,7 @@ impl Vault {
         sealed: &SharedBytes,
         limits: &LayerLimits,
     ) -> Result<Option<(SharedBytes, Encrypted)>, Box<Diagnostic>> {
+        // A placeholder is either the whole data of the znode, or the value of a property.
         let mut origin = None;
         let (data, last) = if let Some(secret) = self.secrets.get(&sealed[..]).cloned() {
             (self.reveal(&secret, path, sealed, &mut origin)?, Some(secret))
@@ -336,12 +350,18 @@ impl Vault {
                 last,
             )
         };
-        let Some((origin, secret)) = origin.zip(last) else {
+
+        let Some(origin) = origin else {
+            return Ok(None);
+        };
+        let Some(secret) = last else {
             return Ok(None);
         };
         if origin.plaintext.fault().is_some() {
             return Ok(Some((sealed.clone(), origin)));
         }
+
+        // The earlier check of the size saw only the placeholders.
         let data = data
             .filter(|data| data.len() <= limits.node_data_bytes)
             .ok_or_else(|| {
@@ -374,6 +394,7 @@ impl Vault {
                 .decrypt(&rule.with, &secret.data)
                 .map(|it| (it, allowed)),
         };
+
         let (data, plaintext) = match found {
             Ok((
                 data,
@@ -387,9 +408,10 @@ impl Vault {
                     allows_world_readable,
                 },
             ),
-            Err(why) => (None, Plaintext::Missing(why)),
+            Err(reason) => (None, Plaintext::Missing(reason)),
         };
-        let strictness = |it: &Plaintext| match it {
+
+        let strictness = |plaintext: &Plaintext| match plaintext {
             Plaintext::Present {
                 allows_world_readable,
             } => u8::from(!allows_world_readable),

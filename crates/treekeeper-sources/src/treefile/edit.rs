@@ -98,8 +98,13 @@ pub fn add_node(text: &str, parent: usize, exported: &str) -> String {
     let end = block(text, parent).last().map_or(text.len(), |it| it.lines.end);
     let indent = inner_indent(text, parent);
     let step = step(text);
-    let line =
-        |it: Statement<'_>| format!("{indent}{}{}\n", if it.is_node() { "" } else { step }, it.content);
+    let line = |statement: Statement<'_>| {
+        format!(
+            "{indent}{}{}\n",
+            if statement.is_node() { "" } else { step },
+            statement.content
+        )
+    };
     [
         &text[..end],
         &from(exported, 0).map(line).collect::<String>(),
@@ -133,7 +138,7 @@ impl Statement<'_> {
 /// Returns the statements, starting with the line at an offset.
 fn from(text: &str, at: usize) -> impl Iterator<Item = Statement<'_>> {
     let first = text[..at].rfind('\n').map_or(0, |end| end + 1);
-    let is_blank = |it: char| u8::try_from(it).is_ok_and(lines::blank);
+    let is_blank = |character: char| u8::try_from(character).is_ok_and(lines::blank);
     first_statements(&text[first..]).filter_map(move |(start, line)| {
         let content = line.trim_matches(is_blank);
         (!content.is_empty() && !content.starts_with('#')).then(|| Statement {

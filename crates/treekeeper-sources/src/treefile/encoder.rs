@@ -21,6 +21,7 @@ pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues)
         diagnostics: 0,
         ..limits.clone()
     };
+
     let bytes = text_file::readable(&file.bytes);
     let steps = parser::file_steps(file.bytes.len());
     let encoder = Encoder {
@@ -34,9 +35,13 @@ pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues)
         data: ChunkBuilder::with_capacity(bytes.len()),
         is_storable: true,
     };
+
     let (mut encoder, report) = parser::read(&unreported, &bytes, &limits, steps, encoder);
     encoder.close_below(0);
-    (report.is_empty() && encoder.is_storable).then(|| encoder.finish())?
+    if !report.is_empty() || !encoder.is_storable {
+        return None;
+    }
+    encoder.finish()
 }
 
 /// Offsets in the encoded data have 32 bits.
@@ -123,10 +128,17 @@ impl Encoder<'_> {
         if properties.windows(2).any(|pair| pair[0].0 == pair[1].0) {
             return None;
         }
-        let odd = properties.iter().find_map(|(_, it)| it.string_value.as_deref());
+
+        // A `string_value` that is the only property is stored as raw data, and not as JSON.
+        let string_value = properties
+            .iter()
+            .find_map(|(_, entry)| entry.string_value.as_deref());
         let mut raw = None;
-        match (odd, properties.len()) {
-            (Some(Value::Bytes(bytes)), 1) => (node.part, raw) = (Part::Bytes, Some(bytes)),
+        match (string_value, properties.len()) {
+            (Some(Value::Bytes(bytes)), 1) => {
+                node.part = Part::Bytes;
+                raw = Some(bytes);
+            }
             (Some(Value::Bytes(bytes)), _) => drop(std::str::from_utf8(bytes).ok()?),
             // In an overlay the property may be merged with properties of the tree below.
             (Some(value), 1) if *value == Value::Null || self.file.ends_with(".zkx") => {
@@ -135,6 +147,7 @@ impl Encoder<'_> {
             (Some(_), 1) => return None,
             _ => {}
         }
+
         let object = |out: &mut Vec<u8>| {
             out.push(b'{');
             for (place, (_, Entry { json, .. })) in properties.iter().enumerate() {
@@ -154,10 +167,14 @@ impl Encoder<'_> {
             Some(bytes) => self.data.push(bytes),
             None => self.data.add(object).ok()?,
         };
+
         let start = node.data.0 as usize;
         let end = node.data.1 as usize;
         let fits = properties.is_empty() || end - start <= self.node_data_bytes;
-        (fits && end < DATA_BYTES_MAX).then_some(())
+        if !fits || end >= DATA_BYTES_MAX {
+            return None;
+        }
+        Some(())
     }
 
     /// Returns the tree of the nodes, whose names may be paths; `None` if two of them are one znode.
@@ -175,11 +192,13 @@ impl Encoder<'_> {
             let all = all.take_while(|number| *number > 0);
             all.map(|number| step(nodes[number as usize].name, number as usize))
         };
+
         let mut tree = Tree::new(Part::AncestorOnly);
         let mut stack = vec![(tree.root(), Vec::from_iter(children(0)))];
         while let Some((parent, mut steps)) = stack.pop() {
             steps.sort_unstable();
             for same in steps.chunk_by(|one, other| one.0 == other.0) {
+                // A node whose path ends here defines the znode; the others only pass through it.
                 let (own, through) = same.split_at(same.partition_point(|(_, rest, _)| rest.is_empty()));
                 let mut below: Vec<_> = through.iter().map(|(_, rest, node)| step(rest, *node)).collect();
                 let part = match own {
@@ -191,7 +210,9 @@ impl Encoder<'_> {
                     _ => return None,
                 };
                 let id = tree.add(parent, same[0].0, part);
-                stack.extend((!below.is_empty()).then_some((id, below)));
+                if !below.is_empty() {
+                    stack.push((id, below));
+                }
             }
         }
         Some(tree)
@@ -218,17 +239,17 @@ impl<'a> Sink<'a> for Encoder<'a> {
         steps_left: &mut usize,
     ) -> Result<Entry, ExpressionError> {
         let start = self.begin(key);
-        let is_odd = key.name == "string_value";
+        let is_string_value = key.name == "string_value";
         let value = if expression.starts_with('@') {
             self.values.value(directory_of(self.file), expression, key.name)?
-        } else if is_odd {
+        } else if is_string_value {
             expression::evaluate_property(expression, key.name, steps_left)?
         } else {
             expression::write_property(expression, key.name, steps_left, &mut self.entries)?;
             return Ok(self.end(start, None));
         };
         write_json(&value, &mut self.entries);
-        Ok(self.end(start, is_odd.then(|| Box::new(value))))
+        Ok(self.end(start, is_string_value.then(|| Box::new(value))))
     }
 
     fn text(&mut self, key: Key<'a>, text: &str) -> Entry {

@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::lines::{Line, read_back};
-use super::printer::{Printer, PrinterOutput, SpecialNodes};
+use super::printer::{PrintPurpose, Printer, PrinterOutput, SpecialNodes};
 use super::{FileNode, FileTree, FileValues, ParseLimits, PrintOptions, SourceFile, parse_with, stored};
 use crate::model::secret::SecretNames;
 use crate::model::{LiveTree, NodeId, Properties, SharedBytes, ZnodePath, decode, encode, file_path};
@@ -41,14 +41,16 @@ pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &P
         diagnostics: usize::MAX,
         ..limits.clone()
     };
+
     let mut reasons: Vec<(NodeId, String)> = unread(tree, start);
     let mut unusual = SpecialNodes {
         left_out: reasons.iter().map(|(id, _)| *id).collect(),
         raw: BTreeSet::new(),
     };
+
     loop {
-        let printed = Printer::new(tree, options, true, &unusual).print(start);
-        let RoundTrip { text, values, found } = proved(tree, &unusual.raw, options, printed, &limits);
+        let printed = Printer::new(tree, options, PrintPurpose::File, &unusual).print(start);
+        let RoundTrip { text, values, found } = round_trip(tree, &unusual.raw, options, printed, &limits);
         if found.is_empty() {
             let left_out = reasons.into_iter().map(|(id, reason)| left_out(tree, id, reason));
             let mut left_out: Vec<LeftOut> = left_out.collect();
@@ -61,6 +63,7 @@ pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &P
                 left_out,
             };
         }
+
         // Each round adds unusual nodes, so the loop terminates.
         let earlier = unusual.raw.clone();
         for (id, reason) in found {
@@ -98,7 +101,7 @@ struct RoundTrip {
 }
 
 /// Parses the printed text and compares it with the live tree.
-fn proved(
+fn round_trip(
     tree: &LiveTree,
     raw: &BTreeSet<NodeId>,
     options: &PrintOptions,
@@ -118,6 +121,7 @@ fn proved(
         let found = misread.into_iter().map(reason).collect();
         return RoundTrip { text, values, found };
     }
+
     let source = Arc::new(SourceFile {
         name: "export.zk".to_owned(),
         bytes: text.into_bytes(),
@@ -127,25 +131,27 @@ fn proved(
         |(path, bytes): &(String, SharedBytes)| (file_path::below(directory, path), Ok(bytes.clone()));
     let files = FileValues::Read(values.iter().map(named).collect());
     let (parsed, diagnostics) = parse_with(Arc::clone(&source), limits, &files);
+
     let mut found: Vec<(NodeId, String)> = diagnostics
         .iter()
         .map(|diagnostic| {
             let line = diagnostic.place().0.saturating_sub(1);
             let id = lines.get(line.min(lines.len().saturating_sub(1)));
-            let said = diagnostic.said(SecretNames::built_in());
+            let message = diagnostic.said(SecretNames::built_in());
             let text = std::str::from_utf8(&source.bytes).unwrap_or_default();
             let reason = match text.lines().nth(line).and_then(|line| read_back(line.trim())) {
                 Some(Line::Property { name, .. }) => {
-                    format!("its property {name} cannot be written in a tree file: {said}")
+                    format!("its property {name} cannot be written in a tree file: {message}")
                 }
                 Some(Line::Unrecognized) => {
                     "one of its property names cannot be written in a tree file".to_owned()
                 }
-                _ => said.into_owned(),
+                _ => message.into_owned(),
             };
             (*id.unwrap_or(&tree.root()), reason)
         })
         .collect();
+
     // After an error, the parsed nodes may not correspond to the printed nodes.
     if found.is_empty() {
         found.extend(nodes.iter().enumerate().filter_map(|(place, id)| {
@@ -157,6 +163,7 @@ fn proved(
             Some((*id, reason))
         }));
     }
+
     drop(parsed);
     let bytes = Arc::try_unwrap(source).map_or_else(|shared| shared.bytes.clone(), |source| source.bytes);
     let text = String::from_utf8_lossy(&bytes).into_owned();

@@ -60,6 +60,7 @@ impl FileValues {
             }
             FileValues::Read(files) => files.get(&path),
         };
+
         let shown = printable(&path);
         let bytes = match bytes {
             Some(Ok(bytes)) => bytes,
@@ -77,10 +78,12 @@ impl FileValues {
                 return Err(fault(format!("there is no file {shown}"), help));
             }
         };
+
         if let Some(GitFilterOutput { code, what, help }) = GitFilterOutput::of(bytes) {
             let message = format!("{shown} is {what}, not the file itself");
             return Err(ExpressionError::new(code, message).with_help(help));
         }
+
         if key == "string_value" {
             return Ok(Value::Bytes(bytes.to_vec().into_boxed_slice()));
         }
@@ -103,13 +106,15 @@ fn fault(message: String, help: &str) -> ExpressionError {
 fn named(expression: &str) -> Result<String, ExpressionError> {
     let literal = &expression[1..];
     let length = expression::literal_length(literal).filter(|length| {
-        let rest = literal[*length..].trim_start_matches(|it: char| u8::try_from(it).is_ok_and(blank));
+        let rest =
+            literal[*length..].trim_start_matches(|character: char| u8::try_from(character).is_ok_and(blank));
         rest.is_empty() || rest.starts_with('#')
     });
     let Some(length) = length else {
         let message = "@ must be followed by a quoted file path and nothing else".to_owned();
         return Err(fault(message, "write `name = @\"directory/file\"`"));
     };
+
     let text = expression::text(&literal[..length])?;
     let path = text.to_str_lossy();
     if leads_outside(&path) {

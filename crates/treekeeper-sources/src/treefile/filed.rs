@@ -29,6 +29,7 @@ impl ValueFiles {
             Value::String(text) => text.as_str()?.as_bytes(),
             _ => return None,
         };
+
         let bytes_max = match memchr::memchr(b'\n', bytes) {
             Some(_) => LINES_BYTES_MAX,
             None => LINE_BYTES_MAX,
@@ -36,6 +37,7 @@ impl ValueFiles {
         if bytes.len() <= bytes_max && std::str::from_utf8(bytes).is_ok() {
             return None;
         }
+
         let znode = znode.as_str().trim_start_matches('/');
         let path = match key.as_str()? {
             "string_value" if has_children => format!("{znode}/{NODE_DATA_FILE}"),
@@ -43,11 +45,13 @@ impl ValueFiles {
             key if key.contains('/') => return None,
             key => format!("{znode}.{key}"),
         };
+
         let is_free = path.trim_end_matches(NODE_DATA_FILE).split('/').all(is_plain) && self.has_room(&path);
-        is_free.then(|| {
-            self.0.insert(path.clone(), bytes.into());
-            path
-        })
+        if !is_free {
+            return None;
+        }
+        self.0.insert(path.clone(), bytes.into());
+        Some(path)
     }
 
     /// Returns whether neither this path nor a directory of it is a file, and the path is no directory.

@@ -87,6 +87,8 @@ fn read_any<'a>(content: &'a str, line: &Words<'a>) -> Line<'a> {
             kind: kind.map(|start| &content[start..]),
         };
     }
+
+    // The quoted forms come last, so that they never change the meaning of a line that the original reads.
     if let Some((end, start)) = quoted_property(content) {
         return Line::QuotedProperty {
             key: &content[..end],
@@ -96,6 +98,7 @@ fn read_any<'a>(content: &'a str, line: &Words<'a>) -> Line<'a> {
     if let Some((name, kind)) = quoted_node(content) {
         return Line::Node { name, kind };
     }
+
     if memchr::memmem::find(content.as_bytes(), b"->").is_some() {
         Line::BadLink
     } else {
@@ -113,7 +116,10 @@ fn quoted_property(content: &str) -> Option<(usize, usize)> {
         next = skip(bytes, end);
     }
     let is_property = end > 0 && bytes.get(next) == Some(&b'=');
-    let start = is_property.then(|| skip(bytes, next + 1))?;
+    if !is_property {
+        return None;
+    }
+    let start = skip(bytes, next + 1);
     (start < bytes.len()).then_some((end, start))
 }
 
@@ -121,7 +127,7 @@ fn quoted_property(content: &str) -> Option<(usize, usize)> {
 ///
 /// The original reads no line whose first word is a slash. There are no escapes: names hold no control characters.
 fn quoted_node(content: &str) -> Option<(&str, Option<&str>)> {
-    let is_blank = |it: char| u8::try_from(it).is_ok_and(blank);
+    let is_blank = |character: char| u8::try_from(character).is_ok_and(blank);
     let quoted = content
         .strip_prefix('/')
         .filter(|rest| rest.starts_with(is_blank))?;
@@ -204,6 +210,8 @@ struct Words<'a> {
 }
 
 impl<'a> Words<'a> {
+    /// Finds the end of the first word and the start of the second, and the classes of the first word's
+    /// bytes.
     #[inline(always)]
     fn new(bytes: &'a [u8]) -> Words<'a> {
         let mut first = 0;
@@ -219,6 +227,7 @@ impl<'a> Words<'a> {
                     }
                 }
             }
+
             let class = CLASSES[bytes[first] as usize];
             if class == BLANK {
                 break;
@@ -226,6 +235,7 @@ impl<'a> Words<'a> {
             classes |= class;
             first += 1;
         }
+
         Words {
             bytes,
             first,
@@ -241,7 +251,10 @@ impl<'a> Words<'a> {
             && self.bytes.get(self.second) == Some(&b'=')
             && self.bytes.get(self.second + 1) != Some(&b'>')
             && self.second > self.first;
-        let start = is_plain.then(|| skip(self.bytes, self.second + 1))?;
+        if !is_plain {
+            return None;
+        }
+        let start = skip(self.bytes, self.second + 1);
         (start < self.bytes.len()).then_some((self.first, start))
     }
 

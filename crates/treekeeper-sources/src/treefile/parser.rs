@@ -110,6 +110,7 @@ struct Parser<'a, S> {
 }
 
 impl<'a, S: Sink<'a>> Parser<'a, S> {
+    /// Parses the file statement by statement, until its end or a fatal error.
     fn file(&mut self) {
         if self.bytes.len() > self.limits.file_bytes.min(u32::MAX as usize) {
             return self.report.file_too_long(self.limits.file_bytes);
@@ -117,8 +118,10 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         if let Some(filtered) = GitFilterOutput::of(self.bytes) {
             return self.report.filtered(filtered);
         }
+
         let mut start = text_start(self.bytes);
-        let nul = memchr::memchr(0, self.bytes).is_some();
+        // Scanning the file once spares most files these checks on every line.
+        let file_has_nul = memchr::memchr(0, self.bytes).is_some();
         let has_long_texts = statements::may_be_long(self.bytes);
         while start < self.bytes.len() {
             let rest = &self.bytes[start..];
@@ -130,15 +133,18 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             self.report.line = start;
             let (Length::Whole(bytes) | Length::Unclosed(bytes)) = length;
             // The rest of the file is inside the unclosed text, and may be secret.
-            if self.line(start, &rest[..bytes], nul) == Flow::Stop || length == Length::Unclosed(bytes) {
+            if self.line(start, &rest[..bytes], file_has_nul) == Flow::Stop
+                || length == Length::Unclosed(bytes)
+            {
                 return;
             }
             start += bytes + 1;
         }
     }
 
+    /// Parses the statement that begins at the offset `start`, and passes it to the sink.
     #[inline(always)]
-    fn line(&mut self, start: usize, line: &'a [u8], nul: bool) -> Flow {
+    fn line(&mut self, start: usize, line: &'a [u8], file_has_nul: bool) -> Flow {
         let Some(indent) = line.iter().position(|byte| !lines::blank(*byte)) else {
             return Flow::GoOn;
         };
@@ -148,6 +154,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             .map_or(indent, |last| last + 1);
         let at = start + indent;
         let bytes = &line[indent..end];
+
         if line.len() > self.limits.line_bytes {
             self.report.line_too_long(at, line.len(), self.limits.line_bytes);
             return self.lost(indent);
@@ -163,10 +170,11 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
                 return self.lost(indent);
             }
         };
-        if nul && let Some(place) = text.find('\0') {
+        if file_has_nul && let Some(place) = text.find('\0') {
             self.report.nul(at + place);
             return self.lost(indent);
         }
+
         if bytes[0] == b'#' || self.is_rest_of_value(indent, text) {
             return Flow::GoOn;
         }
@@ -174,6 +182,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             self.report.byte_order_mark(at..at + BYTE_ORDER_MARK.len());
             return self.lost(indent);
         }
+
         let content = Content { text, indent, at };
         match lines::read(text) {
             Line::Node { name, kind } => return self.node(content, name, kind),
@@ -244,8 +253,10 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         }
     }
 
+    /// Checks the name of a node and the limits, and adds the node below its parent.
     fn node(&mut self, content: Content<'a>, name: &'a str, kind: Option<&'a str>) -> Flow {
         let parent = self.parent(content);
+        // The node counts as lost until it passes every check, which suppresses follow-up errors below it.
         self.indents.here().reset(Item::Lost);
         let start = content.at + lines::offset(content.text, name);
         let span = content.at..start + name.len();
@@ -260,6 +271,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         else {
             return Flow::GoOn;
         };
+
         let siblings = self.indents.parent();
         if siblings.child_names_bytes > self.limits.child_names_bytes {
             // The limit was already reported, and a million more children are not worth their memory.
@@ -276,6 +288,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
                 .child_names_too_long(span, self.limits.child_names_bytes);
             return Flow::GoOn;
         }
+
         let (parts, part_bytes) = levels(name);
         let depth = depth + parts;
         let path_bytes = path_bytes + part_bytes;
@@ -292,6 +305,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             self.report.too_many_nodes(span, self.limits.znodes);
             return Flow::Stop;
         }
+
         let at = content.at as u32;
         if !self.sink.node(parent, name, at) {
             return Flow::Stop;
@@ -303,6 +317,8 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             depth,
             path_bytes,
         };
+
+        // `/name : kind` is short for a property called `type`.
         if let Some(kind) = kind {
             let key = Key::new("type", Kind::Value);
             let _ = Self::add(&mut self.indents.here().properties, key, content.at);
@@ -332,23 +348,25 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
                 }
             };
         }
+
         let mut place = at;
         let mut parts = 0;
-        let mut good = true;
+        let mut is_valid = true;
         for part in name.split('/') {
             if !part.is_empty() {
                 parts += 1;
                 if let Err(error) = check_name(part) {
                     self.report.bad_name(place, part, &error);
-                    good = false;
+                    is_valid = false;
                 }
             }
             place += part.len() + 1;
         }
+
         if parts == 0 {
             self.report.no_name(at - 1..at + name.len());
         }
-        good && parts > 0
+        is_valid && parts > 0
     }
 
     fn link(&mut self, content: Content<'a>, name: &'a str, kind: Kind, target: &'a str) {

@@ -35,7 +35,7 @@ pub(super) fn is_hidden(name: &str) -> bool {
 
 /// Returns the tree below `start` in human-readable form, ending in a newline; unread znodes are marked.
 pub fn print(tree: &LiveTree, start: NodeId, options: &PrintOptions) -> String {
-    Printer::new(tree, options, false, &SpecialNodes::default())
+    Printer::new(tree, options, PrintPurpose::Display, &SpecialNodes::default())
         .print(start)
         .text
 }
@@ -62,6 +62,15 @@ pub(super) struct SpecialNodes {
     pub raw: BTreeSet<NodeId>,
 }
 
+/// The use of the printer's output.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum PrintPurpose {
+    /// A view for people.
+    Display,
+    /// A tree file that is to be imported.
+    File,
+}
+
 pub(super) struct Printer<'a> {
     tree: &'a LiveTree,
     options: &'a PrintOptions,
@@ -75,13 +84,13 @@ impl<'a> Printer<'a> {
     pub(super) fn new(
         tree: &'a LiveTree,
         options: &'a PrintOptions,
-        is_file: bool,
+        purpose: PrintPurpose,
         unusual: &'a SpecialNodes,
     ) -> Printer<'a> {
         Printer {
             tree,
             options,
-            is_file,
+            is_file: purpose == PrintPurpose::File,
             unusual,
             printed: PrinterOutput {
                 text: String::new(),
@@ -104,9 +113,11 @@ impl<'a> Printer<'a> {
             if self.unusual.left_out.contains(&id) {
                 continue;
             }
+
             let name = match &self.options.name {
                 Some(name) if id == start => Some(name.as_str()),
-                _ => (!is_root).then(|| self.tree.name(id)),
+                _ if is_root => None,
+                _ => Some(self.tree.name(id)),
             };
             let below = if let Some(name) = name {
                 self.node(id, name, indent);
@@ -114,10 +125,12 @@ impl<'a> Printer<'a> {
             } else {
                 indent
             };
+
             let hidden = |child: &NodeId| is_root && !self.options.all && is_hidden(self.tree.name(*child));
             let children = self.tree.children(id).filter(|child| !hidden(child));
             waiting.extend(children.rev().map(|child| (child, below)));
         }
+
         if self.printed.text.is_empty() {
             self.printed.text.push('\n');
         }
@@ -137,6 +150,7 @@ impl<'a> Printer<'a> {
         }
     }
 
+    /// Prints the line of a node, then its properties, then its symbolic links.
     fn node(&mut self, id: NodeId, name: &str, indent: usize) {
         let properties = self.properties(id);
         let name = self.shown(Cow::Borrowed(name));
@@ -151,6 +165,7 @@ impl<'a> Printer<'a> {
         if self.tree.content(id).is_unread() && id != self.tree.root() {
             line.push_str("  (no read permission)");
         }
+
         if self.is_file
             && !matches!(lines::read_back(&line), Some(Line::Node { name: read, .. }) if read == name)
         {
@@ -158,6 +173,7 @@ impl<'a> Printer<'a> {
         }
         self.printed.nodes.push(id);
         self.line(id, indent, &line);
+
         if self.is_file
             && !self.options.python2
             && id != self.tree.root()
@@ -166,6 +182,7 @@ impl<'a> Printer<'a> {
             // Without it, the znode would be created with `{}`.
             self.line(id, indent + 2, "string_value = ''");
         }
+
         let is_symlink = |key: &Text| key.as_bytes().ends_with(b" ->");
         for (key, value) in properties.iter().filter(|(key, _)| !is_symlink(key)) {
             if !(kind.is_some() && *key == "type") {
@@ -308,8 +325,10 @@ fn reads_as_property(line: &str, key: &Text) -> bool {
 
 /// Returns whether a line of a file is this symbolic link.
 fn reads_as_symlink(line: &str, key: &Text, value: &Value) -> bool {
-    let Some(Line::Symlink { name, target }) = lines::read_back(line).filter(|_| !line.starts_with('#'))
-    else {
+    if line.starts_with('#') {
+        return false;
+    }
+    let Some(Line::Symlink { name, target }) = lines::read_back(line) else {
         return false;
     };
     let is_target = matches!(value, Value::String(text) if *text == *target);
@@ -332,7 +351,8 @@ fn quoted_property(key: &Text, value: &str) -> String {
 fn readable(value: &Value) -> Option<&str> {
     let Value::Bytes(bytes) = value else { return None };
     let text = std::str::from_utf8(bytes).ok()?;
-    let is_visible = |it: char| it.is_ascii() || (!it.is_whitespace() && !unprintable(it));
+    let is_visible =
+        |character: char| character.is_ascii() || (!character.is_whitespace() && !unprintable(character));
     text.chars().all(is_visible).then_some(text)
 }
 

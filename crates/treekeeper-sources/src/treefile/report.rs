@@ -231,6 +231,7 @@ impl<'a> Report<'a> {
         );
     }
 
+    /// Reports an invalid part of a znode's name, which begins at the offset `at`.
     pub(super) fn bad_name(&mut self, at: usize, part: &str, error: &PathError) {
         match error {
             PathError::RelativeName(_) => {

@@ -104,6 +104,7 @@ impl<'a> Search<'a> {
         }
     }
 
+    /// Returns the ranges of the secrets in the text of a tree file.
     fn find(mut self, text: &str) -> Vec<Range<usize>> {
         // The lines between two znodes are searched as one text: a key without a value, or a PEM block, extends over
         // several.
@@ -119,6 +120,7 @@ impl<'a> Search<'a> {
             if content.is_empty() || content.starts_with('#') || is_in_pem {
                 continue;
             }
+
             match lines::read(content) {
                 Line::Node { name, .. } => {
                     is_after_secret = false;
@@ -137,6 +139,7 @@ impl<'a> Search<'a> {
                     if matches!(line, Line::Property { .. } | Line::QuotedProperty { .. }) {
                         self.literal(text, at + value..at + content.len());
                     }
+
                     let is_nameless = !content.starts_with(char::is_alphanumeric);
                     if is_nameless && is_after_secret {
                         self.found.push(at..at + content.len());
@@ -149,6 +152,7 @@ impl<'a> Search<'a> {
                 }
             }
         }
+
         self.block(text, block..text.len());
         apart(self.found)
     }

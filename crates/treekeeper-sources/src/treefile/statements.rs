@@ -76,12 +76,13 @@ pub(super) fn first_statements(text: &str) -> impl Iterator<Item = (usize, &str)
     split(text, true)
 }
 
-fn split(text: &str, is_long: bool) -> impl Iterator<Item = (usize, &str)> {
+/// Splits a text into statements; `may_span_lines` is false only if each is known to be one line.
+fn split(text: &str, may_span_lines: bool) -> impl Iterator<Item = (usize, &str)> {
     let mut next = Some(text_start(text.as_bytes()));
     iter::from_fn(move || {
         let start = next?;
         let rest = &text[start..];
-        let length = if is_long {
+        let length = if may_span_lines {
             match length(rest.as_bytes()) {
                 Length::Whole(length) | Length::Unclosed(length) => length,
             }

@@ -9,18 +9,22 @@ use crate::model::{EncodeError, Properties, Value, encode};
 /// In an overlay a lone `string_value` is accepted as it is: it may join properties of the tree below.
 pub(super) fn check(nodes: &[FileNode], limits: &ParseLimits, report: &mut Report<'_>) {
     for node in &nodes[1..] {
+        // An upper bound of the size avoids encoding most nodes.
         let bound: usize = node
             .properties
             .iter()
             .map(|property| bound(property.key.as_bytes()) + size(&property.value))
             .sum();
-        let odd = node
+        let string_value = node
             .properties
             .iter()
             .find(|property| property.key == "string_value");
-        if bound <= limits.node_data_bytes && odd.is_none_or(|odd| storable(odd, node)) {
+        if bound <= limits.node_data_bytes
+            && string_value.is_none_or(|string_value| storable(string_value, node))
+        {
             continue;
         }
+
         match encode(&properties(node)) {
             Ok(data) if data.len() > limits.node_data_bytes => {
                 let at = node.at as usize;
@@ -28,9 +32,11 @@ pub(super) fn check(nodes: &[FileNode], limits: &ParseLimits, report: &mut Repor
             }
             Ok(_) => {}
             Err(error) => {
-                let Some(odd) = odd else { continue };
+                let Some(string_value) = string_value else {
+                    continue;
+                };
                 if error != EncodeError::StringValueNotBytes || !report.is_overlay() {
-                    let at = odd.at as usize;
+                    let at = string_value.at as usize;
                     report.not_storable(at..at + "string_value".len(), &error);
                 }
             }

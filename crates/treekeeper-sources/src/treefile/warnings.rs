@@ -74,6 +74,7 @@ fn may_be_odd(line: &[u8]) -> bool {
     }
 }
 
+/// Returns the warning about the line that begins at the offset `start`, if it has one.
 fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnostic> {
     let is_blank = |character| u8::try_from(character).is_ok_and(lines::blank);
     let content = line.trim_end_matches(is_blank);
@@ -84,6 +85,7 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
         Line::Symlink { name, .. } | Line::PropertyLink { name, .. } => (name, "a link"),
         Line::Node { .. } | Line::QuotedProperty { .. } | Line::BadLink | Line::Unrecognized => return None,
     };
+
     if expression::literal_length(name) == Some(name.len()) {
         return Some(diagnostic(
             source,
@@ -103,6 +105,7 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
              the slash",
         ));
     }
+
     let Line::Property { expression, .. } = lines::read(content) else {
         return None;
     };

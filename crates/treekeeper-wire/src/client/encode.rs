@@ -120,6 +120,7 @@ fn begin(out: &mut Vec<u8>, xid: i32, code: i32) -> Writer<'_> {
     writer
 }
 
+/// Writes the fields of a request that follow its header.
 fn write_body(writer: &mut Writer<'_>, request: &Request) {
     match request {
         Request::Ping | Request::WhoAmI | Request::CloseSession | Request::Unknown(_) => {}

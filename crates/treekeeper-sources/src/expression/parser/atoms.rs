@@ -78,6 +78,7 @@ impl Parser<'_> {
         node
     }
 
+    /// Parses the `[index]` or `[start:stop:step]` after `owner`.
     fn subscript(&mut self, start: usize, owner: SyntaxNode) -> EvalResult<SyntaxNode> {
         self.advance();
         let mut parts: [Option<SyntaxNode>; 3] = [None, None, None];
@@ -85,6 +86,7 @@ impl Parser<'_> {
         if self.is_operator("]") {
             return Err(self.unexpected());
         }
+
         loop {
             if !self.is_operator(":") && !self.is_operator("]") {
                 parts[colons] = Some(if colons == 0 {
@@ -100,6 +102,7 @@ impl Parser<'_> {
             }
         }
         self.expect("]")?;
+
         let owner = Box::new(owner);
         let expr = match (colons, parts) {
             (0, [Some(index), ..]) => Expr::Index(owner, Box::new(index)),
@@ -141,6 +144,7 @@ impl Parser<'_> {
         Ok(self.node(start, Expr::Value(value)))
     }
 
+    /// Parses a name: a constant such as `True`, or else a node that fails when it is evaluated.
     fn name(&mut self, start: usize, name: &str) -> EvalResult<SyntaxNode> {
         let value = match name {
             "None" | "null" => PyValue::None,
@@ -184,6 +188,7 @@ impl Parser<'_> {
             has_comma = true;
         }
         self.expect(close)?;
+
         match (close, items.len()) {
             ("]", _) => Ok(self.node(start, Expr::List(items))),
             (_, 1) if !has_comma => {

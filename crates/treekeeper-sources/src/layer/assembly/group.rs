@@ -97,7 +97,8 @@ impl MountGroup {
         if layout == Layout::Leaves {
             return self.read_leaves(vault, limits);
         }
-        let warning = |it: &Layer| strays::warnings(&it.declared, it.strays.iter().map(String::as_str));
+        let warning =
+            |layer: &Layer| strays::warnings(&layer.declared, layer.strays.iter().map(String::as_str));
         self.warnings = plan_warnings(&self.layers.iter().flat_map(warning).collect::<Vec<_>>());
         Some(())
     }
@@ -157,16 +158,26 @@ impl Layer {
             let is_reserved = name == NODE_DATA_FILE && parent != above;
             parent = tree.child_or(parent, name, Part::Directory(None));
             name = next;
-            (!is_reserved && matches!(tree.content(parent), Part::Directory(_))).then_some(())?;
+            if is_reserved || !matches!(tree.content(parent), Part::Directory(_)) {
+                return None;
+            }
         }
-        GitFilterOutput::of(&data).is_none().then_some(())?;
+
+        if GitFilterOutput::of(&data).is_some() {
+            return None;
+        }
         if name == NODE_DATA_FILE && parent != above {
             let old = std::mem::replace(tree.content_mut(parent), Part::Directory(Some(data)));
-            (old == Part::Directory(None)).then_some(())?;
+            if old != Part::Directory(None) {
+                return None;
+            }
         } else {
-            tree.child(parent, name).is_none().then_some(())?;
+            if tree.child(parent, name).is_some() {
+                return None;
+            }
             tree.add(parent, name, Part::File(data));
         }
+
         if is_directory_file || strays::pattern(&path).is_some() {
             self.strays.insert(path);
         }

@@ -40,27 +40,38 @@ pub(super) fn data<'a>(
             (Origin::File { .. }, part) => last = Some(part),
             (Origin::Mount { group }, part) => {
                 let (first, data) = mounted.get_or_insert((group, SharedBytes::default()));
-                (*first == group).then_some(())?;
+                if *first != group {
+                    return None;
+                }
                 if let Part::File(own) | Part::Directory(Some(own)) = part {
                     *data = own.clone();
                 }
             }
         }
     }
+
     let Some(last) = last else {
-        return (!needs_definition).then(|| mounted.map(|(_, data)| data).unwrap_or_default());
+        if needs_definition {
+            return None;
+        }
+        return Some(mounted.map(|(_, data)| data).unwrap_or_default());
     };
-    mounted.is_none().then_some(())?;
+    // A tree file and a mount must not define the same znode.
+    if mounted.is_some() {
+        return None;
+    }
+
     let is_blank = |part: &Part| matches!(part, Part::Properties(data) if **data == *b"{}");
-    let counts = |(_, part): &(Origin, &Part)| match overlay {
+    let contributes = |(_, part): &(Origin, &Part)| match overlay {
         Overlay::Merge => part.is_defined() && !is_blank(part),
         Overlay::Replace => std::ptr::eq(*part, last),
     };
-    let counted = parts.filter(counts);
-    let mut others = counted.clone().map(|(_, part)| part);
+    // If only one part contributes, its data need not be decoded and encoded again.
+    let contributing = parts.filter(contributes);
+    let mut others = contributing.clone().map(|(_, part)| part);
     match (others.next().unwrap_or(last), others.next()) {
         (Part::Properties(data) | Part::Bytes(data), None) => Some(data.clone()),
-        _ => merged(counted),
+        _ => merged(contributing),
     }
 }
 

@@ -29,8 +29,16 @@ pub(super) struct Walk<'a> {
     pub sealed: Option<&'a mut BTreeMap<ZnodePath, SharedBytes>>,
 }
 
-/// A source that has or had a znode: the znode's name, the source's index, and its nodes.
-type Writer<'a> = (&'a str, usize, Pair);
+/// A source that has or had a znode.
+#[derive(Clone, Copy)]
+struct Writer<'a> {
+    /// The name of the znode.
+    name: &'a str,
+    /// The index of the source.
+    source: usize,
+    /// The znode in the source's old and new tree.
+    pair: Pair,
+}
 
 /// A znode whose children are to be updated.
 struct Visit<'a> {
@@ -54,91 +62,116 @@ impl<'a> Walk<'a> {
         let mut stack = vec![Visit {
             id: root,
             writers: (0..self.sources.len())
-                .map(|it| ("", it, Pair { old, new }))
+                .map(|source| Writer {
+                    name: "",
+                    source,
+                    pair: Pair { old, new },
+                })
                 .collect(),
             is_all: self.is_first,
             since: None,
             depth: 0,
             path_bytes: 0,
         }];
+
         while let Some(visit) = stack.pop() {
             let mut has_grown = false;
             for writers in self
                 .changed_children(&visit)
-                .chunk_by(|one, other| one.0 == other.0)
+                .chunk_by(|one, other| one.name == other.name)
             {
-                has_grown |= writers.iter().all(|(.., pair)| pair.old.is_none());
+                has_grown |= writers.iter().all(|writer| writer.pair.old.is_none());
                 stack.extend(self.update(&visit, writers)?);
             }
+
+            // Only a new child can take the names over their limit.
             let names = self
                 .tree
                 .children(visit.id)
                 .map(|child| self.tree.name(child).len());
-            (!has_grown || names.sum::<usize>() <= limits.child_names_bytes).then_some(())?;
+            if has_grown && names.sum::<usize>() > limits.child_names_bytes {
+                return None;
+            }
         }
-        (self.tree.len() <= limits.znodes).then_some(())
+
+        if self.tree.len() > limits.znodes {
+            return None;
+        }
+        Some(())
     }
 
     /// Returns all writers of the children that any writer has changed, by name.
     fn changed_children(&self, visit: &Visit<'a>) -> Vec<Writer<'a>> {
         let sources = self.sources;
-        let children = |(_, source, pair): Writer<'a>| {
+        let children = |Writer { source, pair, .. }: Writer<'a>| {
             let pairs = sources[source].new.pairs(&sources[source].old, pair);
-            pairs.map(move |(name, pair)| (name, source, pair))
+            pairs.map(move |(name, pair)| Writer { name, source, pair })
         };
-        let is_changed_below = |(_, source, pair): &Writer<'_>| {
+        let is_changed_below = |Writer { source, pair, .. }: &Writer<'_>| {
             visit.is_all || !sources[*source].new.is_same_below(&sources[*source].old, *pair)
         };
-        let is_changed = |it: &Writer<'_>| is_changed_below(it) || self.old_part(it) != self.new_part(it);
+        let is_changed =
+            |writer: &Writer<'_>| is_changed_below(writer) || self.old_part(writer) != self.new_part(writer);
         let changed = visit.writers.iter().copied().filter(is_changed_below);
         let mut below: Vec<_> = changed.flat_map(children).filter(is_changed).collect();
+
+        // Merging a child needs all of its writers, including those that have not changed it.
         if visit.writers.len() > 1 && !visit.is_all {
-            let mut names: Vec<&str> = below.drain(..).map(|(name, ..)| name).collect();
+            let mut names: Vec<&str> = below.drain(..).map(|writer| writer.name).collect();
             names.sort_unstable();
             names.dedup();
-            for writer @ (_, source, pair) in visit.writers.iter().copied() {
+            for writer @ Writer { source, pair, .. } in visit.writers.iter().copied() {
                 let Source { old, new, .. } = &sources[source];
                 // Of the two lists, the shorter one is searched for in the other.
                 if pair.new.is_none_or(|id| new.children(id).len() <= names.len()) {
-                    below.extend(children(writer).filter(|(name, ..)| names.binary_search(name).is_ok()));
+                    below.extend(children(writer).filter(|child| names.binary_search(&child.name).is_ok()));
                     continue;
                 }
-                below.extend(names.iter().filter_map(|name| {
+                below.extend(names.iter().filter_map(|&name| {
                     let [old, new] =
                         [(old, pair.old), (new, pair.new)].map(|(tree, id)| tree.child(id?, name));
-                    old.or(new).map(|_| (*name, source, Pair { old, new }))
+                    if old.is_none() && new.is_none() {
+                        return None;
+                    }
+                    let pair = Pair { old, new };
+                    Some(Writer { name, source, pair })
                 }));
             }
         }
-        below.sort_by_key(|(name, ..)| *name);
+
+        below.sort_by_key(|writer| writer.name);
         below
     }
 
-    fn old_part(&self, (_, source, pair): &Writer<'_>) -> Option<&'a Part> {
-        Some(self.sources[*source].old.content(pair.old?))
+    fn old_part(&self, writer: &Writer<'_>) -> Option<&'a Part> {
+        Some(self.sources[writer.source].old.content(writer.pair.old?))
     }
 
-    fn new_part(&self, (_, source, pair): &Writer<'_>) -> Option<&'a Part> {
-        Some(self.sources[*source].new.content(pair.new?))
+    fn new_part(&self, writer: &Writer<'_>) -> Option<&'a Part> {
+        Some(self.sources[writer.source].new.content(writer.pair.new?))
     }
 
     /// Updates one child; returns it if any descendant may have changed.
     fn update(&mut self, parent: &Visit<'a>, writers: &[Writer<'a>]) -> Option<Option<Visit<'a>>> {
-        let name = writers[0].0;
+        let name = writers[0].name;
         let sources = self.sources;
         let limits = &self.rules.layer_limits;
-        let defines = |it: &&Writer<'_>| self.new_part(it).is_some_and(Part::is_defined);
-        let mut definers = writers.iter().filter(defines).map(|(_, source, _)| *source);
+        let defines = |writer: &&Writer<'_>| self.new_part(writer).is_some_and(Part::is_defined);
+        let mut definers = writers.iter().filter(defines).map(|writer| writer.source);
         let first = definers.next();
         let second = definers.next();
         if parent.depth == 0 {
             self.set_scope(name, first.map(|first| sources[first].origin))?;
         }
+
         let known = self.tree.child(parent.id, name);
-        if writers.iter().all(|(.., pair)| pair.new.is_none()) {
-            known.into_iter().for_each(|id| self.tree.detach(id));
+        if writers.iter().all(|writer| writer.pair.new.is_none()) {
+            if let Some(id) = known {
+                self.tree.detach(id);
+            }
             return Some(None);
         }
+
         // An overlay's node whose parent comes from a later overlay waits for it, which may change the order of merging.
         let since = first.filter(|first| sources[*first].origin != BASE);
         if first.is_some()
@@ -147,9 +180,10 @@ impl<'a> Walk<'a> {
         {
             return None;
         }
+
         let parts = writers
             .iter()
-            .filter_map(|it| Some((sources[it.1].origin, self.new_part(it)?)));
+            .filter_map(|writer| Some((sources[writer.source].origin, self.new_part(writer)?)));
         let data = merge::data(parts, self.rules.overlay)?;
         let depth = parent.depth + 1;
         let path_bytes = parent.path_bytes + 1 + name.len();
@@ -157,17 +191,22 @@ impl<'a> Walk<'a> {
             return None;
         }
         let id = self.write(parent.id, name, known, data);
-        let has_children = |(_, source, pair): &Writer<'_>| {
+
+        let has_children = |Writer { source, pair, .. }: &Writer<'_>| {
             let Source { old, new, .. } = &sources[*source];
             [(old, pair.old), (new, pair.new)]
                 .iter()
                 .any(|(tree, id)| id.is_some_and(|id| !tree.children(id).is_empty()))
         };
-        let defined = |it: &&Writer<'_>| self.old_part(it).is_some_and(Part::is_defined);
-        Some(writers.iter().any(has_children).then(|| Visit {
+        if !writers.iter().any(has_children) {
+            return Some(None);
+        }
+
+        let defined = |writer: &&Writer<'_>| self.old_part(writer).is_some_and(Part::is_defined);
+        Some(Some(Visit {
             id,
             writers: writers.to_vec(),
-            is_all: parent.is_all || writers.iter().find(defined).map(|it| it.1) != first,
+            is_all: parent.is_all || writers.iter().find(defined).map(|writer| writer.source) != first,
             since: since.max(parent.since),
             depth,
             path_bytes,
@@ -200,6 +239,7 @@ impl<'a> Walk<'a> {
                 was_sealed = sealed.remove(&self.tree.path(id));
             }
         }
+
         // A single changed value must not keep the buffer of its whole file in memory.
         let node = || DesiredNode {
             data: if self.is_first {
@@ -211,6 +251,7 @@ impl<'a> Walk<'a> {
         match known {
             None => self.tree.add(parent, name, node()),
             Some(id) => {
+                // The tree holds the plaintext of a sealed znode, so compare its placeholders instead.
                 if *was_sealed.as_ref().unwrap_or(&self.tree.content(id).data) != data {
                     *self.tree.content_mut(id) = node();
                 }

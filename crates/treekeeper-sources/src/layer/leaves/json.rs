@@ -4,7 +4,7 @@
 use serde::de::IgnoredAny;
 
 use super::{Fault, Reading, nested};
-use crate::document::graph::{Builder, Value};
+use crate::document::graph::{Builder, CollectionKind, Value};
 use crate::document::json_error;
 use crate::layer::LayerLimits;
 use crate::model::Separator;
@@ -16,13 +16,15 @@ pub(super) fn read(text: &str, separator: Separator, limits: &LayerLimits) -> Re
     if !text[start..].trim_ascii().is_empty() {
         serde_json::from_str::<IgnoredAny>(&text[start..]).map_err(|error| fault(text, start, &error))?;
     }
+
     let mut builder = Builder::default();
     // The text is valid, so the first byte of a token identifies it.
     while let Some(first) = text.as_bytes().get(start) {
         let rest = &text[start..];
         let mut end = start + 1;
         match first {
-            b'{' | b'[' => builder.begin(*first == b'{', 0, start..end)?,
+            b'{' => builder.begin(CollectionKind::Map, 0, start..end)?,
+            b'[' => builder.begin(CollectionKind::List, 0, start..end)?,
             b'}' | b']' => builder.end()?,
             b',' | b':' | b' ' | b'\t' | b'\x0c' | b'\r' | b'\n' => {}
             b'"' => {
@@ -40,6 +42,7 @@ pub(super) fn read(text: &str, separator: Separator, limits: &LayerLimits) -> Re
         }
         start = end;
     }
+
     nested::flattened(&builder.finish(), separator, limits)
 }
 

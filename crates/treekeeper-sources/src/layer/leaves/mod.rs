@@ -90,6 +90,7 @@ pub(super) fn overlaid(layers: Vec<Leaves>) -> Result<Vec<Leaf>, Vec<Diagnostic>
     merge::merge(leaves).map_err(|(layer, fault)| vec![fault.in_file(&sources[layer])])
 }
 
+/// Parses a file in the format that its extension names.
 fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Reading, Fault> {
     // The YAML parser would stop there, and Java would take UTF-16 for keys.
     if let Some(at) = memchr::memchr(0, &file.bytes) {
@@ -100,6 +101,7 @@ fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Readin
             help: "save the file as UTF-8 text, or use layout `files` for binary files",
         });
     }
+
     let text = || {
         std::str::from_utf8(&file.bytes).map_err(|error| Fault {
             code: Code::NOT_UTF8,
@@ -126,6 +128,7 @@ fn applied(documents: Vec<Vec<Leaf>>, mount: &Mount, limits: &LayerLimits) -> Re
     if documents.iter().all(Vec::is_empty) {
         return Ok(Vec::new());
     }
+
     let mut active = Vec::new();
     let mut faults = Vec::new();
     for document in documents {
@@ -138,11 +141,13 @@ fn applied(documents: Vec<Vec<Leaf>>, mount: &Mount, limits: &LayerLimits) -> Re
     if !faults.is_empty() {
         return Err(faults);
     }
+
     let leaves = merge::merge(active).map_err(|(_, fault)| vec![fault])?;
     if leaves.is_empty() {
         let fault = Fault::syntax("no key in the file applies to the mount's profiles", 0..0);
         return Err(vec![fault.with_help("correct `profiles`, or remove the mount")]);
     }
+
     let faults: Vec<Fault> = leaves.iter().filter_map(|leaf| unfit(leaf, limits)).collect();
     if faults.is_empty() {
         Ok(leaves)
@@ -173,6 +178,7 @@ fn unfit(leaf: &Leaf, limits: &LayerLimits) -> Option<Fault> {
             help: "a name must not be empty or contain control characters",
         });
     }
+
     let bytes = leaf.text.len();
     let allowed = limits.node_data_bytes;
     (bytes > allowed).then(|| Fault {

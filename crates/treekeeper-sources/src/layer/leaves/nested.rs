@@ -67,6 +67,7 @@ impl Flattener<'_> {
         Ok(leaves)
     }
 
+    /// Adds the leaves of a map's entries below the path `parent`.
     fn map(&self, entries: &[(usize, usize)], parent: &str, leaves: &mut Vec<Leaf>) -> Result<(), Fault> {
         let nodes = &self.graph.nodes;
         let allowed = self.limits.child_names_bytes;
@@ -79,6 +80,7 @@ impl Flattener<'_> {
                     at.clone(),
                 ));
             };
+
             bytes += name.len();
             if bytes > allowed {
                 return Err(Fault {
@@ -89,6 +91,7 @@ impl Flattener<'_> {
                          limits.child_names_bytes",
                 });
             }
+
             if has_slash_in_brackets(name) || (self.separator == Separator::Slash && name.contains('/')) {
                 return Err(slash_in_key(name, at.clone()));
             }
@@ -99,7 +102,7 @@ impl Flattener<'_> {
                 ("", name) => name.to_owned(),
                 (parent, name) => format!("{parent}{}{name}", self.separator.sign()),
             };
-            self.value(*value, (path, at), leaves)?;
+            self.value(*value, path, at, leaves)?;
         }
         Ok(())
     }
@@ -108,7 +111,8 @@ impl Flattener<'_> {
     fn value(
         &self,
         index: usize,
-        (path, at): (String, &Range<usize>),
+        path: String,
+        at: &Range<usize>,
         leaves: &mut Vec<Leaf>,
     ) -> Result<(), Fault> {
         let bytes = path.len();
@@ -121,18 +125,21 @@ impl Flattener<'_> {
                 help: "the limit is set by limits.path_bytes",
             });
         }
+
         let node = &self.graph.nodes[index];
         match &node.value {
             Value::Map(entries) if !entries.is_empty() => self.map(entries, &path, leaves)?,
             Value::List(items) if !items.is_empty() => {
                 for (number, item) in items.iter().enumerate() {
-                    let place = (format!("{path}[{number}]"), &self.graph.nodes[*item].at);
-                    self.value(*item, place, leaves)?;
+                    let item_at = &self.graph.nodes[*item].at;
+                    self.value(*item, format!("{path}[{number}]"), item_at, leaves)?;
                 }
             }
             _ => {
-                let text = node.spelling().filter(|_| !node.is_null()).unwrap_or_default();
-                let text = text.to_owned();
+                let text = match node.spelling() {
+                    Some(text) if !node.is_null() => text.to_owned(),
+                    _ => String::new(),
+                };
                 let at = at.clone();
                 leaves.push(Leaf { path, text, at });
             }

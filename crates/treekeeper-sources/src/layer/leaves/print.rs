@@ -26,6 +26,7 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
             reason: "it has data of its own, and the file can hold only its descendants".to_owned(),
         });
     }
+
     let children = |id: NodeId, depth: usize| tree.children(id).rev().map(move |child| (child, depth));
     let mut stack: Vec<(NodeId, usize)> = children(start, 0).collect();
     while let Some((id, depth)) = stack.pop() {
@@ -44,12 +45,14 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
             });
             continue;
         }
+
         let text = std::str::from_utf8(&node.data).unwrap_or_default();
         let indent = "  ".repeat(depth);
         let name = scalar(tree.name(id));
         // Writing to a string never fails.
         let _ = match text {
             "" => writeln!(printed.text, "{indent}{name}:"),
+            // The empty key holds the value of a key that also has children.
             text if has_children => {
                 writeln!(printed.text, "{indent}{name}:\n{indent}  \"\": {}", scalar(text))
             }
@@ -86,28 +89,31 @@ fn reason(tree: &LiveTree, start: NodeId, id: NodeId, limits: &LayerLimits) -> O
 
 /// Returns a text as YAML reads it back, in quotes where it needs them.
 fn scalar(text: &str) -> String {
-    let is_plain = |sign: char| sign.is_ascii_alphanumeric() || "_./-".contains(sign);
-    let begins = text.starts_with(|sign: char| sign.is_ascii_alphanumeric() || "_/".contains(sign));
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "_./-".contains(character);
+    let begins =
+        text.starts_with(|character: char| character.is_ascii_alphanumeric() || "_/".contains(character));
     let is_null = matches!(text, "null" | "Null" | "NULL");
     if begins && !is_null && text.chars().all(is_plain) {
         return text.to_owned();
     }
+
     let mut out = String::with_capacity(text.len() + 2);
     out.push('"');
-    for sign in text.chars() {
-        match sign {
-            '"' | '\\' => out.extend(['\\', sign]),
+    for character in text.chars() {
+        match character {
+            '"' | '\\' => out.extend(['\\', character]),
             '\n' => out.push_str("\\n"),
             '\t' => out.push_str("\\t"),
             '\r' => out.push_str("\\r"),
             // Characters that YAML refuses in a file, or folds.
-            sign if sign.is_control()
-                || matches!(u32::from(sign), 0x2028 | 0x2029 | 0xFEFF | 0xFFFE | 0xFFFF) =>
+            character
+                if character.is_control()
+                    || matches!(u32::from(character), 0x2028 | 0x2029 | 0xFEFF | 0xFFFE | 0xFFFF) =>
             {
                 // Writing to a string never fails.
-                let _ = write!(out, "\\u{:04x}", u32::from(sign));
+                let _ = write!(out, "\\u{:04x}", u32::from(character));
             }
-            sign => out.push(sign),
+            character => out.push(character),
         }
     }
     out.push('"');

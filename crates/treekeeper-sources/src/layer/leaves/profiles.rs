@@ -76,14 +76,18 @@ fn matches(leaf: &Leaf, profiles: Option<&[String]>) -> Result<bool, Fault> {
         let fault = Fault::ambiguous("the profile is a placeholder", leaf.at.clone());
         return Err(fault.with_help("write the name of the profile"));
     }
+
     let mut is_true = false;
     for text in leaf.text.split(',') {
         let mut expression = Expression { rest: text, profiles };
-        let value = expression.chain(0).filter(|_| expression.rest.trim().is_empty());
-        is_true |= value.ok_or_else(|| {
-            Fault::syntax("the profile expression is malformed", leaf.at.clone())
-                .with_help("combine names with !, & and |, and use parentheses to mix & with |")
-        })?;
+        match expression.chain(0) {
+            Some(value) if expression.rest.trim().is_empty() => is_true |= value,
+            _ => {
+                let fault = Fault::syntax("the profile expression is malformed", leaf.at.clone());
+                let help = "combine names with !, & and |, and use parentheses to mix & with |";
+                return Err(fault.with_help(help));
+            }
+        }
     }
     Ok(is_true)
 }
@@ -118,7 +122,11 @@ impl Expression<'_> {
             return self.operand(depth + 1).map(|value| !value);
         }
         if self.take('(') {
-            return self.chain(depth + 1).filter(|_| self.take(')'));
+            let value = self.chain(depth + 1)?;
+            if !self.take(')') {
+                return None;
+            }
+            return Some(value);
         }
         let end = self.rest.find(['(', ')', '&', '|', '!']);
         let (name, rest) = self.rest.split_at(end.unwrap_or(self.rest.len()));

@@ -105,6 +105,7 @@ impl Source<'_> {
                 );
             }
         }
+
         match entries
             .iter()
             .find(|it| is_conflict_marker(self.rest_of_line(it.start)))
@@ -130,6 +131,8 @@ impl Source<'_> {
             for (number, line) in lines.iter().enumerate() {
                 let text = line.trim_start_matches(BLANKS);
                 if matches!(text.trim_ascii_end(), "#---" | "!---") {
+                    // A separator counts only if it is not indented, and not next to a comment with the same
+                    // prefix.
                     let beside = [number.checked_sub(1).and_then(sign), sign(number + 1)];
                     if text.len() == line.len() && !beside.contains(&sign(number)) {
                         all.push(std::mem::take(&mut document));
@@ -141,9 +144,11 @@ impl Source<'_> {
                 }
                 at += line.len();
             }
+
             document.entries.push(entry);
             at = entry.end;
         }
+
         all.push(document);
         all
     }
@@ -187,6 +192,7 @@ impl Source<'_> {
                 Fault::syntax("a \\u escape is half of a surrogate pair", at).with_help(BACKSLASH_HELP)
             );
         }
+
         let leaf = |key: &str, text: String| Leaf {
             path: match separator {
                 Separator::Slash => key.replace('.', "/"),
@@ -195,6 +201,7 @@ impl Source<'_> {
             text,
             at: at.clone(),
         };
+
         let Some(list) = key.strip_suffix("[]") else {
             return Ok(vec![leaf(key, entry.value.clone())]);
         };

@@ -44,6 +44,7 @@ pub fn export_files(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Exp
         } else {
             reason
         };
+
         let is_left_out = reason.is_some() || (place > 0 && node.ephemeral_owner.is_some());
         places.push(Place {
             id,
@@ -62,6 +63,7 @@ pub fn export_files(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Exp
             stack.extend(tree.children(id).rev().map(|child| (child, place)));
         }
     }
+
     // A znode of which no child is written is a file, and a directory otherwise.
     for place in (1..places.len()).rev() {
         if !places[place].is_left_out {
@@ -69,17 +71,19 @@ pub fn export_files(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Exp
             places[parent].has_children = true;
         }
     }
+
+    // A parent precedes its children, so its path is already known.
     let mut paths: Vec<String> = Vec::with_capacity(places.len());
-    for one in &places {
-        let path = match paths.get(one.parent).map(String::as_str) {
+    for place in &places {
+        let path = match paths.get(place.parent).map(String::as_str) {
             None => String::new(),
-            Some("") => tree.name(one.id).to_owned(),
-            Some(above) => format!("{above}/{}", tree.name(one.id)),
+            Some("") => tree.name(place.id).to_owned(),
+            Some(above) => format!("{above}/{}", tree.name(place.id)),
         };
-        let data = &tree.content(one.id).data;
-        if !one.is_left_out && !one.has_children {
+        let data = &tree.content(place.id).data;
+        if !place.is_left_out && !place.has_children {
             exported.files.push((path.clone(), data.clone()));
-        } else if !one.is_left_out && !data.is_empty() {
+        } else if !place.is_left_out && !data.is_empty() {
             let separator = if path.is_empty() { "" } else { "/" };
             exported
                 .files

@@ -33,6 +33,7 @@ pub fn mount(
         limits,
         found: Vec::new(),
     };
+
     // Outer mounts come first, so that only ancestors of mounts are ever created implicitly.
     mounts.sort_by(|(left, _), (right, _)| left.mount.at.cmp(&right.mount.at));
     let mut before = Vec::new();
@@ -51,6 +52,7 @@ pub fn mount(
         before.push(declared);
         all_warnings.extend(warnings);
     }
+
     if grafter.found.is_empty() {
         Ok((grafter.desired, all_warnings))
     } else {
@@ -153,11 +155,13 @@ impl Grafter<'_> {
             self.found.push(refusal::twice(declared, at, first));
             return None;
         }
+
         let names: Vec<&str> = at.names().collect();
         let mut node = self.desired.tree.root();
         for name in names {
             node = self.child(node, name);
         }
+
         self.desired.add_mount(Mounted {
             at: at.clone(),
             trims: declared.mount.trim,
@@ -195,11 +199,13 @@ impl Grafter<'_> {
                 }
             }
         }
+
         let warnings = read.iter().flat_map(|it| it.warnings.clone()).collect();
         let mut joined = leaves::overlaid(read).unwrap_or_else(|found| {
             self.found.extend(found);
             Vec::new()
         });
+
         // A key with a value must be added before its children.
         joined.sort_unstable_by(|one, other| one.path.cmp(&other.path));
         let file = |leaf: leaves::Leaf| MountedFile {
@@ -222,6 +228,7 @@ impl Grafter<'_> {
                 self.found.push(refusal::filtered(declared, &path, filtered));
                 continue;
             }
+
             let (directory, name) = path.rsplit_once('/').unwrap_or(("", &path));
             if directory != last.0 {
                 let names = directory.split('/').filter(|name| !name.is_empty());
@@ -230,6 +237,7 @@ impl Grafter<'_> {
                     names.fold(top, |node, name| self.child(node, name)),
                 );
             }
+
             let tree = &mut self.desired.tree;
             match name {
                 "" => tree.content_mut(last.1).data = data,
@@ -247,24 +255,27 @@ impl Grafter<'_> {
         let tree = &self.desired.tree;
         let limits = self.limits;
         let mut found = Vec::new();
-        let mut say = |limit: Limit, at: ZnodePath, numbers: (usize, usize)| {
-            found.push(refusal::limit(declared, limit, &at, numbers));
+        let mut refuse = |limit: Limit, at: ZnodePath, actual: usize, allowed: usize| {
+            found.push(refusal::limit(declared, limit, &at, actual, allowed));
         };
+
         if tree.len() > limits.znodes {
-            say(Limit::Znodes, tree.path(top), (tree.len(), limits.znodes));
+            refuse(Limit::Znodes, tree.path(top), tree.len(), limits.znodes);
         }
+
         let at = &declared.mount.at;
         let mut stack = vec![(top, at.names().count(), at.as_str().len())];
         while let Some((id, depth, path_bytes)) = stack.pop() {
             // Excess depth or length is reported where a branch first exceeds the limit.
             if depth > limits.depth {
-                say(Limit::Depth, tree.path(id), (depth, limits.depth));
+                refuse(Limit::Depth, tree.path(id), depth, limits.depth);
                 continue;
             }
             if path_bytes > limits.path_bytes {
-                say(Limit::Path, tree.path(id), (path_bytes, limits.path_bytes));
+                refuse(Limit::Path, tree.path(id), path_bytes, limits.path_bytes);
                 continue;
             }
+
             let mut names = 0;
             for child in tree.children(id) {
                 let bytes = tree.name(child).len();
@@ -272,13 +283,10 @@ impl Grafter<'_> {
                 stack.push((child, depth + 1, path_bytes + 1 + bytes));
             }
             if names > limits.child_names_bytes {
-                say(
-                    Limit::ChildNames,
-                    tree.path(id),
-                    (names, limits.child_names_bytes),
-                );
+                refuse(Limit::ChildNames, tree.path(id), names, limits.child_names_bytes);
             }
         }
+
         let room = DIAGNOSTICS_MAX.saturating_sub(self.found.len());
         self.found.extend(found.into_iter().take(room));
     }

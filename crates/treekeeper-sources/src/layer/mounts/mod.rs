@@ -179,21 +179,22 @@ pub fn select(
 ) -> Result<Vec<usize>, Vec<Diagnostic>> {
     if declared.mount.layout == Layout::Leaves {
         return match listed {
-            [one] if one.path.is_empty() && one.kind == Kind::File => Ok(vec![0]),
-            [one] if one.path.is_empty() => Err(vec![refusal::not_a_file(declared, "", one.kind)]),
-            [] => Err(vec![refusal::empty(declared, false)]),
+            [entry] if entry.path.is_empty() && entry.kind == Kind::File => Ok(vec![0]),
+            [entry] if entry.path.is_empty() => Err(vec![refusal::not_a_file(declared, "", entry.kind)]),
+            [] => Err(vec![refusal::empty(declared, listed)]),
             _ => Err(vec![refusal::directory_of_leaves(declared)]),
         };
     }
+
     let mut chosen = Vec::with_capacity(listed.len());
     let mut found = Vec::new();
-    for (place, one) in listed.iter().enumerate() {
-        let name = String::from_utf8_lossy(one.path);
+    for (place, entry) in listed.iter().enumerate() {
+        let name = String::from_utf8_lossy(entry.path);
         let Some(path) = declared.path_of_file(&name) else {
             continue;
         };
         let refused = match declared.mount.without_subdirectory(&name) {
-            Some(_) => fault(declared, one, &path, limits),
+            Some(_) => fault(declared, entry, &path, limits),
             None => Some(refusal::outside_subdirectory(declared, &name)),
         };
         match refused {
@@ -204,28 +205,30 @@ pub fn select(
             break;
         }
     }
+
     if chosen.is_empty() && found.is_empty() {
-        found.push(refusal::empty(declared, !listed.is_empty()));
+        found.push(refusal::empty(declared, listed));
     }
     if found.is_empty() { Ok(chosen) } else { Err(found) }
 }
 
 fn fault(
     declared: &DeclaredMount,
-    one: &MountEntry<'_>,
+    entry: &MountEntry<'_>,
     name: &str,
     limits: &LayerLimits,
 ) -> Option<Diagnostic> {
-    if one.kind != Kind::File {
-        return Some(refusal::not_a_file(declared, name, one.kind));
+    if entry.kind != Kind::File {
+        return Some(refusal::not_a_file(declared, name, entry.kind));
     }
-    let is_utf8 = std::str::from_utf8(one.path).is_ok();
-    let mut names = name.split('/').filter(|_| !one.path.is_empty());
-    if !is_utf8 || names.any(|name| check_name(name).is_err()) {
+    let is_utf8 = std::str::from_utf8(entry.path).is_ok();
+    // A mount of a single file lists it with an empty path, which is not a znode name.
+    let has_bad_name = !entry.path.is_empty() && name.split('/').any(|name| check_name(name).is_err());
+    if !is_utf8 || has_bad_name {
         return Some(refusal::bad_name(declared, name));
     }
     let allowed = limits.node_data_bytes;
-    (one.bytes > allowed as u64).then(|| refusal::too_large(declared, name, one.bytes, allowed))
+    (entry.bytes > allowed as u64).then(|| refusal::too_large(declared, name, entry.bytes, allowed))
 }
 
 /// Returns whether a file of the mounted directory is one that treekeeper itself reads.

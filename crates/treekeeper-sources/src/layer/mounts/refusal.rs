@@ -2,25 +2,22 @@
 //!
 //! This module makes no decisions. `explain` describes each code in detail.
 
-use super::{DeclaredMount, Kind};
+use super::{DeclaredMount, Kind, MountEntry};
 use crate::code::Code;
 use crate::layer::refusal::Limit;
 use crate::model::file_path::below;
 use crate::model::{RESERVED_ROOTS, ZnodePath};
-use crate::treefile::{Diagnostic, GitFilterOutput};
+use crate::treefile::{Diagnostic, GitFilterOutput, Label};
 
-fn diagnostic(code: Code, message: String, (declared, key, text): At<'_>, help: String) -> Diagnostic {
+fn diagnostic(code: Code, message: String, primary: Label, help: String) -> Diagnostic {
     Diagnostic {
         code,
         message,
-        primary: declared.label(key, text),
+        primary,
         secondary: None,
         help: Some(help),
     }
 }
-
-/// A key of a declaration, and the text of its label.
-type At<'a> = (&'a DeclaredMount, &'a str, &'a str);
 
 /// Returns the path of a mount's file for use in messages.
 pub(super) fn path(declared: &DeclaredMount, name: &str) -> String {
@@ -39,36 +36,42 @@ pub(super) fn declaration(declared: &DeclaredMount) -> Option<Diagnostic> {
         return Some(diagnostic(
             Code::MOUNT_OUTSIDE,
             format!("{} is outside the directory of the tree files", mount.from),
-            (declared, "from", "outside the directory"),
+            declared.label("from", "outside the directory"),
             "use a path in or below the directory of the tree files".to_owned(),
         ));
     }
+
     if mount.at.is_reserved() {
         let top = mount.at.names().next().unwrap_or_default();
         let names = RESERVED_ROOTS.map(|name| format!("/{name}")).join(", ");
         return Some(diagnostic(
             Code::RESERVED_NODE,
             format!("the top-level znode /{top} is reserved"),
-            (declared, "at", "cannot be mounted"),
+            declared.label("at", "cannot be mounted"),
             format!("choose another name; the reserved names are {names}"),
         ));
     }
-    let root = mount.run_time_root().filter(|_| !mount.i_know)?;
+
+    let root = mount.run_time_root()?;
+    if mount.i_know {
+        return None;
+    }
     Some(diagnostic(
         Code::RUN_TIME_ROOT,
         format!(
             "{root} is the runtime state of a running system, and a sync would overwrite or \
              delete it"
         ),
-        (declared, "at", "mounted here"),
+        declared.label("at", "mounted here"),
         "mount only configuration, such as Solr's /configs; if this is intended, add `i_know = \
          true`"
             .to_owned(),
     ))
 }
 
-/// Returns the diagnostic for a mount without files; `are_ignored` is true if it has only ignored files.
-pub(super) fn empty(declared: &DeclaredMount, are_ignored: bool) -> Diagnostic {
+/// Returns the diagnostic for a mount that has no files apart from the `ignored` ones.
+pub(super) fn empty(declared: &DeclaredMount, ignored: &[MountEntry<'_>]) -> Diagnostic {
+    let are_ignored = !ignored.is_empty();
     let from = &declared.mount.from;
     let (message, help) = if are_ignored && let Some(subdirectory) = &declared.mount.subdirectory {
         (
@@ -87,10 +90,11 @@ pub(super) fn empty(declared: &DeclaredMount, are_ignored: bool) -> Diagnostic {
          directories or ignored files",
         )
     };
+
     diagnostic(
         Code::MOUNT_EMPTY,
         message,
-        (declared, "from", "nothing to mount"),
+        declared.label("from", "nothing to mount"),
         help.to_owned(),
     )
 }
@@ -103,7 +107,7 @@ pub(super) fn directory_of_leaves(declared: &DeclaredMount) -> Diagnostic {
             "{} is a directory, but layout `leaves` reads a single file",
             declared.mount.from
         ),
-        (declared, "from", "mounted here"),
+        declared.label("from", "mounted here"),
         "add a [[mount]] for each file, or use layout `files`".to_owned(),
     )
 }
@@ -127,7 +131,7 @@ pub(super) fn not_a_file(declared: &DeclaredMount, name: &str, kind: Kind) -> Di
     diagnostic(
         code,
         format!("{path} is {kind}, not a regular file"),
-        (declared, "from", "mounted here"),
+        declared.label("from", "mounted here"),
         help.to_owned(),
     )
 }
@@ -138,7 +142,7 @@ pub(super) fn bad_name(declared: &DeclaredMount, name: &str) -> Diagnostic {
     diagnostic(
         Code::BAD_FILE_NAME,
         format!("the name of the file {path} is not a valid znode name"),
-        (declared, "from", "mounted here"),
+        declared.label("from", "mounted here"),
         "rename the file with git mv, or add it to `ignore`; names must be UTF-8 without \
          control characters"
             .to_owned(),
@@ -151,7 +155,7 @@ pub(super) fn too_large(declared: &DeclaredMount, name: &str, bytes: u64, allowe
     diagnostic(
         Code::DATA_TOO_LONG,
         format!("{path} has {bytes} bytes; the limit for a znode is {allowed}"),
-        (declared, "from", "mounted here"),
+        declared.label("from", "mounted here"),
         "add the file to `ignore`; or raise jute.maxbuffer on every server and client, and set \
          limits.jute_maxbuffer (and limits.node_data_bytes, if you set it) to match"
             .to_owned(),
@@ -165,7 +169,12 @@ pub(super) fn filtered(
     GitFilterOutput { code, what, help }: GitFilterOutput,
 ) -> Diagnostic {
     let message = format!("{} is {what}, not the file itself", path(declared, name));
-    diagnostic(code, message, (declared, "from", "mounted here"), help.to_owned())
+    diagnostic(
+        code,
+        message,
+        declared.label("from", "mounted here"),
+        help.to_owned(),
+    )
 }
 
 /// Returns the diagnostic for a znode that is already defined.
@@ -176,7 +185,7 @@ pub(super) fn twice(declared: &DeclaredMount, at: &ZnodePath, first: Option<&Dec
             Some(_) => format!("two mounts define {at}"),
             None => format!("a tree file and a mount define {at}"),
         },
-        (declared, "at", "mounted here"),
+        declared.label("at", "mounted here"),
         "a znode can be defined only once: mount at another znode, or remove one of the \
          definitions"
             .to_owned(),
@@ -192,16 +201,23 @@ pub(super) fn limit(
     declared: &DeclaredMount,
     limit: Limit,
     at: &ZnodePath,
-    (actual, allowed): (usize, usize),
+    actual: usize,
+    allowed: usize,
 ) -> Diagnostic {
     let (code, message, help) = limit.exceeded(at.as_str(), actual);
     let message = format!("{message}; the limit is {allowed}");
-    diagnostic(code, message, (declared, "from", "mounted here"), help)
+    diagnostic(code, message, declared.label("from", "mounted here"), help)
 }
 
 /// Refuses a configset that lacks the mount's `subdirectory`.
 pub(super) fn outside_subdirectory(declared: &DeclaredMount, file: &str) -> Diagnostic {
-    diagnostic(Code::NOT_MOUNTABLE, format!("{} is outside the subdirectory that is mounted", below(&declared.mount.from, file)),
-(declared, "subdirectory", "only this is mounted"),
-"move the files into the subdirectory, or add this one to `ignore` and mount its directory separately".to_owned())
+    let path = below(&declared.mount.from, file);
+    let help = "move the files into the subdirectory, or add this one to `ignore` and mount its directory \
+                separately";
+    diagnostic(
+        Code::NOT_MOUNTABLE,
+        format!("{path} is outside the subdirectory that is mounted"),
+        declared.label("subdirectory", "only this is mounted"),
+        help.to_owned(),
+    )
 }

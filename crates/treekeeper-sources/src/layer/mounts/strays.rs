@@ -75,12 +75,14 @@ pub fn warnings<'a>(
 fn warning<'a>(declared: &DeclaredMount, paths: impl Iterator<Item = &'a str>) -> Option<Diagnostic> {
     let strays: BTreeSet<&str> = paths.filter(|path| pattern(path).is_some()).collect();
     let first = refusal::path(declared, strays.first()?);
+
     let added: BTreeSet<&str> = strays.iter().filter_map(|path| pattern(path)).collect();
     let present = declared.mount.ignore.iter().map(ToString::to_string);
     let patterns = present.chain(added.into_iter().map(str::to_owned));
     let patterns: Vec<String> = patterns
         .map(|it| serde_json::Value::from(it).to_string())
         .collect();
+
     Some(Diagnostic {
         code: Code::STRAY_FILE,
         message: match strays.len() {

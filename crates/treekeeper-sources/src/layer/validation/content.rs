@@ -43,14 +43,19 @@ impl<'a> Inspector<'a> {
 
     /// Returns the warning about a znode.
     pub fn warning(&mut self, path: &ZnodePath) -> Option<Finding> {
-        let is_decrypted = self.desired.encrypted.contains_key(path);
-        let id = self.desired.tree.find(path).filter(|_| !is_decrypted)?;
+        if self.desired.encrypted.contains_key(path) {
+            return None;
+        }
+        let id = self.desired.tree.find(path)?;
         let data = &self.desired.tree.content(id).data;
         if let Some(suspect) = self.suspect(path, data) {
             return suspect;
         }
-        let is_ruled = || self.ruled.iter().any(|glob| glob.matches(path));
-        let format = Format::of_name(path.name()).filter(|_| !is_ruled())?;
+
+        let format = Format::of_name(path.name())?;
+        if self.ruled.iter().any(|glob| glob.matches(path)) {
+            return None;
+        }
         let document = Document::new(content(self.desired, id, format)?, format);
         let error = document.check().err()?;
         Some(Finding::of_syntax(

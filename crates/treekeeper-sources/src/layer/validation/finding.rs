@@ -64,6 +64,7 @@ pub(super) fn of_rule(
             }];
         }
     };
+
     let errors = values.iter().enumerate().flat_map(|(place, value)| {
         let errors = validator.into_iter().flat_map(|it| it.iter_errors(value));
         errors.map(move |error| (place, error))
@@ -72,11 +73,14 @@ pub(super) fn of_rule(
         let mut pointer = pointer_of(&error);
         let is_secret = is_secret_place(path, secrets) || pointer.iter().any(|it| looks_secret(it, secrets));
         let message = violation(path, &error, is_secret);
+
+        // Point at the first unexpected key, and not at the object that contains it.
         if let ValidationErrorKind::AdditionalProperties { unexpected }
         | ValidationErrorKind::UnevaluatedProperties { unexpected } = error.kind()
         {
             pointer.extend(unexpected.first().cloned());
         }
+
         let hidden = secret_spans(path, &document, secrets);
         let (shown, span) = masked(&document.text, &hidden, &document.span_of(place, &pointer));
         Finding {
@@ -160,6 +164,7 @@ impl Finding {
         }
     }
 
+    /// Returns the finding for data that does not parse, with secrets masked in the text and the message.
     pub(super) fn of_syntax(
         code: Code,
         path: &ZnodePath,
@@ -170,6 +175,7 @@ impl Finding {
     ) -> Finding {
         let hidden = secret_spans(path, document, secrets);
         let (shown, span) = masked(&document.text, &hidden, &(error.at..error.at));
+
         // A parser may quote a part of a secret as the name of a tag or an entity.
         let is_near_secret = shown
             .split('\n')
@@ -184,6 +190,7 @@ impl Finding {
             }
         });
         let detail = parts.collect::<Vec<_>>().join("'");
+
         Finding {
             path: path.clone(),
             message: printed(format!("{} is not {}", path.as_str(), document.format), &detail),
@@ -203,17 +210,11 @@ impl Finding {
     }
 
     pub(super) fn in_one_line(&self) -> String {
-        let help = self
-            .help()
-            .filter(|_| self.code != Code::UNPARSABLE)
-            .map(|help| format!("; {help}"));
-        format!(
-            "{} (line {}){} [{}]",
-            self.message,
-            self.line(),
-            help.unwrap_or_default(),
-            self.code
-        )
+        let help = match self.help() {
+            Some(help) if self.code != Code::UNPARSABLE => format!("; {help}"),
+            _ => String::new(),
+        };
+        format!("{} (line {}){help} [{}]", self.message, self.line(), self.code)
     }
 
     pub(super) fn order(&self) -> (&ZnodePath, usize, &str) {
@@ -303,6 +304,8 @@ fn masked(text: &str, hidden: &[Range<usize>], span: &Range<usize>) -> (String, 
         }
         out + &text[end..limit]
     };
+
+    // A span that begins inside a secret is moved to the start of its mask.
     let start = up_to(span.start);
     let is_inside = hidden
         .iter()

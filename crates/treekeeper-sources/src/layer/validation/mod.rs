@@ -89,8 +89,11 @@ impl Rule {
     }
 
     fn excludes(&self, desired: &DesiredTree, id: NodeId) -> bool {
-        let path = (!self.exclude.is_empty()).then(|| desired.tree.path(id));
-        path.is_some_and(|path| self.exclude.iter().any(|glob| glob.matches(&path)))
+        if self.exclude.is_empty() {
+            return false;
+        }
+        let path = desired.tree.path(id);
+        self.exclude.iter().any(|glob| glob.matches(&path))
     }
 
     /// Returns the reason and the help if the rule checks no znode.
@@ -101,10 +104,11 @@ impl Rule {
                 .any(|glob| glob.matches_any(&desired.tree, counts))
         };
         // The keys of a `leaves` file that cannot be decrypted here are unknown.
-        let is_closed = |(path, it): (&ZnodePath, &Encrypted)| {
+        let is_closed = |(path, encrypted): (&ZnodePath, &Encrypted)| {
             let may_match = |glob: &Glob| glob.prefix().is_within(path) || glob.matches(path);
-            it.plaintext.fault().is_some() && self.paths.iter().any(may_match)
+            encrypted.plaintext.fault().is_some() && self.paths.iter().any(may_match)
         };
+
         if matches(&|id| self.checks(desired, id)) || desired.encrypted.iter().any(is_closed) {
             None
         } else if matches(&|id| self.excludes(desired, id)) {
@@ -171,6 +175,7 @@ impl Checks {
                 .chain(desired.tree.changed_since(&passed.tree))
                 .collect::<Vec<_>>()
         });
+
         let mut found = Vec::new();
         for (rule, validator) in &self.rules {
             for id in rule.znodes(desired, changed.as_deref()) {
@@ -184,6 +189,7 @@ impl Checks {
                 }
             }
         }
+
         found.sort_by(|one, other| one.order().cmp(&other.order()));
         found.dedup_by(|one, other| one.order() == other.order());
         found.truncate(FINDINGS_MAX);
@@ -266,13 +272,13 @@ impl ValidationSummary {
 
 /// Returns the data of a znode, unless it only holds other znodes, or its plaintext is missing.
 fn content(desired: &DesiredTree, id: NodeId, format: Format) -> Option<&SharedBytes> {
-    let encrypted = (!desired.encrypted.is_empty()).then(|| desired.encrypted.get(&desired.tree.path(id)));
-    if encrypted
-        .flatten()
-        .is_some_and(|it| it.plaintext.fault().is_some())
+    if !desired.encrypted.is_empty()
+        && let Some(encrypted) = desired.encrypted.get(&desired.tree.path(id))
+        && encrypted.plaintext.fault().is_some()
     {
         return None;
     }
+
     let data = &desired.tree.content(id).data;
     // A znode of a tree file without properties holds `{}`.
     let is_blank = data.is_empty() || (format != Format::Json && **data == *b"{}");

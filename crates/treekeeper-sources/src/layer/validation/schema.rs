@@ -65,6 +65,8 @@ pub(super) fn compile(
     let outside = |what: &str, label| wrong(format!("{} is outside the repository", printable(what)), label);
     let path = normal(file).ok_or_else(|| outside(file, named.clone()))?;
     let mut parts = vec![part(address_of(&path), path, named.clone(), read)?];
+
+    // The library fails at the first `$ref` to a file that it lacks: read that file, and compile again.
     while parts.len() <= FILES_MAX {
         let known = parts.iter().map(|it| (it.address.clone(), Arc::clone(&it.value)));
         let options = jsonschema::options().with_base_uri(parts[0].address.clone());
@@ -85,6 +87,7 @@ pub(super) fn compile(
             }
             Err(error) => error,
         };
+
         let ValidationErrorKind::Referencing(ReferencingError::Unretrievable { uri, .. }) = error.kind()
         else {
             return Err(invalid(&parts, &error));
@@ -96,6 +99,7 @@ pub(super) fn compile(
         let path = path_of(uri, &parts).ok_or_else(|| outside(shown, label.clone()))?;
         parts.push(part(uri.clone(), path, label, read)?);
     }
+
     Err(wrong(
         format!("the schema has more than {FILES_MAX} files"),
         named.clone(),

@@ -23,9 +23,14 @@ pub struct Sources<'a> {
 impl Sources<'_> {
     /// Returns a diagnostic for each finding.
     pub fn diagnostics(mut self, findings: Vec<Finding>) -> Vec<Diagnostic> {
+        if findings.is_empty() {
+            return Vec::new();
+        }
+
         let files = std::mem::take(&mut self.tree_files).into_iter();
         let parse = |file| treefile::parse_with(file, &self.rules.parse_limits, &FileValues::Names).0;
-        let trees: Vec<FileTree> = files.filter(|_| !findings.is_empty()).map(parse).collect();
+        let trees: Vec<FileTree> = files.map(parse).collect();
+
         let diagnostic = |finding: Finding| {
             let encrypted = finding.encrypted_file.clone().map(|file| in_data(&finding, file));
             let label = encrypted

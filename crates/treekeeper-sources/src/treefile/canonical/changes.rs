@@ -23,12 +23,15 @@ pub fn changes(file: &[u8], after: &str, lines_max: usize, secrets: &SecretNames
         .iter()
         .position(|line| !line.text.trim().is_empty())
         .unwrap_or(old.len());
+
     let mut text = String::new();
     if before.as_bytes() != file {
         text.push_str("     the file has a byte order mark, or lines that end in a bare carriage return\n");
     }
+
     let mut changed = 0;
     for (place, old) in old.iter().enumerate() {
+        // Formatting removes the leading blank lines, so they have no counterpart.
         let new = if place < first { None } else { new.next() };
         if new.as_ref().map(|new| new.text) != Some(old.text) {
             changed += 1;
@@ -43,6 +46,7 @@ pub fn changes(file: &[u8], after: &str, lines_max: usize, secrets: &SecretNames
             text.push_str("     the last line has no newline\n");
         }
     }
+
     let more = changed.saturating_sub(lines_max);
     if more > 0 {
         text.push_str(&format!(
@@ -60,11 +64,13 @@ struct Line<'a> {
     secrets: Vec<Range<usize>>,
 }
 
+/// Splits a text into lines, each with the ranges of the secrets in it.
 fn lines<'a>(text: &'a str, names: &SecretNames) -> Vec<Line<'a>> {
     let found = secrets_in_file(text, names);
     let mut found = found.iter().peekable();
     let mut start = 0;
     let text = text.strip_suffix('\n').unwrap_or(text);
+
     let line = |text: &'a str| {
         let line = start..start + text.len();
         start = line.end + 1;

@@ -102,6 +102,7 @@ impl Diagnostic {
             .map_or(0, |(_, line)| line.number)
             .max(primary.number);
         let margin = " ".repeat(last.to_string().len());
+
         let level = self.level();
         let code = self.code.as_str();
         let mut out = format!("{level}[{code}]: {}\n", escape(&self.said(secrets)));
@@ -109,6 +110,7 @@ impl Diagnostic {
         if let Some((label, line)) = &secondary {
             line.render(":::", '-', label, secrets, &margin, &mut out);
         }
+
         match self.masked_help(secrets) {
             Some(help) => {
                 out.push_str(&format!("{margin} = help: {}", escape(help)));
@@ -130,9 +132,11 @@ impl Diagnostic {
 
     /// Returns the help, unless it may quote the value of a secret.
     pub fn masked_help(&self, secrets: &SecretNames) -> Option<&str> {
-        self.help
-            .as_deref()
-            .filter(|_| self.shows_value(secrets).is_none())
+        let help = self.help.as_deref()?;
+        if self.shows_value(secrets).is_some() {
+            return None;
+        }
+        Some(help)
     }
 
     fn line(&self) -> ShownLine<'_> {
@@ -170,7 +174,9 @@ pub fn escape(text: &str) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     }
     let mut out = String::new();
-    text.chars().for_each(|character| push(character, &mut out));
+    for character in text.chars() {
+        push(character, &mut out);
+    }
     Cow::Owned(out)
 }
 
@@ -249,11 +255,9 @@ impl<'a> ShownLine<'a> {
     /// Returns where the line's text holds secrets.
     fn secrets(&self, names: &SecretNames) -> Vec<Range<usize>> {
         let mut found = secrets_in_line(self.before, &self.text, names);
-        found.extend(
-            self.is_broken
-                .then(|| secret_in_broken_line(&self.text, names))
-                .flatten(),
-        );
+        if self.is_broken {
+            found.extend(secret_in_broken_line(&self.text, names));
+        }
         apart(found)
     }
 
@@ -263,12 +267,14 @@ impl<'a> ShownLine<'a> {
     fn shown(&self, span: &Range<usize>, names: &SecretNames) -> (String, Range<usize>) {
         let from = self.text_before(span.start).len();
         let to = self.text_before(span.end.max(span.start)).len().max(from);
+        // A long line is shown from shortly before the span.
         let characters_before = self.characters_before(span.start);
         let skipped = if self.text.chars().count() > SHOWN_MAX {
             characters_before.saturating_sub(BEFORE)
         } else {
             0
         };
+
         let secrets = self.secrets(names);
         let mut secrets = secrets.iter().peekable();
         let mut out = String::from(if skipped > 0 { "..." } else { "" });
@@ -286,6 +292,7 @@ impl<'a> ShownLine<'a> {
                 out.push_str("...");
                 break;
             }
+
             chunk.clear();
             match (secret, character) {
                 (Some(_), _) if is_new => chunk.push_str(MASK),
@@ -296,6 +303,7 @@ impl<'a> ShownLine<'a> {
             let mut columns = width..width + chunk.chars().count();
             width = columns.end;
             out.push_str(&chunk);
+
             if let Some(secret) = secret {
                 if is_new {
                     masked = ((*secret).clone(), columns);
@@ -309,6 +317,7 @@ impl<'a> ShownLine<'a> {
                 end = columns.end;
             }
         }
+
         // An error at the end of a secret counts as an error in the secret.
         let at_end = if masked.0.end == self.text.len() && !masked.0.is_empty() {
             masked.1.start

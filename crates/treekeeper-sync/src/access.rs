@@ -280,6 +280,7 @@ impl Tokens {
     }
 }
 
+/// Parses one line of the token file.
 fn entry(line: &str) -> Result<(TokenHash, TokenHolder), TokenFileError> {
     let fields: Vec<&str> = line.split_whitespace().collect();
     let (name, role, hash, stages) = match fields[..] {
@@ -292,6 +293,7 @@ fn entry(line: &str) -> Result<(TokenHash, TokenHolder), TokenFileError> {
         ),
         _ => return Err(TokenFileError::Fields),
     };
+
     if !stages.iter().all(|stage| is_fleet_name(stage)) {
         return Err(TokenFileError::Stages);
     }
@@ -303,6 +305,7 @@ fn entry(line: &str) -> Result<(TokenHash, TokenHolder), TokenFileError> {
     let holder = role
         .and_then(|role| TokenHolder::new(name.to_owned(), vec![(role, stages)]))
         .ok_or(TokenFileError::Role)?;
+
     match TokenHash::parse(hash) {
         Some(hash) => Ok((hash, holder)),
         None if hash.starts_with(PREFIX) => Err(TokenFileError::Token),

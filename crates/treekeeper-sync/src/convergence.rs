@@ -92,7 +92,7 @@ impl Convergence {
 
     /// Returns the state at startup, from the run directory's version and status.
     pub fn restored(own: Option<Value>, status: &str) -> Convergence {
-        let is_torn = Status::parse(status).is_ok_and(|said| !matches!(&*said.status, "done" | WAITING));
+        let is_torn = Status::parse(status).is_ok_and(|parsed| !matches!(&*parsed.status, "done" | WAITING));
         Convergence {
             own,
             is_torn,
@@ -116,9 +116,12 @@ impl Convergence {
             (_, None) => return AgentStep::Rest(Rest::NoVersion),
             (_, Some(wanted)) => wanted,
         };
+
         if self.own.as_ref() == Some(wanted) && !self.is_torn {
             return AgentStep::Rest(Rest::Converged);
         }
+
+        // A failed version is tried again only after `/hosts` has been written again.
         match &self.failed {
             Some(failed) if failed.version == *wanted && failed.at == node.data_version => {
                 match &failed.unstopped {
@@ -193,16 +196,16 @@ impl Failed {
 
     /// Returns the failure in one line: the message and the command's last line of output; safe to print.
     pub fn line(&self) -> String {
-        let said = self.tail.lines().next_back();
-        let said = said.map(|line| format!(": {}", printable(line)));
-        format!("{}{}", printable(&self.message), said.unwrap_or_default())
+        let last_line = self.tail.lines().next_back();
+        let last_line = last_line.map(|line| format!(": {}", printable(line)));
+        format!("{}{}", printable(&self.message), last_line.unwrap_or_default())
     }
 }
 
 /// Returns whether a status says that this version is being deployed.
 pub fn says_deploying(status: &str, version: &Value) -> bool {
-    let said = Status::parse(status);
-    said.is_ok_and(|said| said.version == status_word(version) && said.status == DEPLOYING)
+    let parsed = Status::parse(status);
+    parsed.is_ok_and(|parsed| parsed.version == status_word(version) && parsed.status == DEPLOYING)
 }
 
 /// Returns a version as one word, for the status file.

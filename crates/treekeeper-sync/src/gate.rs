@@ -89,6 +89,7 @@ pub fn blockers(
     now: Timestamp,
 ) -> Vec<Blocker> {
     let mut blockers = unconverged(reading, &target.revision, policy, rules, now);
+
     let recorded = reading.state.state().and_then(|state| state.repository.as_ref());
     let is_taken_over = policy.grants.adopt && recorded.is_some_and(|root| *root != target.repository);
     // Another repository has no history in common: `--adopt` says that this is meant.
@@ -103,6 +104,7 @@ pub fn blockers(
             target: target.revision.clone(),
         });
     }
+
     if let Observed::Known(StateNode::Present(state, _)) = &reading.state {
         if let Some(recorded) = &state.repository
             && !is_of(recorded, target)
@@ -115,6 +117,7 @@ pub fn blockers(
                 ours: target.repository.clone(),
             });
         }
+
         if state
             .repository
             .as_ref()
@@ -125,7 +128,10 @@ pub fn blockers(
             blockers.retain(|blocker| !matches!(blocker, Blocker::History { .. }));
             blockers.push(blocker);
         }
-        blockers.extend(other_meaning(reading, target).filter(|_| !policy.grants.adopt));
+
+        if !policy.grants.adopt {
+            blockers.extend(other_meaning(reading, target));
+        }
         blockers.extend(other_lock(reading, policy));
         blockers.extend(other_hosts(reading));
         if let Some(pin) = &state.pinned
@@ -238,6 +244,7 @@ fn unconverged(
     if policy.grants.force || is_held || expected.is(target) {
         return Vec::new();
     }
+
     let (unread, lagging): (Vec<&Host>, Vec<&Host>) =
         hosts::lagging(reading, rules, &expected).partition(|host| host.is_denied());
     let lagging = lagging.into_iter().map(|host| Blocker::NotConverged {
@@ -250,6 +257,7 @@ fn unconverged(
         denial: reading.host_fault_summary().unwrap_or_default(),
         expected: expected.clone(),
     });
+
     let absences = rules.absences(reading, now).into_iter().map(Blocker::Absent);
     lagging.chain(unread).chain(absences).collect()
 }

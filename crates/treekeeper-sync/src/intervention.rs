@@ -257,16 +257,16 @@ impl Intervention {
     pub fn next(&mut self, answer: Answer) -> Request {
         match (self.step, answer) {
             (InterventionStep::Starting | InterventionStep::Pausing, Answer::Nothing) => self.read(),
-            (InterventionStep::Reading, Answer::Cluster(cluster)) => self.look(*cluster),
+            (InterventionStep::Reading, Answer::Cluster(cluster)) => self.handle_reading(*cluster),
             (InterventionStep::Writing, Answer::Written) => self.written(),
             (InterventionStep::Writing, Answer::Refused(cause)) => self.refused(&cause),
             // The transaction may still be in flight. If the next reading does not show it, it is sent again at the
             // same data versions, so that at most one copy is applied.
             (InterventionStep::Writing, Answer::Lost) => {
-                self.ask(InterventionStep::Pausing, Request::Wait(PAUSE))
+                self.request(InterventionStep::Pausing, Request::Wait(PAUSE))
             }
             (InterventionStep::Writing, Answer::Failed(_)) => {
-                self.ask(InterventionStep::Reopening, Request::Reopen(self.depth))
+                self.request(InterventionStep::Reopening, Request::Reopen(self.depth))
             }
             (InterventionStep::Reopening, Answer::Cluster(cluster)) => self.reopened(&cluster),
             (InterventionStep::Reading, Answer::Failed(failure))
@@ -282,21 +282,22 @@ impl Intervention {
         }
     }
 
-    fn ask(&mut self, step: InterventionStep, request: Request) -> Request {
+    fn request(&mut self, step: InterventionStep, request: Request) -> Request {
         self.step = step;
         request
     }
 
     fn read(&mut self) -> Request {
-        self.ask(InterventionStep::Reading, Request::ReadCluster(self.depth))
+        self.request(InterventionStep::Reading, Request::ReadCluster(self.depth))
     }
 
     /// Decides from a reading of the cluster. A transaction whose effect is visible was applied, even if its reply was
     /// lost.
-    fn look(&mut self, mut cluster: ClusterReading) -> Request {
+    fn handle_reading(&mut self, mut cluster: ClusterReading) -> Request {
         if self.sent.is_some() && self.is_done(&cluster) {
             return self.written();
         }
+
         self.sent = None;
         if self.tries == TRIES_MAX {
             let failure = Failure::new(format!(
@@ -304,6 +305,7 @@ impl Intervention {
             ));
             return self.end(Ending::Failed(failure.with_code(Code::SERVER_REFUSED)));
         }
+
         if self.leaves_state {
             cluster.state = Observed::Known(StateNode::Absent);
         }
@@ -312,7 +314,7 @@ impl Intervention {
             Decision::Write { ops, version, ending } => {
                 self.tries += 1;
                 self.sent = Some(Sent { version, ending });
-                self.ask(InterventionStep::Writing, Request::Write(ops))
+                self.request(InterventionStep::Writing, Request::Write(ops))
             }
         }
     }
@@ -337,6 +339,7 @@ impl Intervention {
         }
     }
 
+    /// Handles a rejected write: starts over after a conflict, and otherwise ends.
     fn refused(&mut self, cause: &OpFault) -> Request {
         self.sent = None;
         if let Command::StopFailed { .. } = self.command {
@@ -350,9 +353,11 @@ impl Intervention {
                 _ => {}
             }
         }
+
         if matches!(cause, OpFault::BadVersion | OpFault::NodeExists | OpFault::NoNode) {
             return self.read();
         }
+
         let failure = match cause {
             OpFault::NoAuth => Failure::new("permission denied when setting the version")
                 .with_code(Code::DENIED)
@@ -384,7 +389,7 @@ impl Intervention {
     }
 
     fn end(&mut self, ending: Ending) -> Request {
-        self.ask(InterventionStep::Finished, Request::Done(Box::new(ending)))
+        self.request(InterventionStep::Finished, Request::Done(Box::new(ending)))
     }
 }
 

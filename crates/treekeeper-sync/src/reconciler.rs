@@ -138,30 +138,30 @@ enum Verified {
 #[derive(Clone, Debug)]
 pub struct Reconciler {
     schedule: Schedule,
-    chance: Jitter,
+    jitter: Jitter,
     /// `None` without a session.
     role: Option<Role>,
     /// Whether this replica led in its last session. A leader that only reconnects needs no extra poll.
     has_led: bool,
     holds: Holds,
     /// The number of actions queued for the leader.
-    orders: usize,
+    queued_actions: usize,
     join_at: Moment,
-    look: DueTime,
+    poll: DueTime,
     comparison: DueTime,
     verified: Verified,
     /// When to check the znodes that other clients have written, if there are any.
-    glance_at: Option<Moment>,
+    change_check_at: Option<Moment>,
     /// When the last check of changed znodes began or ended.
-    glanced: Moment,
+    last_change_check: Moment,
     hooks: WebhookCoalescer,
-    allowance: RateLimiter,
+    rate_limiter: RateLimiter,
     /// Whether the last poll was blocked.
     is_blocked: bool,
     /// The number of consecutive polls that were blocked or failed.
-    vain: u32,
+    failed_polls: u32,
     /// How many sessions in a row could not be opened.
-    unjoined: u32,
+    failed_joins: u32,
     /// When a poll last ended without a failure.
     succeeded: Moment,
     git_answered: Moment,
@@ -172,22 +172,22 @@ impl Reconciler {
     pub fn new(schedule: Schedule, seed: u64, now: Moment) -> Reconciler {
         Reconciler {
             schedule,
-            chance: Jitter(seed),
+            jitter: Jitter(seed),
             role: None,
             has_led: false,
             holds: Holds::default(),
-            orders: 0,
+            queued_actions: 0,
             join_at: now,
-            look: DueTime::new(now),
+            poll: DueTime::new(now),
             comparison: DueTime::new(now),
             verified: Verified::No,
-            glance_at: None,
-            glanced: now,
+            change_check_at: None,
+            last_change_check: now,
             hooks: WebhookCoalescer::default(),
-            allowance: RateLimiter::new(now),
+            rate_limiter: RateLimiter::new(now),
             is_blocked: false,
-            vain: 0,
-            unjoined: 0,
+            failed_polls: 0,
+            failed_joins: 0,
             succeeded: now,
             git_answered: now,
         }
@@ -199,22 +199,24 @@ impl Reconciler {
             Event::Elected(role) => self.elected(role, now),
             Event::Disconnected => self.role = None,
             Event::Hook => self.hooks.came(now),
-            Event::Written => self.schedule_change_check(now.max(self.glanced + CHANGE_CHECK_PAUSE)),
-            Event::CoordinationChanged => {
-                self.schedule_change_check(now.max(self.glanced + COORDINATION_CHECK_PAUSE))
+            Event::Written => {
+                self.schedule_change_check(now.max(self.last_change_check + CHANGE_CHECK_PAUSE))
             }
-            Event::HostsReported if self.is_blocked => self.look.ask(now),
+            Event::CoordinationChanged => {
+                self.schedule_change_check(now.max(self.last_change_check + COORDINATION_CHECK_PAUSE))
+            }
+            Event::HostsReported if self.is_blocked => self.poll.due_by(now),
             Event::HostsReported => {}
-            Event::DeployedByOther => self.look.ask(now),
-            Event::ActionsQueued(count) => self.orders = count,
+            Event::DeployedByOther => self.poll.due_by(now),
+            Event::ActionsQueued(count) => self.queued_actions = count,
             Event::GitAnswered => self.git_answered = now,
             Event::Held(holds) => {
                 // Paused tasks become due when the pause expires or is lifted.
                 if self.holds.is_syncing_held() && !holds.is_syncing_held() {
-                    self.look.ask(now);
+                    self.poll.due_by(now);
                 }
                 if self.holds.is_healing_held() && !holds.is_healing_held() {
-                    self.comparison.ask(now);
+                    self.comparison.due_by(now);
                 }
                 self.holds = holds;
             }
@@ -223,16 +225,16 @@ impl Reconciler {
                     self.verified = Verified::No;
                 }
                 self.schedule = schedule;
-                self.look.ask(now);
-                self.comparison.ask(now);
+                self.poll.due_by(now);
+                self.comparison.due_by(now);
             }
             Event::CompareBy(at) => {
                 if at <= now {
                     self.verified = Verified::No;
                 }
-                self.comparison.ask(at);
+                self.comparison.due_by(at);
             }
-            Event::LookBy(at) => self.look.ask(at),
+            Event::LookBy(at) => self.poll.due_by(at),
         }
     }
 
@@ -240,10 +242,10 @@ impl Reconciler {
     fn elected(&mut self, role: Role, now: Moment) {
         let begins = role == Role::Leader && !self.has_led;
         if begins {
-            self.look.ask(now);
+            self.poll.due_by(now);
         }
         if begins || self.role.is_none() {
-            self.comparison.ask(now);
+            self.comparison.due_by(now);
         }
         if self.role.is_none() {
             self.verified = Verified::No;
@@ -253,7 +255,7 @@ impl Reconciler {
     }
 
     fn schedule_change_check(&mut self, at: Moment) {
-        self.glance_at = Some(self.glance_at.map_or(at, |earlier| earlier.min(at)));
+        self.change_check_at = Some(self.change_check_at.map_or(at, |earlier| earlier.min(at)));
     }
 
     /// Records the outcome of the running task.
@@ -261,12 +263,12 @@ impl Reconciler {
         match work {
             Work::Join => self.joined(ending, now),
             Work::CheckChangedZnodes => {
-                self.glanced = now;
+                self.last_change_check = now;
                 if ending == Ending::Failed {
                     // The list of changed znodes is lost.
                     self.verified = Verified::No;
-                    let soon = self.chance.about(self.schedule.poll);
-                    self.comparison.ask(now + soon);
+                    let soon = self.jitter.about(self.schedule.poll);
+                    self.comparison.due_by(now + soon);
                 }
             }
             Work::Compare | Work::Heal => {
@@ -278,47 +280,47 @@ impl Reconciler {
                     Ending::Failed => self.schedule.poll,
                     _ => self.schedule.rescan,
                 };
-                self.comparison.schedule(now + self.chance.about(pause));
+                self.comparison.schedule(now + self.jitter.about(pause));
             }
             Work::RunAction => {
-                self.orders = self.orders.saturating_sub(1);
-                self.look.ask(now);
+                self.queued_actions = self.queued_actions.saturating_sub(1);
+                self.poll.due_by(now);
             }
             Work::Forward if ending == Ending::Failed => {
-                self.vain = self.vain.saturating_add(1);
+                self.failed_polls = self.failed_polls.saturating_add(1);
                 let pause = self.retry_pause();
                 self.hooks.put_off(now, now + pause);
             }
-            Work::Forward => self.look.ask(now),
-            Work::Deploy | Work::Plan => self.looked(ending, now),
+            Work::Forward => self.poll.due_by(now),
+            Work::Deploy | Work::Plan => self.polled(ending, now),
         }
     }
 
     fn joined(&mut self, ending: Ending, now: Moment) {
-        self.unjoined = match ending {
-            Ending::Failed => self.unjoined.saturating_add(1),
+        self.failed_joins = match ending {
+            Ending::Failed => self.failed_joins.saturating_add(1),
             _ => 0,
         };
-        let longest = doubled(self.unjoined).min(JOIN_MAX);
-        self.join_at = now + self.chance.part_of(longest);
+        let longest = doubled(self.failed_joins).min(JOIN_MAX);
+        self.join_at = now + self.jitter.part_of(longest);
     }
 
-    fn looked(&mut self, ending: Ending, now: Moment) {
+    fn polled(&mut self, ending: Ending, now: Moment) {
         if ending != Ending::Failed {
             self.succeeded = now;
         }
         self.is_blocked = ending == Ending::Blocked;
-        self.vain = match ending {
+        self.failed_polls = match ending {
             Ending::Succeeded => 0,
-            _ => self.vain.saturating_add(1),
+            _ => self.failed_polls.saturating_add(1),
         };
-        let poll = self.chance.about(self.schedule.poll);
+        let poll = self.jitter.about(self.schedule.poll);
         let pause = match ending {
             Ending::Succeeded | Ending::Rejected | Ending::Aborted => poll,
             // Never longer than a poll: the next commit may be the fix.
             Ending::Blocked | Ending::Failed => self.retry_pause().min(poll),
         };
-        self.look.schedule(now + pause);
+        self.poll.schedule(now + pause);
     }
 
     /// Returns the next step at `now`.
@@ -330,17 +332,21 @@ impl Reconciler {
                 until => ReconcilerStep::Wait { until },
             };
         };
+
+        // A standby cannot deploy, so it forwards webhooks to the leader.
         let (work, due) = match (self.next_work(role, now), self.hooks.due()) {
             ((_, due), Some(at)) if role == Role::Standby && at <= due.max(now) => (Work::Forward, at),
             (next, _) => next,
         };
-        let due = due.max(self.allowance.next_at());
+        let due = due.max(self.rate_limiter.next_at());
+
+        // Changed znodes are checked only while no other task is due.
         if due > now {
             let holds = self.holds.syncing.into_iter().chain(self.holds.healing);
-            return match self.glance_at {
+            return match self.change_check_at {
                 Some(at) if at <= now => {
-                    self.glance_at = None;
-                    self.glanced = now;
+                    self.change_check_at = None;
+                    self.last_change_check = now;
                     ReconcilerStep::Begin(Work::CheckChangedZnodes)
                 }
                 at => ReconcilerStep::Wait {
@@ -348,10 +354,11 @@ impl Reconciler {
                 },
             };
         }
-        self.allowance.take(now);
+
+        self.rate_limiter.take(now);
         // Any later event causes one more poll or comparison.
         match work {
-            Work::Deploy | Work::Plan => self.look.begin(),
+            Work::Deploy | Work::Plan => self.poll.begin(),
             Work::Compare | Work::Heal => {
                 self.comparison.begin();
                 if self.verified == Verified::No {
@@ -403,21 +410,21 @@ impl Reconciler {
     /// Returns the next task and its due time. A due poll precedes a due comparison, because the tree is compared with
     /// the commit that the poll deploys. Webhooks can delay a comparison by at most one poll interval.
     fn next_work(&self, role: Role, now: Moment) -> (Work, Moment) {
-        let look_at = match (role, self.hooks.due()) {
-            (Role::Leader, _) if self.orders > 0 => return (Work::RunAction, now),
-            (Role::Leader, Some(due)) => due.min(self.look.at()),
-            _ => self.look.at(),
+        let poll_at = match (role, self.hooks.due()) {
+            (Role::Leader, _) if self.queued_actions > 0 => return (Work::RunAction, now),
+            (Role::Leader, Some(due)) => due.min(self.poll.at()),
+            _ => self.poll.at(),
         };
         let compare_at = self.comparison.at();
-        let is_look_first = match self.schedule.drift {
+        let is_poll_first = match self.schedule.drift {
             Drift::Off => true,
-            Drift::Report | Drift::Heal if look_at <= now => {
+            Drift::Report | Drift::Heal if poll_at <= now => {
                 now < compare_at.saturating_add(self.schedule.poll)
             }
-            Drift::Report | Drift::Heal => look_at <= compare_at,
+            Drift::Report | Drift::Heal => poll_at <= compare_at,
         };
-        if is_look_first {
-            (self.deploy(role), look_at)
+        if is_poll_first {
+            (self.deploy(role), poll_at)
         } else {
             (self.compare(role, now), compare_at)
         }
@@ -442,7 +449,7 @@ impl Reconciler {
 
     /// Returns a randomized delay that doubles with each unsuccessful poll.
     fn retry_pause(&mut self) -> Duration {
-        self.chance.part_of(doubled(self.vain).min(RETRY_MAX))
+        self.jitter.part_of(doubled(self.failed_polls).min(RETRY_MAX))
     }
 }
 

@@ -20,8 +20,8 @@ pub const ORPHANS_GO_BY: &str = "--prune-roots deletes it";
 pub const REST_SHOWN_BY: &str = "--full shows all";
 /// Joins the hints for several next steps; `None` if there are no steps.
 pub fn sentences(remedies: &[Remedy], command: Command) -> Option<String> {
-    let said: Vec<String> = remedies.iter().map(|remedy| sentence(remedy, command)).collect();
-    (!said.is_empty()).then(|| said.join("; "))
+    let hints: Vec<String> = remedies.iter().map(|remedy| sentence(remedy, command)).collect();
+    (!hints.is_empty()).then(|| hints.join("; "))
 }
 
 /// Returns why the file is not a plan that can be applied.
@@ -40,7 +40,7 @@ pub fn sentence(remedy: &Remedy, command: Command) -> String {
         Remedy::Custom(words) => words.clone(),
         Remedy::LiftBlocker(lift) => safe_step(lift, command),
         Remedy::Retry(again) => repeating(again, command).to_owned(),
-        Remedy::Inspect(look) => looking(look),
+        Remedy::Inspect(inspect) => inspecting(inspect),
         Remedy::CandidateRemedy(step) => of_candidate(step, command),
         Remedy::File(step) => of_file(step).to_owned(),
         Remedy::Fix(fix) => fixing(fix).to_owned(),
@@ -84,8 +84,8 @@ fn repeating(again: &Retry, command: Command) -> &'static str {
     }
 }
 
-fn looking(look: &Inspect) -> String {
-    match look {
+fn inspecting(inspect: &Inspect) -> String {
+    match inspect {
         Inspect::LockHolder => "`treekeeper lock show` shows who holds it",
         Inspect::Cluster => "`treekeeper status` shows the current state",
         Inspect::ClusterLater => {

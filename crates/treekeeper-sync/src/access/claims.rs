@@ -57,13 +57,18 @@ impl Rule {
         if self.claims.is_empty() {
             return Err("it has no `claims`, so it would admit every account of the issuer".to_owned());
         }
+
         let is_of_user = |(name, value): (&String, &String)| {
             let is_known = GITLAB_USER_CLAIMS.contains(&name.as_str()) || name.starts_with("https://");
             // The subject of a job is `project_path:...`.
             is_known && !(name == "sub" && value.contains(':'))
         };
         let is_for_users = self.issuer() == GITLAB && !is_for_jobs && self.claims.iter().all(is_of_user);
-        match self.missing_for_jobs().filter(|_| !is_for_users) {
+        if is_for_users {
+            return Ok(());
+        }
+
+        match self.missing_for_jobs() {
             Some(names) => Err(format!(
                 "anyone can get a token from {}, so `claims` must include {}",
                 self.issuer(),

@@ -269,7 +269,11 @@ impl fmt::Display for Action {
                 version: Some(version),
                 force,
             }) => {
-                format!("resume with {version}{}", Overrides::of(*force, false))
+                let overrides = Overrides {
+                    force: *force,
+                    ..Overrides::default()
+                };
+                format!("resume with {version}{overrides}")
             }
             Action::Pause(PauseBody(hold)) => described(hold),
             _ => format!("{}{overrides}", self.kind().name()),

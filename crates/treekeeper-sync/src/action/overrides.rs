@@ -52,14 +52,6 @@ impl Overrides {
     pub fn overrides_anything(&self) -> bool {
         self.lifts_a_check() || self.repair || self.on_drift.is_some()
     }
-
-    pub(super) fn of(force: bool, no_backup: bool) -> Overrides {
-        Overrides {
-            force,
-            no_backup,
-            ..Overrides::default()
-        }
-    }
 }
 
 impl fmt::Display for Overrides {
@@ -77,9 +69,10 @@ impl fmt::Display for Overrides {
         ];
         let mut words: Vec<String> = flags
             .iter()
-            .filter(|flag| flag.0)
-            .map(|flag| flag.1.to_owned())
+            .filter(|(is_set, _)| *is_set)
+            .map(|(_, text)| (*text).to_owned())
             .collect();
+
         let removed = self
             .remove_configset
             .iter()
@@ -105,6 +98,7 @@ impl fmt::Display for Overrides {
         if !self.overwrite.is_empty() {
             words.push(format!(", overwriting {}", listed(&self.overwrite, NAMED_MAX)));
         }
+
         formatter.write_str(&words.concat())
     }
 }

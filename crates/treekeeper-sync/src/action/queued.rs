@@ -41,10 +41,17 @@ enum Queued {
     Other(Action),
 }
 
+/// Writes an action in the simplest queued form that can express its options.
 pub(super) fn serialize<S: Serializer>(action: &Action, to: S) -> Result<S::Ok, S::Error> {
     let overrides = action.overrides();
     let Overrides { force, no_backup, .. } = overrides;
-    let is_plain = overrides == Overrides::of(force, no_backup);
+    let plain = Overrides {
+        force,
+        no_backup,
+        ..Overrides::default()
+    };
+    let is_plain = overrides == plain;
+
     match action.clone() {
         Action::Sync(SyncBody {
             revision: None,
@@ -77,7 +84,11 @@ pub(super) fn serialize<S: Serializer>(action: &Action, to: S) -> Result<S::Ok, 
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Action, D::Error> {
     Ok(match Queued::deserialize(from)? {
         Queued::Sync { force, no_backup } => Action::Sync(SyncBody {
-            overrides: Overrides::of(force, no_backup),
+            overrides: Overrides {
+                force,
+                no_backup,
+                ..Overrides::default()
+            },
             ..SyncBody::default()
         }),
         Queued::SyncWith {

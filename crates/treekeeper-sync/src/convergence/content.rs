@@ -101,11 +101,13 @@ impl Subtree {
         let start = tree.find(from).filter(|id| !tree.content(*id).is_unread());
         let mut waiting = vec![(start.ok_or_else(|| NoContent::Absent(from.clone()))?, 0)];
         let mut znodes = Vec::new();
+
         while let Some((id, depth)) = waiting.pop() {
             let path = tree.path(id);
             if depth == DEPTH_MAX {
                 return Err(NoContent::TooDeep(path));
             }
+
             let links = linked.range((path.clone(), String::new())..);
             let links = links
                 .take_while(|((at, _), _)| *at == path)
@@ -121,6 +123,7 @@ impl Subtree {
                     .map_or_else(|error| Data::Bytes(error.into_bytes()), Data::Text),
                 links: links.collect(),
             });
+
             let is_lasting = |child: &NodeId| tree.content(*child).ephemeral_owner.is_none();
             waiting.extend(
                 tree.children(id)
@@ -141,11 +144,13 @@ impl Subtree {
     }
 }
 
+/// Builds a znode's content, taking its descendants from `rest`, which is in preorder.
 fn content<'a>(znode: &Znode, rest: &mut Peekable<impl Iterator<Item = &'a Znode>>) -> Content {
     let mut found = Content::default();
     while let Some(child) = rest.next_if(|next| next.depth > znode.depth) {
         found.children.insert(child.name.clone(), content(child, rest));
     }
+
     let data = match &znode.data {
         Data::Text(text) => text.as_bytes(),
         Data::Bytes(bytes) => bytes,
@@ -159,6 +164,8 @@ fn content<'a>(znode: &Znode, rest: &mut Peekable<impl Iterator<Item = &'a Znode
     {
         found.document = Some(data.to_vec());
     }
+
+    // Links are left out, and the values that the property links lead to take their place.
     for (key, value) in properties.into_entries() {
         let key = key.to_str_lossy().into_owned();
         if key.ends_with(SYMBOLIC) || key.ends_with(PROPERTY) {

@@ -133,7 +133,7 @@ pub fn host(
     cluster: &ClusterReading,
     name: &str,
     status: Result<Status, String>,
-    patience: DeployThresholds,
+    thresholds: DeployThresholds,
     now: Timestamp,
 ) -> Finding {
     use Level::{Critical, Ok as Fine, Warning};
@@ -146,6 +146,7 @@ pub fn host(
         Ok(version) => version.to_string(),
         Err(fault) => return finding(Critical, format!("{} {fault}", cluster.hosts_path)),
     };
+
     let Status {
         since,
         version,
@@ -157,6 +158,7 @@ pub fn host(
     if status == "error" {
         return finding(Critical, format!("Error deploying {version}"));
     }
+
     if status == "done" {
         let reported = host.known_version().map(ToString::to_string);
         return match reported {
@@ -173,16 +175,18 @@ pub fn host(
             Some(_) => finding(Fine, version),
         };
     }
+
+    // A deploy is in progress, so only its duration can be a problem.
     let age = now.as_millisecond() as f64 / 1_000.0 - since;
     let late = |limit: f64| format!("Too long deploying {version} ({status}; {age:.0} > {limit:.0})");
     let found = match age {
-        _ if age > patience.critical => finding(Critical, late(patience.critical)),
-        _ if age > patience.warning => finding(Warning, late(patience.warning)),
+        _ if age > thresholds.critical => finding(Critical, late(thresholds.critical)),
+        _ if age > thresholds.warning => finding(Warning, late(thresholds.warning)),
         _ => finding(Fine, status),
     };
     found.with([format!(
         "age={age:.0}s;{};{}",
-        patience.warning, patience.critical
+        thresholds.warning, thresholds.critical
     )])
 }
 
@@ -198,6 +202,7 @@ pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
         Ok(version) => version,
         Err(fault) => return finding(Level::Critical, format!("{} {fault}", cluster.hosts_path)),
     };
+
     let since = node.modified_ms.unwrap_or_default();
     let minutes = (now.as_millisecond() - since).max(0) / 60_000;
     let version = wanted.to_string();
@@ -215,6 +220,7 @@ pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
         16.. => Level::Warning,
         _ => Level::Ok,
     };
+
     let found = match (late().next(), cluster.host_fault_summary()) {
         (None, None) => {
             let since = Timestamp::from_millisecond(since).unwrap_or_default();
@@ -253,14 +259,14 @@ mod tests {
 
     #[test]
     fn a_host_is_judged_in_the_words_of_the_original() {
-        let patience = DeployThresholds {
+        let thresholds = DeployThresholds {
             warning: 200.0,
             critical: 600.0,
         };
         let said = |hosts: &str, version: Option<&str>, record: &str, now| {
             let cluster = reading(hosts, version);
             let Finding { level, text, .. } =
-                host(&cluster, "web-1", Status::parse(record), patience, at(now));
+                host(&cluster, "web-1", Status::parse(record), thresholds, at(now));
             format!("{} {text}", level as u8)
         };
         let a = r#"{"version":"a"}"#;
@@ -294,7 +300,7 @@ mod tests {
             &ClusterReading::never_synced(),
             "web-1",
             Status::parse(""),
-            patience,
+            thresholds,
             at(0),
         );
         assert_eq!(none, finding(Level::Critical, "Host not registered"));

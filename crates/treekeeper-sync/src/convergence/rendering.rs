@@ -84,6 +84,7 @@ fn object(content: &Content, level: usize, out: &mut Vec<u8>) -> Result<(), Rend
     {
         return Err(RenderError::Twice(name.clone()));
     }
+
     out.push(b'{');
     let begin = |name: &str, out: &mut Vec<u8>| {
         out.extend_from_slice(if out.ends_with(b"{") { b"\n" } else { b",\n" });
@@ -98,6 +99,7 @@ fn object(content: &Content, level: usize, out: &mut Vec<u8>) -> Result<(), Rend
         begin(name, out);
         write_json(value, out);
     }
+
     for (name, child) in &content.children {
         begin(name, out);
         match &child.text {
@@ -105,6 +107,7 @@ fn object(content: &Content, level: usize, out: &mut Vec<u8>) -> Result<(), Rend
             None => object(child, level + 1, out)?,
         }
     }
+
     if !out.ends_with(b"{") {
         out.push(b'\n');
         out.extend(std::iter::repeat_n(b' ', 2 * (level - 1)));

@@ -46,6 +46,7 @@ pub fn canaries_in(live: &LiveTree, rollout: &Rollout, hosts: &ZnodePath) -> Vec
             .map(|id| live.content(id))
             .filter(|node| !node.is_unread())
     };
+
     let canary = |name: &String| {
         let host = read(hosts.join(name));
         let version = host.and_then(|node| match decode(&node.data) {
@@ -66,13 +67,18 @@ pub fn canaries_in(live: &LiveTree, rollout: &Rollout, hosts: &ZnodePath) -> Vec
             is_drained: known.is_some_and(|known| known.drained.is_some()),
         }
     };
+
     // If the rollout has become unreadable, every canary still counts.
     let stored = Rollout::observed(read(ZnodePath::fixed(ROLLOUT_PATH)).map(|node| &node.data[..]));
-    let now = stored
+    let current = stored
         .partial()
         .and_then(Option::as_ref)
-        .filter(|now| now.version == rollout.version);
-    let is_leftover = |name: &&String| now.as_ref().is_none_or(|now| now.canaries.contains(name));
+        .filter(|current| current.version == rollout.version);
+    let is_leftover = |name: &&String| {
+        current
+            .as_ref()
+            .is_none_or(|current| current.canaries.contains(name))
+    };
     rollout.canaries.iter().filter(is_leftover).map(canary).collect()
 }
 

@@ -57,12 +57,14 @@ impl AgentLock {
                 client.create(path, b"", Kind::Open(Mode::Persistent)).await?;
             }
         }
+
         let id = format!("{:032x}", client.id());
         let prefix = format!("{directory}/{}", Queue::Kazoo.prefix(&id));
         let data = format!("{machine} ({host})");
         for _ in 0..TRIES_MAX {
             let mut name = queue(client, &prefix, data.as_bytes(), Mode::EphemeralSequential).await?;
             if name.is_none() {
+                // The reply was lost, but the candidate may exist: its name begins with our session id.
                 name = client
                     .children(&directory)
                     .await?
@@ -91,6 +93,7 @@ impl AgentLock {
         if client.stat(&directory).await?.is_none() {
             return Ok(None);
         }
+
         let us = Requestor {
             requestor: host.to_owned(),
             hostname: machine.to_owned(),
@@ -98,6 +101,7 @@ impl AgentLock {
         let data = serde_json::to_vec(&us).unwrap_or_default();
         let prefix = format!("{directory}/{ROLE_PREFIX}");
         for attempt in 0..TRIES_MAX {
+            // A candidate may be left from a failed deploy, or from an attempt whose reply was lost.
             if let Some(lock) = AgentLock::of_role(client, role, &[host]).await? {
                 return Ok(Some(AgentLock {
                     is_leftover: attempt == 0,
@@ -203,11 +207,11 @@ async fn queue<C: Client>(
     data: &[u8],
     mode: Mode,
 ) -> Result<Option<String>, C::Error> {
-    let ask = creation(prefix, data, Kind::Open(mode));
-    match client.ask_once(&ask).await? {
+    let request = creation(prefix, data, Kind::Open(mode));
+    match client.ask_once(&request).await? {
         ZkReply::Created(created) => Ok(Some(created.path.name().to_owned())),
         ZkReply::Lost(_) => Ok(None),
-        reply => Err(refusal(client, &ask, reply)),
+        reply => Err(refusal(client, &request, reply)),
     }
 }
 

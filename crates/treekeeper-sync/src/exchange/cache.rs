@@ -148,18 +148,21 @@ impl TreeCache {
         if missing.generation != self.generation {
             return None;
         }
+
         self.reading.clear();
         let mut is_all_read = true;
         for node in read.contents() {
             self.zxid = self.zxid.max(Some(node.mzxid));
             is_all_read &= !node.is_unread();
         }
+
         let Scope { subtrees, nodes, .. } = missing.scope;
         let is_first = self.tree.is_empty() && !subtrees.is_empty();
         if is_first {
             // Grafting would hold the tree in memory twice.
             self.tree = read.clone();
         }
+
         // Parents come before their children.
         for path in nodes {
             let is_settled = self.put(&path, read);
@@ -171,6 +174,7 @@ impl TreeCache {
                 self.written.insert(path);
             }
         }
+
         for path in subtrees {
             if !is_first {
                 self.graft(&path, read);
@@ -184,6 +188,7 @@ impl TreeCache {
                 self.known.insert(path);
             }
         }
+
         self.tree.tidy();
         let tree = self.tree.clone();
         if tree.len() > ZNODES_MAX {

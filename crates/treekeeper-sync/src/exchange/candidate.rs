@@ -65,7 +65,7 @@ pub struct NewCandidate {
     request_timeout: Duration,
     deadline: Option<Duration>,
     tries: usize,
-    stage: CandidateStep,
+    step: CandidateStep,
 }
 
 #[derive(Debug)]
@@ -89,7 +89,7 @@ impl NewCandidate {
             request_timeout,
             deadline: None,
             tries: 0,
-            stage: CandidateStep::Creating,
+            step: CandidateStep::Creating,
         }
     }
 
@@ -102,7 +102,7 @@ impl NewCandidate {
             }));
         }
         self.tries += 1;
-        self.stage = CandidateStep::Creating;
+        self.step = CandidateStep::Creating;
         let node = NewNode::EphemeralSequential {
             prefix: format!("{}/{}", self.queue.directory(), self.queue.prefix(&self.id)),
             data: self.owner.clone().into_bytes(),
@@ -114,7 +114,7 @@ impl NewCandidate {
     fn prepare(&mut self, mut queue: Prepare, reply: ZkReply, now: Duration) -> ExchangeStep<Created> {
         match queue.next(reply, now).ended() {
             Err(step) => {
-                self.stage = CandidateStep::Preparing(queue);
+                self.step = CandidateStep::Preparing(queue);
                 step
             }
             Ok(Err(fault)) => ExchangeStep::End(Err(fault)),
@@ -123,7 +123,7 @@ impl NewCandidate {
     }
 
     fn list(&mut self) -> ExchangeStep<Created> {
-        self.stage = CandidateStep::Listing;
+        self.step = CandidateStep::Listing;
         ExchangeStep::repeat(ZkRequest::Read(vec![Read::Children(ZnodePath::fixed(
             self.queue.directory(),
         ))]))
@@ -134,7 +134,7 @@ impl NewCandidate {
         let Some(next) = left.last().cloned() else {
             return self.create(now);
         };
-        self.stage = CandidateStep::Judging(left);
+        self.step = CandidateStep::Judging(left);
         ExchangeStep::repeat(ZkRequest::Stat(next))
     }
 
@@ -169,8 +169,8 @@ impl Exchange for NewCandidate {
 
     fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<Self::Output> {
         let directory = self.queue.directory();
-        let stage = std::mem::replace(&mut self.stage, CandidateStep::Creating);
-        match (stage, reply) {
+        let step = std::mem::replace(&mut self.step, CandidateStep::Creating);
+        match (step, reply) {
             (CandidateStep::Creating, ZkReply::Nothing) => self.create(now),
             (CandidateStep::Creating, ZkReply::Created(created)) => {
                 debug_assert!(

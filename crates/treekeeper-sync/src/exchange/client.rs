@@ -45,9 +45,9 @@ pub trait Client {
     fn is_refused(error: &Self::Error) -> bool;
 
     /// Sends a request, again after each broken connection.
-    async fn ask(&self, ask: &ZkRequest) -> Result<ZkReply, Self::Error>;
+    async fn ask(&self, request: &ZkRequest) -> Result<ZkReply, Self::Error>;
     /// Sends a request once; `ZkReply::Lost` if the connection broke.
-    async fn ask_once(&self, ask: &ZkRequest) -> Result<ZkReply, Self::Error>;
+    async fn ask_once(&self, request: &ZkRequest) -> Result<ZkReply, Self::Error>;
     /// Reads a znode, which may be absent or unreadable, and watches it from that moment on.
     async fn watch(&self, path: &str) -> Result<(Found, Self::Watch), Self::Error>;
     /// Reads subtrees and single znodes in batches.
@@ -59,8 +59,8 @@ pub trait Client {
 
     /// Reads a znode; `None` if it is absent.
     async fn get(&self, path: &str) -> Result<Option<ReadNode>, Self::Error> {
-        let ask = ZkRequest::Read(vec![Read::Data(ZnodePath::spelled(path))]);
-        match read(self, &ask).await? {
+        let request = ZkRequest::Read(vec![Read::Data(ZnodePath::spelled(path))]);
+        match read(self, &request).await? {
             Found::Data(data, stat) => Ok(Some(ReadNode { data, stat })),
             _ => Ok(None),
         }
@@ -76,18 +76,18 @@ pub trait Client {
 
     /// Reads the data of two or more small znodes in one request. The only refusal that it returns as an answer is NoAuth.
     async fn get_all_permitted<const N: usize>(&self, paths: [&str; N]) -> Result<[Found; N], Self::Error> {
-        let ask = ZkRequest::Read(paths.map(|path| Read::Data(ZnodePath::spelled(path))).into());
-        let all: [Found; N] = match self.ask(&ask).await? {
+        let request = ZkRequest::Read(paths.map(|path| Read::Data(ZnodePath::spelled(path))).into());
+        let all: [Found; N] = match self.ask(&request).await? {
             ZkReply::Found(found) => found
                 .try_into()
-                .map_err(|found| refusal(self, &ask, ZkReply::Found(found)))?,
-            reply => return Err(refusal(self, &ask, reply)),
+                .map_err(|found| refusal(self, &request, ZkReply::Found(found)))?,
+            reply => return Err(refusal(self, &request, reply)),
         };
         for found in &all {
             if let Found::Refused(cause) = found
                 && *cause != OpFault::NoAuth
             {
-                return Err(refusal(self, &ask, ZkReply::Refused(None, cause.clone())));
+                return Err(refusal(self, &request, ZkReply::Refused(None, cause.clone())));
             }
         }
         Ok(all)
@@ -95,8 +95,8 @@ pub trait Client {
 
     /// Lists a znode's children; none if it is absent.
     async fn children(&self, path: &str) -> Result<Vec<String>, Self::Error> {
-        let ask = ZkRequest::Read(vec![Read::Children(ZnodePath::spelled(path))]);
-        match read(self, &ask).await? {
+        let request = ZkRequest::Read(vec![Read::Children(ZnodePath::spelled(path))]);
+        match read(self, &request).await? {
             Found::Children(names) => Ok(names),
             _ => Ok(Vec::new()),
         }
@@ -104,40 +104,40 @@ pub trait Client {
 
     /// Returns a znode's stat; `None` if it is absent.
     async fn stat(&self, path: &str) -> Result<Option<Stat>, Self::Error> {
-        let ask = ZkRequest::Stat(ZnodePath::spelled(path));
-        match self.ask(&ask).await? {
+        let request = ZkRequest::Stat(ZnodePath::spelled(path));
+        match self.ask(&request).await? {
             ZkReply::Stat(stat, _) => Ok(stat),
-            reply => Err(refusal(self, &ask, reply)),
+            reply => Err(refusal(self, &request, reply)),
         }
     }
 
     /// Creates a znode and returns its path; `None` if it exists. Fails without its parent.
     async fn create(&self, path: &str, data: &[u8], kind: Kind) -> Result<Option<ZnodePath>, Self::Error> {
-        let ask = creation(path, data, kind);
-        match self.ask(&ask).await? {
+        let request = creation(path, data, kind);
+        match self.ask(&request).await? {
             ZkReply::Created(created) => Ok(Some(created.path)),
             ZkReply::Refused(_, OpFault::NodeExists) => Ok(None),
-            reply => Err(refusal(self, &ask, reply)),
+            reply => Err(refusal(self, &request, reply)),
         }
     }
 
     /// Writes a znode at a data version and returns its new stat; `None` if it is at another one, or absent.
     async fn set(&self, path: &str, data: &[u8], at: DataVersion) -> Result<Option<Stat>, Self::Error> {
-        let ask = ZkRequest::Set(ZnodePath::spelled(path), data.to_vec(), at);
-        match self.ask(&ask).await? {
+        let request = ZkRequest::Set(ZnodePath::spelled(path), data.to_vec(), at);
+        match self.ask(&request).await? {
             ZkReply::Stat(stat, _) => Ok(stat),
             ZkReply::Refused(_, OpFault::BadVersion | OpFault::NoNode) => Ok(None),
-            reply => Err(refusal(self, &ask, reply)),
+            reply => Err(refusal(self, &request, reply)),
         }
     }
 
     /// Deletes a znode at any data version; returns whether it existed.
     async fn delete(&self, path: &str) -> Result<bool, Self::Error> {
-        let ask = ZkRequest::Delete(ZnodePath::spelled(path));
-        match self.ask(&ask).await? {
+        let request = ZkRequest::Delete(ZnodePath::spelled(path));
+        match self.ask(&request).await? {
             ZkReply::Done => Ok(true),
             ZkReply::Refused(_, OpFault::NoNode) => Ok(false),
-            reply => Err(refusal(self, &ask, reply)),
+            reply => Err(refusal(self, &request, reply)),
         }
     }
 }
@@ -148,8 +148,8 @@ pub(super) fn creation(path: &str, data: &[u8], kind: Kind) -> ZkRequest {
 }
 
 /// Returns the error for an answer that the caller cannot continue with.
-pub(super) fn refusal<C: Client + ?Sized>(client: &C, ask: &ZkRequest, reply: ZkReply) -> C::Error {
-    let (action, path) = ask.subject();
+pub(super) fn refusal<C: Client + ?Sized>(client: &C, request: &ZkRequest, reply: ZkReply) -> C::Error {
+    let (action, path) = request.subject();
     client.error_of(match reply {
         ZkReply::Refused(_, cause) => Fault::refused(action, path, cause),
         reply => Fault::unexpected(action, path, &reply),
@@ -165,13 +165,13 @@ pub(super) fn contended<C: Client>(client: &C, action: &'static str, path: &str)
     })
 }
 
-async fn read<C: Client + ?Sized>(client: &C, ask: &ZkRequest) -> Result<Found, C::Error> {
-    let reply = match client.ask(ask).await? {
+async fn read<C: Client + ?Sized>(client: &C, request: &ZkRequest) -> Result<Found, C::Error> {
+    let reply = match client.ask(request).await? {
         ZkReply::Found(mut found) if found.len() == 1 => match found.remove(0) {
             Found::Refused(cause) => ZkReply::Refused(None, cause),
             found => return Ok(found),
         },
         reply => reply,
     };
-    Err(refusal(client, ask, reply))
+    Err(refusal(client, request, reply))
 }

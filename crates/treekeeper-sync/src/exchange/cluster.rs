@@ -33,7 +33,7 @@ pub struct ReadCluster {
     configured: Option<HostsPath>,
     /// Whether the hosts znode that the state records overrides the configured one.
     follows: bool,
-    stage: ReadClusterStep,
+    step: ReadClusterStep,
     own: OwnNodes,
     hosts: Vec<Host>,
 }
@@ -70,7 +70,7 @@ impl ReadCluster {
             hosts_path: HostsPath::default(),
             configured: None,
             follows: true,
-            stage: ReadClusterStep::Begin,
+            step: ReadClusterStep::Begin,
             own: OwnNodes::default(),
             hosts: Vec::new(),
         }
@@ -108,6 +108,7 @@ impl ReadCluster {
         reads
     }
 
+    /// Takes the cluster's own znodes, and requests the hosts if the depth needs them.
     fn own_found(&mut self, found: Vec<Found>) -> ExchangeStep<ClusterReading> {
         let reads = self.reads();
         debug_assert!(reads.len() == found.len(), "each read has an answer");
@@ -124,12 +125,15 @@ impl ReadCluster {
             }
         }
         self.own.finish();
+
+        // Start over if the state names another hosts znode than the one that was read.
         if let Some(recorded) = self.recorded_elsewhere() {
             self.hosts_path = recorded;
             self.own = OwnNodes::default();
-            self.stage = ReadClusterStep::Own;
+            self.step = ReadClusterStep::Own;
             return ExchangeStep::repeat(ZkRequest::Read(self.reads()));
         }
+
         let is_stopped = self
             .own
             .hosts_node
@@ -159,7 +163,7 @@ impl ReadCluster {
             };
         }
         self.own.names.sort();
-        self.stage = ReadClusterStep::Hosts;
+        self.step = ReadClusterStep::Hosts;
         let mut scope = Scope::new(
             Vec::new(),
             self.own.names.iter().map(|name| self.host(name)).collect(),
@@ -227,8 +231,8 @@ impl ReadCluster {
         let Some((place, path)) = linked.pop() else {
             return self.end();
         };
-        let question: LinkLookup = Box::new(move |known| links::property(path.as_str(), "version", known));
-        self.stage = ReadClusterStep::Links(place, Box::new(FollowLinks::after(followed, question)), linked);
+        let lookup: LinkLookup = Box::new(move |known| links::property(path.as_str(), "version", known));
+        self.step = ReadClusterStep::Links(place, Box::new(FollowLinks::after(followed, lookup)), linked);
         self.next(ZkReply::Nothing, now)
     }
 
@@ -297,11 +301,13 @@ impl OwnNodes {
         self.state.as_ref()?.state()
     }
 
+    /// Stores the answer to one read of the cluster's own znodes.
     fn take(&mut self, read: &Read, found: Found, hosts: &HostsPath) -> Result<(), Fault> {
         let path = read.path().as_str();
         let is_hosts = read.path() == hosts.path();
         let numbers =
             |names: &[String]| Some(names.iter().filter_map(|name| history::number(name)).collect());
+
         match (path, found) {
             ("/", Found::Absent) => return Err(Fault::NoChroot),
             // Only the existence of the chroot's root matters, not whether it is readable.
@@ -344,9 +350,9 @@ impl Exchange for ReadCluster {
     type Output = ClusterReading;
 
     fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<ClusterReading> {
-        match (std::mem::replace(&mut self.stage, ReadClusterStep::Begin), reply) {
+        match (std::mem::replace(&mut self.step, ReadClusterStep::Begin), reply) {
             (ReadClusterStep::Begin, ZkReply::Nothing) => {
-                self.stage = ReadClusterStep::Own;
+                self.step = ReadClusterStep::Own;
                 ExchangeStep::repeat(ZkRequest::Read(self.reads()))
             }
             (ReadClusterStep::Own, ZkReply::Found(found)) => self.own_found(found),
@@ -354,7 +360,7 @@ impl Exchange for ReadCluster {
             (ReadClusterStep::Hosts, ZkReply::Lost(_)) => self.end(),
             (ReadClusterStep::Links(place, mut link, linked), reply) => match link.next(reply, now).ended() {
                 Err(step) => {
-                    self.stage = ReadClusterStep::Links(place, link, linked);
+                    self.step = ReadClusterStep::Links(place, link, linked);
                     step
                 }
                 Ok(answer) => {

@@ -34,12 +34,12 @@ pub async fn claim_host<C: Client>(client: &C, path: &ZnodePath, data: &[u8]) ->
         };
         let at = old.stat.data_version();
         if old.stat.ephemeral_owner == 0 {
-            let ask = ZkRequest::Replace(path.clone(), data.to_vec(), at);
+            let request = ZkRequest::Replace(path.clone(), data.to_vec(), at);
             // Not repeated: another agent of this name may have created the node again, at the same data version.
-            match client.ask_once(&ask).await? {
+            match client.ask_once(&request).await? {
                 ZkReply::Done => return Ok(Claim::Replaced(decode(&old.data).into_properties())),
                 ZkReply::Lost(_) | ZkReply::Refused(_, OpFault::BadVersion | OpFault::NoNode) => {}
-                reply => return Err(refusal(client, &ask, reply)),
+                reply => return Err(refusal(client, &request, reply)),
             }
         } else if old.stat.ephemeral_owner != client.id() {
             return Ok(Claim::Taken);

@@ -27,21 +27,21 @@ impl LinkCache {
 /// An exchange that runs a link lookup and returns its result.
 pub struct FollowLinks<F> {
     /// Called again with more known znodes until it needs no more.
-    question: F,
+    lookup: F,
     followed: LinkCache,
     needed: Option<ZnodePath>,
 }
 
 impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> FollowLinks<F> {
-    /// Returns an exchange that runs `question`.
-    pub fn new(question: F) -> FollowLinks<F> {
-        FollowLinks::after(LinkCache::default(), question)
+    /// Returns an exchange that runs `lookup`.
+    pub fn new(lookup: F) -> FollowLinks<F> {
+        FollowLinks::after(LinkCache::default(), lookup)
     }
 
     /// Returns an exchange that reuses the znodes of earlier lookups and shares their read limit.
-    pub fn after(followed: LinkCache, question: F) -> FollowLinks<F> {
+    pub fn after(followed: LinkCache, lookup: F) -> FollowLinks<F> {
         FollowLinks {
-            question,
+            lookup,
             followed,
             needed: None,
         }
@@ -52,9 +52,9 @@ impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> FollowLinks<F> {
         self.followed
     }
 
-    fn ask(&mut self) -> ExchangeStep<Result<T, LinkError>> {
+    fn run_lookup(&mut self) -> ExchangeStep<Result<T, LinkError>> {
         loop {
-            let path = match (self.question)(&self.followed.known) {
+            let path = match (self.lookup)(&self.followed.known) {
                 Err(LinkError::Need(path)) => path,
                 answer => return ExchangeStep::End(Ok(answer)),
             };
@@ -73,7 +73,7 @@ impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> FollowLinks<F> {
 
     fn found(&mut self, found: Option<Found>) -> ExchangeStep<Result<T, LinkError>> {
         let Some(path) = self.needed.take() else {
-            return self.ask();
+            return self.run_lookup();
         };
         let properties = match found {
             Some(Found::Data(data, _)) => {
@@ -89,7 +89,7 @@ impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> FollowLinks<F> {
             other => return ExchangeStep::End(Err(Fault::unexpected("reading", path.as_str(), &other))),
         };
         self.followed.known.learn(path, properties);
-        self.ask()
+        self.run_lookup()
     }
 }
 
@@ -98,7 +98,7 @@ impl<T, F: FnMut(&KnownZnodes) -> Result<T, LinkError>> Exchange for FollowLinks
 
     fn next(&mut self, reply: ZkReply, _now: Duration) -> ExchangeStep<Self::Output> {
         match reply {
-            ZkReply::Nothing => self.ask(),
+            ZkReply::Nothing => self.run_lookup(),
             ZkReply::Found(found) => self.found(found.into_iter().next()),
             ZkReply::Refused(_, cause) => self.found(Some(Found::Refused(cause))),
             reply => ExchangeStep::End(Err(Fault::unexpected("following", "links", &reply))),

@@ -30,7 +30,7 @@ pub struct Acquire {
     ids: Vec<String>,
     waiting: LockTimeouts,
     deadline: Option<Duration>,
-    stage: AcquireStep,
+    step: AcquireStep,
     /// Our candidates, in the order in which they were created.
     candidates: Vec<ZnodePath>,
     since_ms: i64,
@@ -59,7 +59,7 @@ impl Acquire {
             ids,
             waiting,
             deadline: None,
-            stage: AcquireStep::Over,
+            step: AcquireStep::Over,
             candidates: Vec::new(),
             since_ms: 0,
         }
@@ -79,12 +79,12 @@ impl Acquire {
     fn next_queue(&mut self, now: Duration) -> ExchangeStep<Option<LockHeld>> {
         let place = self.candidates.len();
         let Some((queue, id)) = Queue::of(self.style).get(place).zip(self.ids.get(place)) else {
-            self.stage = AcquireStep::Over;
+            self.step = AcquireStep::Over;
             return ExchangeStep::End(Ok(None));
         };
         let id = id.clone();
         let owner = self.owner.clone();
-        self.stage = AcquireStep::Creating(NewCandidate::new(*queue, id, owner, self.waiting.for_answers));
+        self.step = AcquireStep::Creating(NewCandidate::new(*queue, id, owner, self.waiting.for_answers));
         self.next(ZkReply::Nothing, now)
     }
 
@@ -99,7 +99,7 @@ impl Acquire {
             self.since_ms = created_ms;
         }
         let deadline = self.deadline.unwrap_or(now);
-        self.stage = AcquireStep::Queueing(
+        self.step = AcquireStep::Queueing(
             Turn::new(queue, &candidate, deadline, self.waiting.for_others).joined(created_ms, now),
         );
         self.candidates.push(candidate);
@@ -112,7 +112,7 @@ impl Acquire {
             return self.next_queue(now);
         };
         let candidates = std::mem::take(&mut self.candidates);
-        self.stage = AcquireStep::Releasing(Release::best_effort(candidates), held);
+        self.step = AcquireStep::Releasing(Release::best_effort(candidates), held);
         self.next(ZkReply::Nothing, now)
     }
 }
@@ -125,7 +125,7 @@ impl Exchange for Acquire {
             self.deadline = Some(now + self.waiting.for_others);
             return self.next_queue(now);
         }
-        match &mut self.stage {
+        match &mut self.step {
             AcquireStep::Over => ExchangeStep::End(Ok(None)),
             AcquireStep::Creating(candidate) => match candidate.next(reply, now).ended() {
                 Err(step) => step,

@@ -106,14 +106,14 @@ impl<T> ExchangeStep<T> {
     fn ended<U>(self) -> Result<Result<T, Fault>, ExchangeStep<U>> {
         match self {
             ExchangeStep::End(end) => Ok(end),
-            ExchangeStep::Ask(ask, delivery) => Err(ExchangeStep::Ask(ask, delivery)),
+            ExchangeStep::Ask(request, delivery) => Err(ExchangeStep::Ask(request, delivery)),
             ExchangeStep::Observe(scope, need) => Err(ExchangeStep::Observe(scope, need)),
             ExchangeStep::Wait { at_most, watched } => Err(ExchangeStep::Wait { at_most, watched }),
         }
     }
 
-    fn repeat(ask: ZkRequest) -> ExchangeStep<T> {
-        ExchangeStep::Ask(ask, Delivery::Repeat)
+    fn repeat(request: ZkRequest) -> ExchangeStep<T> {
+        ExchangeStep::Ask(request, Delivery::Repeat)
     }
 }
 

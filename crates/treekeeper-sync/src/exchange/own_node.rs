@@ -48,12 +48,12 @@ pub(super) async fn create_below_own<C: Client>(
     data: &[u8],
     mode: Mode,
 ) -> Result<Option<ZnodePath>, C::Error> {
-    let ask = creation(path, data, Kind::Own(mode));
-    match client.ask(&ask).await? {
+    let request = creation(path, data, Kind::Own(mode));
+    match client.ask(&request).await? {
         ZkReply::Created(created) => return Ok(Some(created.path)),
         ZkReply::Refused(_, OpFault::NodeExists) => return Ok(None),
         ZkReply::Refused(_, OpFault::NoNode) => {}
-        reply => return Err(refusal(client, &ask, reply)),
+        reply => return Err(refusal(client, &request, reply)),
     }
     let parent = path.rsplit_once('/').map_or(OWN_PATH, |(parent, _)| parent);
     for directory in [OWN_PATH, parent] {
@@ -66,10 +66,10 @@ pub(super) async fn create_below_own<C: Client>(
 
 /// Creates one of treekeeper's directories unless it exists; returns false if its parent is missing.
 pub(super) async fn create_directory<C: Client>(client: &C, path: &str) -> Result<bool, C::Error> {
-    let ask = ZkRequest::Create(NewNode::Persistent(ZnodePath::spelled(path), b"{}".to_vec()));
-    match client.ask(&ask).await? {
+    let request = ZkRequest::Create(NewNode::Persistent(ZnodePath::spelled(path), b"{}".to_vec()));
+    match client.ask(&request).await? {
         ZkReply::Created(_) | ZkReply::Refused(_, OpFault::NodeExists) => Ok(true),
         ZkReply::Refused(_, OpFault::NoNode) => Ok(false),
-        reply => Err(refusal(client, &ask, reply)),
+        reply => Err(refusal(client, &request, reply)),
     }
 }

@@ -106,11 +106,13 @@ impl Pipeline {
             self.is_waiting(),
             "an answer belongs to a transaction that was sent"
         );
+
         let transaction = self.answered;
         self.answered += 1;
         if self.end.is_some() {
             return 0;
         }
+
         match reply {
             ZkReply::Applied(zxid) => {
                 debug_assert!(

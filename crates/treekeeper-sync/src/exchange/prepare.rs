@@ -34,7 +34,7 @@ pub fn absent_nodes(hosts: Option<&Absent>, state: Option<&[u8]>) -> Vec<Absent>
 #[derive(Debug)]
 pub struct Prepare {
     missing: VecDeque<Missing>,
-    stage: PrepareStep,
+    step: PrepareStep,
 }
 
 /// A node that may be missing.
@@ -76,16 +76,16 @@ impl Prepare {
     fn of(missing: impl IntoIterator<Item = Missing>) -> Prepare {
         Prepare {
             missing: missing.into_iter().collect(),
-            stage: PrepareStep::Idle,
+            step: PrepareStep::Idle,
         }
     }
 
     /// Checks the next node, or ends.
-    fn look(&mut self) -> ExchangeStep<()> {
+    fn check_next(&mut self) -> ExchangeStep<()> {
         let Some(next) = self.missing.front() else {
             return ExchangeStep::End(Ok(()));
         };
-        self.stage = PrepareStep::Looking;
+        self.step = PrepareStep::Looking;
         ExchangeStep::repeat(ZkRequest::Stat(next.path.clone()))
     }
 
@@ -96,9 +96,9 @@ impl Prepare {
         if let Some((path, data)) = absent.parent.take() {
             self.missing.push_front(absent);
             self.missing.push_front(Missing::alone(path, data));
-            return self.look();
+            return self.check_next();
         }
-        self.stage = PrepareStep::Creating;
+        self.step = PrepareStep::Creating;
         let node = NewNode::Persistent(absent.path.clone(), absent.data.clone());
         self.missing.push_front(absent);
         ExchangeStep::repeat(ZkRequest::Create(node))
@@ -107,7 +107,7 @@ impl Prepare {
     /// Continues with the next node; this one exists.
     fn there(&mut self) -> ExchangeStep<()> {
         self.missing.pop_front();
-        self.look()
+        self.check_next()
     }
 }
 
@@ -126,8 +126,8 @@ impl Exchange for Prepare {
 
     fn next(&mut self, reply: ZkReply, _now: Duration) -> ExchangeStep<()> {
         let path = self.missing.front().map_or("/", |next| next.path.as_str());
-        match (&self.stage, reply) {
-            (PrepareStep::Idle, _) => self.look(),
+        match (&self.step, reply) {
+            (PrepareStep::Idle, _) => self.check_next(),
             (PrepareStep::Looking, ZkReply::Stat(None, _)) => self.absent(),
             // Only a znode that exists has an ACL that can deny the read.
             (PrepareStep::Looking, ZkReply::Stat(Some(_), _) | ZkReply::Refused(_, OpFault::NoAuth)) => {

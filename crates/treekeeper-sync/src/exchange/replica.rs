@@ -46,17 +46,20 @@ impl Replica {
             // Another daemon may have led meanwhile, also if the session was replaced within an operation.
             self.heals = None;
         }
+
         let mut names = client.children(LEADER_PATH).await?;
         if election::role(&names, client.id()).is_none() {
             let path = format!("{LEADER_PATH}/{}", election::candidate(client.id()));
             create_below_own(client, &path, data, Mode::EphemeralSequential).await?;
             names = client.children(LEADER_PATH).await?;
         }
+
         // Somebody may have deleted the candidate already.
         let role = election::role(&names, client.id()).unwrap_or(Role::Standby);
         if role == Role::Standby {
             self.heals = None;
         }
+
         let path = election::first(&names).map(|first| format!("{LEADER_PATH}/{first}"));
         let leader = match &path {
             Some(path) => client.get(path).await?,
@@ -70,7 +73,10 @@ impl Replica {
         let reported: Option<(String, String)> = stored
             .remove("git_failure")
             .and_then(|it| serde_json::from_value(it).ok());
-        if let Some(path) = path.filter(|_| role == Role::Leader && reported.as_ref() != git_failure) {
+        if let Some(path) = path
+            && role == Role::Leader
+            && reported.as_ref() != git_failure
+        {
             stored.extend(git_failure.map(|failure| ("git_failure".to_owned(), json!(failure))));
             // A denial must not cost the leadership.
             if let Err(error) = client
@@ -84,10 +90,10 @@ impl Replica {
 
         let since_ms = leader.as_ref().map_or(0, |leader| leader.stat.ctime_ms);
         let leader = leader.and_then(|leader| CandidateOwner::of(&String::from_utf8_lossy(&leader.data)));
+        let leader_failure = if role == Role::Standby { reported } else { None };
         Ok(Elected {
             role,
-            git_failure: reported
-                .filter(|_| role == Role::Standby)
+            git_failure: leader_failure
                 .map(|(since, why)| (printable(&since).into_owned(), printable(&why).into_owned())),
             leader: leader.map(|leader| printable(&leader.by).into_owned()),
             since_ms,

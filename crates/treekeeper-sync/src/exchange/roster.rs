@@ -38,15 +38,15 @@ pub async fn remember_host<C: Client>(
             (None, None) => return Ok(RosterUpdate::Nothing),
             (Some(old), Some(data)) => write_entry(client, &path, data, old.stat.data_version()).await?,
             (None, Some(data)) => {
-                let ask = creation(&path, &data, Kind::Open(Mode::Persistent));
-                match client.ask(&ask).await? {
+                let request = creation(&path, &data, Kind::Open(Mode::Persistent));
+                match client.ask(&request).await? {
                     ZkReply::Created(_) => true,
                     ZkReply::Refused(_, OpFault::NodeExists) => false,
                     ZkReply::Refused(_, OpFault::NoNode) if create_directory(client, ROSTER_PATH).await? => {
                         false
                     }
                     ZkReply::Refused(_, OpFault::NoNode) => return Ok(RosterUpdate::Nothing),
-                    reply => return Err(refusal(client, &ask, reply)),
+                    reply => return Err(refusal(client, &request, reply)),
                 }
             }
         };

@@ -27,7 +27,7 @@ pub struct ServerCheck {
     /// Nodes that a first sync creates before anything else, without those that exist.
     absent: Vec<Op>,
     /// Nodes not checked for existence yet.
-    unlooked: Vec<Op>,
+    unchecked: Vec<Op>,
     /// A znode that does not exist.
     never: ZnodePath,
     request_timeout: Duration,
@@ -49,14 +49,14 @@ impl ServerCheck {
         request_timeout: Duration,
     ) -> ServerCheck {
         let create = |(path, data)| Op::Create(path, data);
-        let mut unlooked: Vec<Op> = absent_nodes(hosts, state).into_iter().map(create).collect();
-        unlooked.reverse();
+        let mut unchecked: Vec<Op> = absent_nodes(hosts, state).into_iter().map(create).collect();
+        unchecked.reverse();
         let all = 0..commitment.transactions().len();
         ServerCheck {
             transactions: all
                 .map(|index| Body::Planned(Arc::clone(commitment), index))
                 .collect(),
-            unlooked,
+            unchecked,
             ..ServerCheck::of_changes(Arc::default(), id, request_timeout)
         }
     }
@@ -66,7 +66,7 @@ impl ServerCheck {
         ServerCheck {
             transactions: vec![Body::Changes(plan)],
             absent: Vec::new(),
-            unlooked: Vec::new(),
+            unchecked: Vec::new(),
             never: ZnodePath::root().join(&format!("treekeeper-server-check-{id}")),
             request_timeout,
             deadline: Duration::ZERO,
@@ -76,8 +76,8 @@ impl ServerCheck {
     }
 
     /// Finds which of the nodes that a first sync creates are missing, then checks the first transaction.
-    fn look(&mut self, now: Duration) -> ExchangeStep<ServerCheckAnswer> {
-        match self.unlooked.last() {
+    fn check_next(&mut self, now: Duration) -> ExchangeStep<ServerCheckAnswer> {
+        match self.unchecked.last() {
             Some(node) => ExchangeStep::repeat(ZkRequest::Stat(node.path().clone())),
             None => self.ask_about(0, now),
         }
@@ -153,20 +153,22 @@ impl Exchange for ServerCheck {
     fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<ServerCheckAnswer> {
         match reply {
             ZkReply::Nothing if self.tries > 0 => self.send(),
-            ZkReply::Nothing => self.look(now),
+            ZkReply::Nothing => self.check_next(now),
             ZkReply::Stat(stat, _) => {
-                let node = self.unlooked.pop();
-                self.absent.extend(node.filter(|_| stat.is_none()));
-                self.look(now)
+                let node = self.unchecked.pop();
+                if stat.is_none() {
+                    self.absent.extend(node);
+                }
+                self.check_next(now)
             }
             ZkReply::Applied(_) => ExchangeStep::End(Err(Fault::ServerUntrustworthy)),
             // Only a znode that exists has an ACL that can deny the read.
-            ZkReply::Refused(_, OpFault::NoAuth) if !self.unlooked.is_empty() => {
-                self.unlooked.pop();
-                self.look(now)
+            ZkReply::Refused(_, OpFault::NoAuth) if !self.unchecked.is_empty() => {
+                self.unchecked.pop();
+                self.check_next(now)
             }
-            ZkReply::Refused(_, cause) if !self.unlooked.is_empty() => {
-                let path = self.unlooked.last().map_or("/", |node| node.path().as_str());
+            ZkReply::Refused(_, cause) if !self.unchecked.is_empty() => {
+                let path = self.unchecked.last().map_or("/", |node| node.path().as_str());
                 ExchangeStep::End(Err(Fault::refused("reading", path, cause)))
             }
             ZkReply::Refused(operation, cause) => self.refused(operation, cause, now),

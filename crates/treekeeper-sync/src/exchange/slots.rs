@@ -56,6 +56,7 @@ impl Slot {
             holder: holder.clone(),
             until,
         };
+
         for _ in 0..TRIES_MAX {
             if let Some(free) = slot::free(&client.children(directory.as_str()).await?, slots) {
                 if create(client, directory, &free, &data).await? {
@@ -63,6 +64,8 @@ impl Slot {
                 }
                 continue;
             }
+
+            // No slot is free, but one whose time has run out can be taken over.
             let mut held = read_slots(client, directory).await?;
             // The number of slots may have been larger before.
             held.retain(|slot| slot.name.parse::<usize>().is_ok_and(|name| name < slots));
@@ -76,6 +79,7 @@ impl Slot {
                 }
                 continue;
             }
+
             // Hosts wait for different slots: otherwise a free one would wake them all, for one to get it.
             let watched = directory.join(&(spread(&holder.host) % slots).to_string());
             let (found, watch) = client.watch(watched.as_str()).await?;
@@ -87,6 +91,7 @@ impl Slot {
                 }));
             }
         }
+
         Ok(Err(SlotsFull {
             hosts: Vec::new(),
             watch: None,
@@ -118,6 +123,7 @@ impl Slot {
         let may_expire = || client.now() + client.timeout() * TIMEOUTS_IN_FLIGHT_MAX >= self.until;
         let mut may_fence = true;
         let mut replaces = false;
+
         for _ in 0..TRIES_MAX {
             let is_fenced = may_fence && may_expire();
             let fence = if is_fenced {
@@ -132,8 +138,10 @@ impl Slot {
                 return Ok(false);
             };
             if may_fence && !is_fenced && may_expire() {
+                // The slot came close to expiry during the read, so read it again with the fence.
                 continue;
             }
+
             let fence = fence.map(|fence| {
                 Op::Set(
                     self.directory.clone(),
@@ -150,14 +158,16 @@ impl Slot {
                 Some(data) => vec![Op::Set(path.clone(), data.to_vec(), at)],
                 None => vec![Op::Delete(path.clone(), at)],
             };
-            let ask = ZkRequest::Write(Multi::of_ops(fence.into_iter().chain(change).collect()));
-            match client.ask_once(&ask).await? {
+
+            let request = ZkRequest::Write(Multi::of_ops(fence.into_iter().chain(change).collect()));
+            match client.ask_once(&request).await? {
                 ZkReply::Applied(_) => return Ok(true),
                 // Agents of 0.2.0 need no WRITE on the directory, so it may not be granted.
                 ZkReply::Refused(_, OpFault::NoAuth) if is_fenced => may_fence = false,
                 // The slot of another host that could not name us in its ACL.
                 ZkReply::Refused(_, OpFault::NoAuth) if data.is_some() && !replaces => {
-                    (replaces, may_fence) = (true, true)
+                    replaces = true;
+                    may_fence = true;
                 }
                 ZkReply::Lost(_) | ZkReply::Refused(_, OpFault::BadVersion | OpFault::NoNode) => {}
                 reply => {
@@ -204,8 +214,9 @@ async fn create<C: Client>(
 ) -> Result<bool, C::Error> {
     let path = directory.join(name);
     let open = Kind::Open(Mode::Persistent);
-    let ask = creation(path.as_str(), data, open);
-    match client.ask(&ask).await? {
+    let request = creation(path.as_str(), data, open);
+
+    match client.ask(&request).await? {
         ZkReply::Created(_) => return Ok(true),
         // The reply to an earlier try may have been lost: only this agent writes these data.
         ZkReply::Refused(_, OpFault::NodeExists) => {
@@ -221,7 +232,7 @@ async fn create<C: Client>(
             }
         }
         ZkReply::Refused(_, OpFault::NoNode) => drop(client.create(directory.as_str(), b"", open).await?),
-        reply => return Err(refusal(client, &ask, reply)),
+        reply => return Err(refusal(client, &request, reply)),
     }
     Ok(false)
 }

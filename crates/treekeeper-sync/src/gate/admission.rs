@@ -63,6 +63,8 @@ impl Admission {
             why: why.to_owned(),
             lift: LiftBlocker::Promotion(None),
         };
+
+        // An automatic rollback yields to a later deployment, a pin or a pause.
         if let Some(failed) = &self.undoes {
             let is_paused = reading.version() == Ok(ClusterVersion::Paused) && !reading.state.is_applying();
             return match reading.pin() {
@@ -73,6 +75,7 @@ impl Admission {
                 None => is_paused.then(|| refused("host deploys are paused")),
             };
         }
+
         if current.as_ref() == Some(commit) {
             return match (&self.unrepairable, intent) {
                 (Some(why), Intent::Repair) => Some(Withheld {
@@ -82,13 +85,17 @@ impl Admission {
                 _ => None,
             };
         }
+
         if intent != Intent::Rollback {
             let closed = self.closed.as_ref().map(|(why, lift)| Withheld {
                 lift: lift.clone(),
                 ..refused(why)
             });
             let inherited = || {
-                let digest = self.failed_trees.first().and_then(|_| digest())?;
+                if self.failed_trees.is_empty() {
+                    return None;
+                }
+                let digest = digest()?;
                 let (failed, _) = self
                     .failed_trees
                     .iter()
@@ -102,6 +109,7 @@ impl Admission {
             let listed = self.withheld.iter().find(|it| it.commit == *commit).cloned();
             return closed.or(listed).or_else(inherited);
         }
+
         let goes_back = matches!(target.relation, Some((Relation::Backward | Relation::Same, _)));
         let is_known = self
             .rollback_targets

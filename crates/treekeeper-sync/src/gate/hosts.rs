@@ -90,17 +90,23 @@ impl HostRules {
         if reading.deployed().is_none() {
             return Vec::new();
         }
+
         let missing = self.missing(reading, now);
         let mut absences = Vec::new();
         if !missing.is_empty() {
             absences.push(Absence::Missing(missing));
         }
-        let there = reading.hosts.len();
-        if there < self.min {
-            absences.push(Absence::TooFew { there, min: self.min });
+
+        let online = reading.hosts.len();
+        if online < self.min {
+            absences.push(Absence::TooFew {
+                there: online,
+                min: self.min,
+            });
         }
-        let has_hosts = there > 0 || in_service(reading).next().is_some();
-        let has_canary = match there {
+
+        let has_hosts = online > 0 || in_service(reading).next().is_some();
+        let has_canary = match online {
             0 => !self.first_hosts(reading).is_empty(),
             _ => !self.online_canaries(reading).is_empty(),
         };
@@ -122,15 +128,16 @@ impl HostRules {
     /// Returns the expected hosts that have no node.
     fn missing(&self, reading: &ClusterReading, now: Timestamp) -> Vec<MissingHost> {
         let unknown = RosterEntry::default();
-        let there: BTreeSet<&str> = reading.hosts.iter().map(|host| host.name.as_str()).collect();
+        let online: BTreeSet<&str> = reading.hosts.iter().map(|host| host.name.as_str()).collect();
         let missing = |(name, known): (&String, &RosterEntry)| {
-            let is_missing = !there.contains(name.as_str()) && known.drained.is_none();
+            let is_missing = !online.contains(name.as_str()) && known.drained.is_none();
             is_missing.then(|| MissingHost {
                 name: name.clone(),
                 absence: known.absence(),
                 is_remembered: *known != unknown,
             })
         };
+
         match &self.expected {
             Expected::Live => Vec::new(),
             Expected::Seen { missing_after } => {
@@ -236,7 +243,10 @@ fn is_given_up(known: &RosterEntry, missing_after: Option<Duration>, now: Timest
         .missed
         .as_deref()
         .and_then(|missed| missed.parse::<Timestamp>().ok());
-    let (Some(missed), Some(after)) = (missed, missing_after) else {
+    let Some(missed) = missed else {
+        return false;
+    };
+    let Some(after) = missing_after else {
         return false;
     };
     now.duration_since(missed) > SignedDuration::try_from(after).unwrap_or(SignedDuration::MAX)

@@ -121,19 +121,21 @@ fn stop(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>,
         return Decision::End(ending);
     }
     if let Some(state) = &mut state {
-        let mut note = note(cluster, by, at, already, reason);
+        let mut note = note(cluster, by, at, reason);
         note.is_failure |= cause == Cause::FailedDeploy;
         state.stop = Some(note);
     }
     write(cluster, Some(Value::Null), state, ending)
 }
 
-fn note(cluster: &ClusterReading, by: &str, at: Timestamp, already: bool, reason: Option<&str>) -> StopNote {
+/// Returns the record of a stop: a new one, or the existing one with this reason added.
+fn note(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>) -> StopNote {
     // The data version that `/hosts` has after this change.
     let hosts_data_version = Some(match &cluster.hosts_node {
         Some(node) => node.data_version.0.wrapping_add(1),
         None => 0,
     });
+
     match cluster.stop_note() {
         Some(note) => StopNote {
             reason: match (reason, &note.reason) {
@@ -150,7 +152,11 @@ fn note(cluster: &ClusterReading, by: &str, at: Timestamp, already: bool, reason
             reason: reason.map(str::to_owned),
             by: by.to_owned(),
             at: utc(at),
-            replaced: version_json(cluster).filter(|_| !already),
+            replaced: if is_stopped(cluster) {
+                None
+            } else {
+                version_json(cluster)
+            },
             hosts_data_version,
             is_failure: false,
         },
@@ -164,22 +170,30 @@ fn version_json(cluster: &ClusterReading) -> Option<String> {
     String::from_utf8(json).ok()
 }
 
+/// Lifts a stop or a pause by setting the version in `/hosts`.
 fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool) -> Decision {
     let version = match resumed_version(cluster, wanted) {
         Ok(version) => version,
         Err(refusal) => return Decision::End(Ending::Refused(refusal)),
     };
+
     let mut state = state_of(cluster);
     if let Some(state) = &mut state {
         state.stop = None;
     }
+
     let resumed = ClusterVersion::from_value(&version);
     let is_elsewhere = |commit: &Revision| {
         !cluster.state.is_applying() && resumed != ClusterVersion::Paused && !resumed.is(commit)
     };
     let deployed = cluster.state.state().and_then(|state| state.commit.clone());
     let tree_at = deployed.filter(is_elsewhere);
-    if let (Some(tree_at), Some(_), false) = (&tree_at, wanted, force) {
+
+    // Without `--force`, hosts must not deploy a named version against the tree of another commit.
+    if let Some(tree_at) = &tree_at
+        && wanted.is_some()
+        && !force
+    {
         let tree_at = tree_at.clone();
         if running(cluster).is_some() {
             return Decision::End(Ending::Refused(Refusal::Elsewhere(tree_at)));
@@ -188,6 +202,7 @@ fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool) -> Decisi
         let held = Some(Value::Bool(false));
         return write(cluster, held, state, Ending::Held { wanted, tree_at });
     }
+
     let ending = Ending::Resumed {
         failed: FailedDeploy::of(cluster).filter(|failed| resumed.is(&failed.commit)),
         is_applying: cluster.state.is_applying(),
@@ -280,10 +295,12 @@ fn write(
             ops.push(Op::Create(hosts, encode(&properties).unwrap_or_default()));
         }
     }
+
     if let (Some(state), Observed::Known(StateNode::Present(_, read))) = (state, &cluster.state) {
         let read: DataVersion = *read;
         ops.push(Op::Set(ZnodePath::fixed(STATE_PATH), state.to_bytes(), read));
     }
+
     Decision::Write {
         ops,
         version: version.as_ref().map(ClusterVersion::from_value),

@@ -45,7 +45,7 @@ pub(super) struct AclState {
 }
 
 impl Operation {
-    fn reaching(&self) -> Option<AclMatcher<'_>> {
+    fn matcher(&self) -> Option<AclMatcher<'_>> {
         Some(AclMatcher {
             desired: self.files.desired.as_ref()?,
             scope: &self.context.acl.scope,
@@ -56,13 +56,14 @@ impl Operation {
     /// Reads the identities and znodes that a plan's ACLs depend on, if any, and then runs the gates on the plan.
     pub(super) fn check_acls(&mut self, plan: Plan, live: Box<LiveTree>) -> Request {
         self.acls = AclState::default();
-        let (has_rules, has_encrypted) = self.files.desired.as_ref().map_or((false, false), |it| {
-            (!it.acl_rules.is_empty(), !it.encrypted.is_empty())
+        let (has_rules, has_encrypted) = self.files.desired.as_ref().map_or((false, false), |desired| {
+            (!desired.acl_rules.is_empty(), !desired.encrypted.is_empty())
         });
         if has_rules && self.redaction.is_some() {
             self.receipt
                 .warn_once("ACLs are not compared, because a snapshot has none".to_owned());
         }
+
         let has_parents =
             self.restored().is_some() && !(plan.parents.is_empty() && self.closed_parents().is_empty());
         let is_needed = has_rules
@@ -73,18 +74,20 @@ impl Operation {
         if !is_needed || self.redaction.is_some() {
             return self.judge_plan(plan, &live);
         }
-        let scope = self.reaching().map(|reaching| {
+
+        let scope = self.matcher().map(|matcher| {
             let within = self.options.within.as_ref();
             let narrowed = |top: ZnodePath| match within {
                 Some(within) if within.is_within(&top) => Some(within.clone()),
                 _ => within.is_none_or(|within| top.is_within(within)).then_some(top),
             };
-            let subtrees = reaching.outside().into_iter().filter_map(narrowed);
-            let strays: BTreeSet<_> = reaching.strays().map(|glob| glob.prefix()).collect();
+            let subtrees = matcher.outside().into_iter().filter_map(narrowed);
+            let strays: BTreeSet<_> = matcher.strays().map(|glob| glob.prefix()).collect();
             Scope::new(subtrees.collect(), strays.into_iter().collect())
         });
+
         self.acls.waiting = Some((plan, live));
-        self.ask(
+        self.request(
             OperationStep::Surveying,
             Request::Survey(scope.unwrap_or_default()),
         )
@@ -103,13 +106,19 @@ impl Operation {
         if let Some(within) = &self.options.within {
             targets.retain(|target| target.path.is_within(within));
         }
+
         let mut others = AclCheck::uncached_paths(&plan, self.files.desired.as_deref(), &targets);
         others.extend(self.closed_parents().into_iter().map(|it| it.path.clone()));
         for path in self.previewed_secrets(&plan) {
             others.extend(path.parent());
             others.insert(path.clone());
         }
-        let memory = self.memory.as_ref().filter(|_| matches!(self.goal, Goal::Sync));
+
+        // A sync reuses the ACLs that earlier plans have read.
+        let memory = match self.goal {
+            Goal::Sync => self.memory.as_ref(),
+            Goal::Edit(_) => None,
+        };
         let known = |target: &Target| match target.live {
             None => Some(FoundAcl::Absent),
             Some(_) if others.contains(&target.path) => None,
@@ -123,12 +132,12 @@ impl Operation {
             .map(|(target, _)| &target.path)
             .filter(|path| !others.contains(path));
         let paths = unknown.chain(&others).cloned().collect();
-        let look = &mut self.acls;
-        look.targets = targets;
-        look.found = found;
-        look.others = others.into_iter().collect();
-        look.waiting = Some((plan, live));
-        self.ask(OperationStep::ReadingAcls, Request::ReadAcls(paths))
+
+        self.acls.targets = targets;
+        self.acls.found = found;
+        self.acls.others = others.into_iter().collect();
+        self.acls.waiting = Some((plan, live));
+        self.request(OperationStep::ReadingAcls, Request::ReadAcls(paths))
     }
 
     /// Stores a reading of the cluster, which may invalidate the cached ACLs.
@@ -151,17 +160,19 @@ impl Operation {
                 .cloned()
                 .collect()
         });
+
         let recorded = self.cluster.state.state().map_or(&[][..], |it| &it.identities);
         let is_dropped = |label: &&String| !own.iter().any(|it| it.label() == **label);
         let dropped: Vec<String> = recorded.iter().filter(is_dropped).cloned().collect();
-        match () {
-            () if dropped.is_empty() || !self.has_acl_rules() || self.options.policy.grants.adopt => {}
-            // Drift must not depend on the identity that checks for it.
-            () if self.options.is_comparison => {
-                own = recorded.iter().map(|it| Identity::of_label(it)).collect()
+        if !dropped.is_empty() && self.has_acl_rules() && !self.options.policy.grants.adopt {
+            if self.options.is_comparison {
+                // Drift must not depend on the identity that checks for it.
+                own = recorded.iter().map(|label| Identity::of_label(label)).collect();
+            } else {
+                self.acls.faults.push(AclFault::DropsIdentities(dropped));
             }
-            () => self.acls.faults.push(AclFault::DropsIdentities(dropped)),
         }
+
         self.acls.session = session;
         self.acls.own = own;
     }
@@ -191,31 +202,36 @@ impl Operation {
         self.has_acl_rules().then(|| labels.into_iter().collect())
     }
 
+    /// Returns the znodes that the ACL rules match, and records the faults and warnings of the rules.
     fn ruled_targets(&mut self, plan: &Plan, live: &LiveTree, outside: &LiveTree) -> Vec<Target> {
-        let Some(reaching) = self.reaching() else {
+        let Some(matcher) = self.matcher() else {
             return Vec::new();
         };
+
         let orphans = self.possible_orphans();
         let is_taken = |top: ZnodePath| {
             let is_orphan = top.prefixes().any(|root| orphans.contains(root));
-            reaching.is_reserved(&top) || (outside.find(&top).is_some() && !is_orphan)
+            matcher.is_reserved(&top) || (outside.find(&top).is_some() && !is_orphan)
         };
-        let strays = reaching.strays().filter(|glob| is_taken(glob.prefix()));
+        let strays = matcher.strays().filter(|glob| is_taken(glob.prefix()));
         let mut faults: Vec<_> = strays
             .map(|it| AclFault::OutOfScope(it.as_str().to_owned()))
             .collect();
-        let rules = &reaching.desired.acl_rules;
+
+        let rules = &matcher.desired.acl_rules;
         let acls = rules
             .iter()
             .map(|rule| rule.resolved(&self.context.acl, &self.acls.own).map(Arc::new));
         let acls = acls.collect::<Result<Vec<_>, _>>();
         let (targets, warnings) = match &acls {
             Ok(acls) => {
-                let (targets, idle) = self.unsettled_targets(reaching, acls, plan, [live, outside]);
-                let idle = idle
+                let (targets, mut idle) = self.unsettled_targets(matcher, acls, plan, live, outside);
+                if self.options.within.is_some() || !faults.is_empty() {
+                    idle.clear();
+                }
+                let named = idle
                     .into_iter()
-                    .filter(|_| self.options.within.is_none() && faults.is_empty());
-                let named = idle.map(|rule| printable(rules[rule].paths[0].as_str()));
+                    .map(|rule| printable(rules[rule].paths[0].as_str()));
                 let warnings = named.map(|glob| format!("the [[acl.rule]] for {glob} matches no znode"));
                 (targets, warnings.take(NAMED_MAX).collect())
             }
@@ -229,9 +245,12 @@ impl Operation {
                 (Vec::new(), Vec::from_iter(warning))
             }
         };
+
         self.acls.resolved = acls.ok();
         self.acls.faults.append(&mut faults);
-        warnings.into_iter().for_each(|it| self.receipt.warn_once(it));
+        for warning in warnings {
+            self.receipt.warn_once(warning);
+        }
         targets
     }
 
@@ -239,17 +258,20 @@ impl Operation {
     /// correct.
     fn unsettled_targets(
         &self,
-        reaching: AclMatcher<'_>,
+        matcher: AclMatcher<'_>,
         acls: &[Arc<Acl>],
         plan: &Plan,
-        [live, outside]: [&LiveTree; 2],
+        live: &LiveTree,
+        outside: &LiveTree,
     ) -> (Vec<Target>, Vec<usize>) {
         let memory = self.memory.as_ref().map(|memory| &memory.acls);
-        let mut only = memory.and_then(|memory| memory.unsettled(reaching, acls, live));
+        let mut only = memory.and_then(|memory| memory.unsettled(matcher, acls, live));
         if let Some(only) = &mut only {
             only.extend(plan.changes.iter().map(|change| change.path().clone()));
-            only.extend(AclCheck::uncached_paths(plan, Some(reaching.desired), &[]));
+            only.extend(AclCheck::uncached_paths(plan, Some(matcher.desired), &[]));
         }
+
+        // Debug builds verify that the cache hides no znode whose ACL differs.
         let is_covered = |target: &Target| {
             let known = memory.and_then(|memory| memory.recall(target, self.cluster.state.version()));
             only.as_ref().is_none_or(|only| only.contains(&target.path))
@@ -262,14 +284,15 @@ impl Operation {
                 || outside.find(&target.path).is_some()
         };
         debug_assert!(
-            reaching
+            matcher
                 .targets(acls, live, outside, None)
                 .0
                 .iter()
                 .all(is_covered),
             "memory is true"
         );
-        reaching.targets(acls, live, outside, only.as_ref())
+
+        matcher.targets(acls, live, outside, only.as_ref())
     }
 
     /// Returns the existing znodes whose ACLs a restore puts back, except those that would expose decrypted data.
@@ -279,11 +302,17 @@ impl Operation {
         let secret = self.cluster.state.decrypted();
         let (exposing, originals): (Vec<_>, Vec<_>) =
             originals.partition(|it| it.acl.anonymous_permissions() & READ != 0 && secret.has(&it.path));
+
         let targets = originals.into_iter().filter_map(|original| {
             let node = live.content(live.find(&original.path)?);
             // Identities that `self` has gained since the backup keep their access.
-            let is_new = |it: &&Identity| original.acl.granted_to(std::slice::from_ref(it)) == 0;
-            let added = self.acls.own.iter().filter(is_new).map(|it| (it.clone(), ALL));
+            let is_new = |identity: &&Identity| original.acl.granted_to(std::slice::from_ref(identity)) == 0;
+            let added = self
+                .acls
+                .own
+                .iter()
+                .filter(is_new)
+                .map(|identity| (identity.clone(), ALL));
             Some(Target {
                 path: original.path.clone(),
                 acl: Arc::new(Acl::of_grants(original.acl.grants().chain(added))),
@@ -293,6 +322,7 @@ impl Operation {
         });
         let mut targets: Vec<Target> = targets.collect();
         targets.sort_by(|one, other| one.path.cmp(&other.path));
+
         let named: Vec<_> = exposing.iter().map(|it| printable(it.path.as_str())).collect();
         if !named.is_empty() {
             let named = listed(&named, NAMED_MAX);
@@ -314,18 +344,22 @@ impl Operation {
         let others: BTreeMap<ZnodePath, FoundAcl> = paths.into_iter().zip(of_others).collect();
         let found = self.complete(&targets, read, &others);
         self.remember_checked(&live, targets.iter().zip(&found));
+
         let hidden = targets
             .iter()
             .zip(&found)
-            .filter(|(_, it)| **it == FoundAcl::Hidden);
-        let hidden: Vec<_> = hidden.map(|(it, _)| printable(it.path.as_str())).collect();
+            .filter(|(_, acl)| **acl == FoundAcl::Hidden);
+        let hidden: Vec<_> = hidden
+            .map(|(target, _)| printable(target.path.as_str()))
+            .collect();
         if !hidden.is_empty() {
             let named = listed(&hidden, NAMED_MAX);
             self.receipt.warn_once(format!(
                 "the ACL of {named} cannot be read, so it is not compared"
             ));
         }
-        let judging = AclCheck {
+
+        let check = AclCheck {
             plan: &plan,
             desired: self.files.desired.as_deref(),
             targets: &targets,
@@ -341,18 +375,23 @@ impl Operation {
             },
             secret: &plan.secret,
         };
-        let (mut acls, mut faults) = judging.judge();
+        let (mut acls, mut faults) = check.judge();
         for path in self.previewed_secrets(&plan) {
-            faults.extend(judging.unguardable(path, &acls));
+            faults.extend(check.unguardable(path, &acls));
         }
         self.keep_secrets_closed(&mut acls, &plan.secret);
         self.acls.faults.append(&mut faults);
+
+        // A create carries its ACL, so batches must have room for the largest one.
         let bytes = |acl: &Arc<Acl>| WireSizes::acl_bytes(acl.0.iter().map(|it| (&*it.scheme, &*it.id)));
         let wire = &mut self.context.batch_limits.wire;
         wire.acl_bytes = acls.created.values().map(bytes).fold(wire.acl_bytes, usize::max);
-        if let (true, Some(memory)) = (self.takes_lock(), &mut self.memory) {
+        if self.takes_lock()
+            && let Some(memory) = &mut self.memory
+        {
             memory.acls.forget(acls.changes.iter().map(|change| &change.path));
         }
+
         plan.acls = acls;
         self.open_parents(&mut plan, &self.acls.session, &self.acls.own, &others);
         self.judge_plan(plan, &live)
@@ -386,12 +425,13 @@ impl Operation {
         live: &LiveTree,
         found: impl Iterator<Item = (&'t Target, &'t FoundAcl)>,
     ) {
-        let (Some(mut memory), resolved) = (self.memory.take(), self.acls.resolved.take()) else {
+        let resolved = self.acls.resolved.take();
+        let Some(mut memory) = self.memory.take() else {
             return;
         };
-        match (self.reaching(), resolved) {
-            (Some(reaching), Some(acls)) if self.options.within.is_none() => {
-                memory.acls.checked(reaching, acls, live, found)
+        match (self.matcher(), resolved) {
+            (Some(matcher), Some(acls)) if self.options.within.is_none() => {
+                memory.acls.checked(matcher, acls, live, found)
             }
             // These ACLs may have changed since the last complete check.
             _ => memory.acls.unsettle(found.map(|(target, _)| target.path.clone())),
@@ -422,7 +462,7 @@ impl Operation {
         let plan = self.plan.clone().unwrap_or_default();
         match written(&plan).into_keys().cloned().collect::<Vec<_>>() {
             paths if paths.is_empty() => self.finish(),
-            paths => self.ask(OperationStep::VerifyingAcls, Request::ReadAcls(paths)),
+            paths => self.request(OperationStep::VerifyingAcls, Request::ReadAcls(paths)),
         }
     }
 

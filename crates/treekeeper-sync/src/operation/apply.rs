@@ -25,12 +25,15 @@ impl Operation {
         if self.is_verifying_edit {
             return self.edit_verified();
         }
+
         let is_announced = self.options.policy.intent == Intent::Rollback
             || (self.restored().is_some() && self.attempt.replans == 0);
         if self.options.mode == Mode::Apply && is_announced {
             let batches = plan::batches(&plan, &self.context.batch_limits).unwrap_or_default();
             self.output.events.push(Event::Planned(plan.concealed(), batches));
         }
+
+        // Collect every blocker, so that the operator sees all of them at once.
         let mut blockers = protected(&plan);
         blockers.extend(self.losses(&plan));
         blockers.extend(drift);
@@ -38,6 +41,7 @@ impl Operation {
         blockers.extend(self.acl_blockers());
         self.warn_of_masked_acls(&plan);
         blockers.extend(self.backup_blocker());
+
         match self.options.mode {
             Mode::Plan => {
                 self.receipt.blockers.extend(blockers);
@@ -53,15 +57,20 @@ impl Operation {
     pub(super) fn send_plan(&mut self) -> Request {
         let plan = self.plan.clone().unwrap_or_default();
         let now = self.clock.now;
-        let with_backup = (!self.backup.ops.is_empty() && self.is_backup_small())
-            .then(|| self.assemble(&plan, &self.backup.ops, now).ok())
-            .flatten()
-            .filter(|commitment| commitment.transactions().len() == 1);
+
+        let with_backup = if !self.backup.ops.is_empty() && self.is_backup_small() {
+            self.assemble(&plan, &self.backup.ops, now)
+                .ok()
+                .filter(|commitment| commitment.transactions().len() == 1)
+        } else {
+            None
+        };
         let mut writes_ahead = with_backup.is_none() && !self.backup.ops.is_empty();
         let commitment = match with_backup.map_or_else(|| self.assemble(&plan, &[], now), Ok) {
             Ok(commitment) => commitment,
             Err(failure) => return self.fail(failure),
         };
+
         self.receipt.transactions = commitment.transactions().len();
         if commitment.transactions().is_empty() {
             // Another client has made the changes, so do not report the batches of an earlier plan.
@@ -69,6 +78,7 @@ impl Operation {
             return self.end(Outcome::Applied);
         }
         self.receipt.batches = plan::batches(&plan, &self.context.batch_limits).unwrap_or_default();
+
         writes_ahead |= self.announce_unsaved() && commitment.transactions().len() > 1;
         // A denial between batches would leave the plan half applied; a single transaction fails atomically.
         let several = writes_ahead || commitment.transactions().len() > 1;
@@ -76,9 +86,10 @@ impl Operation {
         acls.extend(self.restored_acls(&plan));
         acls.extend(acl_phase::probes(&plan));
         let commitment = Arc::new(commitment.with_acls(acls));
-        self.attempt.commitment = (!writes_ahead).then_some(commitment);
+        self.attempt.commitment = if writes_ahead { None } else { Some(commitment) };
+
         if several && !self.attempt.is_permitted {
-            return self.ask(OperationStep::CheckingAccess, Request::CheckAccess(plan));
+            return self.request(OperationStep::CheckingAccess, Request::CheckAccess(plan));
         }
         self.access_checked(Vec::new())
     }
@@ -133,15 +144,15 @@ impl Operation {
 
     pub(super) fn access_checked(&mut self, mut denied: Vec<Denial>) -> Request {
         // These znodes get an ACL that lets us write before their data are written.
-        denied.retain(|it| {
+        denied.retain(|denial| {
             self.plan
                 .as_ref()
-                .is_none_or(|plan| plan.acls.change_at(&it.path).is_none())
+                .is_none_or(|plan| plan.acls.change_at(&denial.path).is_none())
         });
         self.attempt.is_permitted = denied.is_empty();
         match self.attempt.commitment.clone() {
             _ if !denied.is_empty() => self.refuse_denied(denied),
-            Some(commitment) => self.ask(OperationStep::Committing, Request::Commit(commitment)),
+            Some(commitment) => self.request(OperationStep::Committing, Request::Commit(commitment)),
             None => self.write_ahead(),
         }
     }
@@ -154,7 +165,19 @@ impl Operation {
             },
             several => denial::list(several),
         };
-        self.fail(denied_failure(&list, self.attempt.progress.is_none()))
+        self.fail_denied(&list)
+    }
+
+    fn fail_denied(&mut self, actions: &str) -> Request {
+        let nothing = if self.attempt.progress.is_none() {
+            "; nothing was written"
+        } else {
+            ""
+        };
+        let failure = Failure::new(format!("ZooKeeper denies {actions}{nothing}"))
+            .with_code(Code::DENIED)
+            .with_remedy(Fix::GrantAccess);
+        self.fail(failure)
     }
 
     /// Handles the result of the commit.
@@ -169,7 +192,7 @@ impl Operation {
                 self.advance(transactions);
                 self.fail(Failure::interrupted())
             }
-            CommitAnswer::Unknown(_) => self.ask(OperationStep::AwaitingBarrier, Request::Barrier),
+            CommitAnswer::Unknown(_) => self.request(OperationStep::AwaitingBarrier, Request::Barrier),
             CommitAnswer::Rejected {
                 transaction,
                 operation,
@@ -199,6 +222,7 @@ impl Operation {
         self.verify_acls()
     }
 
+    /// Handles a rejected transaction according to the operation in it that failed.
     fn rejected(&mut self, transaction: usize, operation: Option<usize>, cause: OpFault) -> Request {
         self.record_applied(transaction);
         self.advance(transaction);
@@ -210,20 +234,27 @@ impl Operation {
                     .with_remedy(cause.remedy()),
             );
         };
+
         let place = self.place(transaction, operation);
+
+        // Every transaction begins with the fence, which checks each candidate of the lock.
         if operation < self.candidates.len() && matches!(cause, OpFault::NoNode | OpFault::BadVersion) {
             return self.lock_lost();
         }
+
+        // A rejected write to the history or the backups is left out of the next attempt.
         if self.is_undeletable(transaction, operation) || self.is_backup_refused(&place, &cause) {
             return match self.count_conflict(place.as_str()) {
                 Some(request) => request,
                 None => self.reread_under_lock(),
             };
         }
+
         if cause == OpFault::Unguarded {
             let fault = AclFault::Replaceable(place);
             return self.refuse(vec![Blocker::Acl { fault, more: 0 }]);
         }
+
         if cause == OpFault::NoAuth {
             let plan = self.plan.clone().unwrap_or_default();
             self.receipt.warnings.clear();
@@ -234,11 +265,12 @@ impl Operation {
                 || place.names().next() == Some("treekeeper");
             return if is_known {
                 let action = Denial::of(Right::Write, &place).to_string();
-                self.fail(denied_failure(&action, self.attempt.progress.is_none()))
+                self.fail_denied(&action)
             } else {
-                self.ask(OperationStep::ListingDenials, Request::CheckAccess(plan))
+                self.request(OperationStep::ListingDenials, Request::CheckAccess(plan))
             };
         }
+
         self.refused_at("write", place, cause)
     }
 
@@ -257,6 +289,7 @@ impl Operation {
                     .with_remedy(cause.remedy()),
             );
         }
+
         if let Some(request) = self.saved_plan_conflict(place.clone(), cause) {
             return request;
         }
@@ -268,7 +301,10 @@ impl Operation {
 
     /// Records that this many transactions were applied; zero keeps the earlier progress.
     fn advance(&mut self, transactions: usize) {
-        let Some(commitment) = self.attempt.commitment.as_ref().filter(|_| transactions > 0) else {
+        if transactions == 0 {
+            return;
+        }
+        let Some(commitment) = &self.attempt.commitment else {
             return;
         };
         let all = commitment.transactions().len();
@@ -307,6 +343,7 @@ impl Operation {
                 FailureKind::Error | FailureKind::SessionLost | FailureKind::ConnectionBreaks => failure,
             }));
         };
+
         let repair = match self.goal {
             // The cluster is already pinned, so a plain sync would be refused.
             Goal::Sync if self.options.policy.intent == Intent::Rollback => Retry::ForTheRest,
@@ -411,15 +448,4 @@ fn protected(plan: &Plan) -> Vec<Blocker> {
     }
     blockers.extend(plan.nested.iter().cloned().map(Blocker::OtherCluster));
     blockers
-}
-
-fn denied_failure(list: &str, is_nothing_written: bool) -> Failure {
-    let nothing = if is_nothing_written {
-        "; nothing was written"
-    } else {
-        ""
-    };
-    Failure::new(format!("ZooKeeper denies {list}{nothing}"))
-        .with_code(Code::DENIED)
-        .with_remedy(Fix::GrantAccess)
 }

@@ -54,7 +54,8 @@ impl Operation {
         if self.redaction.is_some() || self.options.is_comparison {
             return;
         }
-        if !self.keeping.has_overwritten {
+
+        if !self.store_changes.has_overwritten {
             // The data saved for an earlier plan may differ from the data that this plan overwrites.
             self.backup.saved = BTreeSet::new();
             self.backup.parts = 0;
@@ -66,8 +67,10 @@ impl Operation {
                 .number
                 .take_if(|number| taken.is_some_and(|taken| taken.contains(number)));
         }
+
         let earlier = &self.earlier_trees();
         let commits = self.files.desired.as_ref().map(|new| DriftCheck { new, earlier });
+        // Creates come first in a plan and overwrite nothing.
         let overwritten = plan.changes[plan.counts().create..].iter().filter_map(|change| {
             let path = change.path();
             let data = plan::overwritten(change, live)?;
@@ -87,13 +90,17 @@ impl Operation {
             (!is_saved).then_some((original, node.czxid, node.mzxid))
         });
         let wanted = self.with_old_acls(plan, overwritten.collect());
-        if let Some(why) = self.unsaved().filter(|_| self.attempt.progress.is_some()) {
-            let left: BTreeSet<&ZnodePath> = wanted.iter().map(|(it, ..)| &it.path).collect();
+
+        // Without a backup, the znodes that earlier batches have overwritten are reported as lost.
+        if self.attempt.progress.is_some()
+            && let Some(why) = self.unsaved()
+        {
+            let left: BTreeSet<&ZnodePath> = wanted.iter().map(|(original, ..)| &original.path).collect();
             let gone = self
                 .backup
                 .wanted
                 .iter()
-                .filter(|(it, ..)| !left.contains(&it.path));
+                .filter(|(original, ..)| !left.contains(&original.path));
             let lost = gone.count() + self.backup.lost.as_ref().map_or(0, |(lost, _)| *lost);
             self.backup.lost = (lost > 0).then_some((lost, why));
         }
@@ -128,33 +135,44 @@ impl Operation {
         let wanted = &self.backup.wanted;
         let bytes = wanted
             .iter()
-            .map(|(it, ..)| it.data.len() + it.path.as_str().len());
+            .map(|(original, ..)| original.data.len() + original.path.as_str().len());
         let is_small = bytes.sum::<usize>() <= rules.bytes_max;
         let fits = || backup::evicted(&BTreeSet::new(), &self.parts(0), rules.bytes_max, &[]).is_some();
-        match () {
-            () if wanted.is_empty() => None,
-            () if rules.bytes_max == 0 => Some(Unsaved::Off),
-            () if rules.is_declined => Some(Unsaved::Declined),
-            () if !is_small || !fits() => Some(Unsaved::TooLarge(rules.bytes_max)),
-            () => self.backup.refusal.clone(),
+
+        if wanted.is_empty() {
+            None
+        } else if rules.bytes_max == 0 {
+            Some(Unsaved::Off)
+        } else if rules.is_declined {
+            Some(Unsaved::Declined)
+        } else if !is_small || !fits() {
+            Some(Unsaved::TooLarge(rules.bytes_max))
+        } else {
+            self.backup.refusal.clone()
         }
     }
 
     /// Records the expected backup in the receipt, and returns a blocker if the lack of one forbids the plan.
     pub(super) fn backup_blocker(&mut self) -> Option<Blocker> {
-        let wanted = self.backup.wanted.iter().map(|(it, _, mzxid)| (&it.path, *mzxid));
+        let wanted = self
+            .backup
+            .wanted
+            .iter()
+            .map(|(original, _, mzxid)| (&original.path, *mzxid));
         let znodes = count(wanted);
         let unsaved = self.unsaved();
         let saved = count(self.backup.saved.iter().map(|(path, mzxid)| (path, *mzxid)));
         let (lost, why_lost) = self.backup.lost.clone().unzip();
         let lost = lost.unwrap_or(0);
+
         self.receipt.backup = (znodes + saved + lost > 0).then(|| Backup {
-            number: self.attempt.number.filter(|_| saved > 0),
+            number: if saved > 0 { self.attempt.number } else { None },
             znodes: saved + if unsaved.is_none() { znodes } else { 0 },
-            not_saved: lost + unsaved.as_ref().map_or(0, |_| znodes),
+            not_saved: lost + if unsaved.is_some() { znodes } else { 0 },
             reason: unsaved.clone().or(why_lost),
             evicted: Vec::new(),
         });
+
         // An operator has asked for the restore, and must always be able to get it.
         let blocks = |why: &Unsaved| {
             self.context.backup.is_required && why.is_failure() && !matches!(why, Unsaved::WouldEvict(_))
@@ -170,17 +188,30 @@ impl Operation {
         let unsaved = self.unsaved();
         let is_unwanted =
             self.backup.wanted.is_empty() || unsaved.as_ref().is_some_and(|why| !why.is_failure());
-        if is_unwanted && !self.keeping.is_ahead {
-            self.keeping = StoreChanges::default();
+        if is_unwanted && !self.store_changes.is_ahead {
+            self.store_changes = StoreChanges::default();
             return self.send_plan();
         }
-        let wanted = self.backup.wanted.iter().filter(|_| unsaved.is_none());
-        let paths = wanted.map(|(it, ..)| it.path.clone()).collect();
-        self.ask(OperationStep::ReadingStore, Request::ReadStore(paths))
+
+        let mut paths = Vec::new();
+        if unsaved.is_none() {
+            paths.extend(
+                self.backup
+                    .wanted
+                    .iter()
+                    .map(|(original, ..)| original.path.clone()),
+            );
+        }
+        self.request(OperationStep::ReadingStore, Request::ReadStore(paths))
     }
 
     pub(super) fn parts(&self, number: u64) -> Vec<Part> {
-        let originals: Vec<OriginalZnode> = self.backup.wanted.iter().map(|(it, ..)| it.clone()).collect();
+        let originals: Vec<OriginalZnode> = self
+            .backup
+            .wanted
+            .iter()
+            .map(|(original, ..)| original.clone())
+            .collect();
         let part_bytes = self.context.batch_limits.batch_bytes_max / 4 * 3;
         let part_bytes = part_bytes.clamp(PART_BYTES_MIN, PART_BYTES_MAX);
         backup::lay_out(number, self.backup.parts, &originals, part_bytes)
@@ -199,10 +230,11 @@ impl Operation {
                 .as_ref()
                 .and_then(|plan| plan.acls.change_at(&original.path));
             let interim = change.and_then(|it| it.interim.as_deref());
-            original.acl = interim
-                .filter(|_| original.replaced.is_data())
-                .cloned()
-                .unwrap_or(acl);
+            original.acl = match interim {
+                Some(interim) if original.replaced.is_data() => interim.clone(),
+                _ => acl,
+            };
+
             let is_secret = original.replaced.is_data() && secret.has(&original.path);
             let syncers = self.context.acl.syncers().map(|it| (it.clone(), ALL));
             original.copy_acl =
@@ -259,10 +291,11 @@ impl Operation {
     /// Writes the backup in transactions of its own, after an entry that reserves its number.
     pub(super) fn write_ahead(&mut self) -> Request {
         let mut ops = std::mem::take(&mut self.backup.ops);
-        if let Some(number) = self
-            .attempt
-            .number
-            .filter(|_| self.keeping.is_whole && !self.keeping.is_pending)
+
+        // The pending mark precedes the parts, so that a later lock holder can discard an abandoned backup.
+        if let Some(number) = self.attempt.number
+            && self.store_changes.is_whole
+            && !self.store_changes.is_pending
         {
             let after_directory =
                 usize::from(ops.first().is_some_and(|op| op.path().as_str() == BACKUPS_PATH));
@@ -270,9 +303,10 @@ impl Operation {
                 after_directory,
                 Op::Create(backup::pending_path(number), Vec::new()),
             );
-            self.keeping.is_pending = true;
+            self.store_changes.is_pending = true;
         }
-        self.keeping.is_ahead = true;
+
+        self.store_changes.is_ahead = true;
         self.send_own(OperationStep::BackingUp, [self.reserving_ops(), ops].concat())
     }
 
@@ -283,6 +317,7 @@ impl Operation {
         let fence_bytes = WireSizes::REQUEST + fence.iter().map(|op| self.bytes_on_wire(op)).sum::<usize>();
         let mut transactions = Vec::<Transaction>::new();
         let mut bytes = 0;
+
         for op in ops {
             let size = self.bytes_on_wire(&op);
             bytes += size;
@@ -301,10 +336,11 @@ impl Operation {
                 }
             }
         }
+
         let commitment = Commitment::fenced(&self.candidates, &Arc::default(), transactions, 1);
         let commitment = Arc::new(commitment.with_acls(self.backup.acls.clone()));
         self.attempt.commitment = Some(Arc::clone(&commitment));
-        self.ask(step, Request::Commit(commitment))
+        self.request(step, Request::Commit(commitment))
     }
 
     /// Handles the result of writing the backup ahead, or of removing a backup that was rejected halfway.
@@ -313,7 +349,7 @@ impl Operation {
         match answer {
             CommitAnswer::AclRejected { .. } => unreachable!("a backup sets no ACL"),
             CommitAnswer::Halted { .. } => self.fail(super::Failure::interrupted()),
-            CommitAnswer::Unknown(_) => self.ask(OperationStep::AwaitingBarrier, Request::Barrier),
+            CommitAnswer::Unknown(_) => self.request(OperationStep::AwaitingBarrier, Request::Barrier),
             CommitAnswer::Rejected {
                 operation: Some(operation),
                 cause: OpFault::NoNode | OpFault::BadVersion,
@@ -331,6 +367,8 @@ impl Operation {
                 // Without a backup, only the entry was sent.
                 self.attempt.is_unrecordable |= matches!(self.unsaved(), Some(Unsaved::Unwritable(_)));
                 self.backup.refusal = Some(Unsaved::Unwritable(cause.to_string()));
+
+                // Remove the incomplete backup that the earlier transactions wrote, but keep the directories.
                 let landed = sent.iter().flat_map(|sent| &sent.transactions()[..transaction]);
                 let created = landed
                     .flat_map(|it| &it.tail)
@@ -353,7 +391,7 @@ impl Operation {
             let wanted = std::mem::take(&mut self.backup.wanted).into_iter();
             self.backup
                 .saved
-                .extend(wanted.map(|(it, _, mzxid)| (it.path, mzxid)));
+                .extend(wanted.map(|(original, _, mzxid)| (original.path, mzxid)));
             self.backup.parts = self.backup.parts_after;
         }
         self.backup.ops.clear();
@@ -365,7 +403,7 @@ impl Operation {
         if !self.backup.ops.is_empty() {
             self.note_saved();
         }
-        self.keeping.evicted = self.keeping.all_evicted().into_iter().collect();
+        self.store_changes.evicted = self.store_changes.all_evicted().into_iter().collect();
     }
 
     /// Returns how many znodes the backup holds once the plan is applied.
@@ -393,30 +431,25 @@ impl Operation {
             || self.receipt.is_superseded
             || matches!(self.receipt.outcome, super::Outcome::Unknown(_));
         let counts = self.receipt.outcome.is_success() || may_have_written;
-        let evicted = self.keeping.evicted.iter().copied().collect();
+        let evicted = self.store_changes.evicted.iter().copied().collect();
         let backup = self
             .receipt
             .backup
             .take()
             .map(|backup| Backup { evicted, ..backup });
         self.receipt.backup = backup.filter(|backup| backup.number.is_some() || counts);
-        let sentence = self
-            .receipt
-            .backup
-            .as_ref()
-            .filter(|_| counts)
-            .and_then(Backup::warning);
-        self.receipt.warnings.extend(sentence);
+        if counts && let Some(backup) = &self.receipt.backup {
+            self.receipt.warnings.extend(backup.warning());
+        }
     }
 }
 
 /// Counts the znodes among these copies; a znode with saved data and a saved ACL counts once.
 fn count<'a>(copies: impl Iterator<Item = (&'a ZnodePath, Zxid)>) -> usize {
     let (acls, data): (Vec<_>, Vec<_>) = copies.partition(|(_, mzxid)| *mzxid == OF_AN_ACL);
-    let with_data: BTreeSet<_> = data
-        .iter()
-        .filter(|_| !acls.is_empty())
-        .map(|(path, _)| path)
-        .collect();
+    if acls.is_empty() {
+        return data.len();
+    }
+    let with_data: BTreeSet<_> = data.iter().map(|(path, _)| path).collect();
     data.len() + acls.iter().filter(|(path, _)| !with_data.contains(path)).count()
 }

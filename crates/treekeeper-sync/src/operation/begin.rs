@@ -35,7 +35,7 @@ impl Operation {
     fn new(goal: Goal, options: SyncOptions, context: Context) -> Operation {
         Operation {
             goal,
-            asked: options.policy.grants,
+            given_grants: options.policy.grants,
             options,
             context,
             step: OperationStep::Starting,
@@ -54,7 +54,7 @@ impl Operation {
             acls: super::acls::AclState::default(),
             configsets: super::configsets::ConfigsetState::default(),
             backup: BackingUp::default(),
-            keeping: super::store::StoreChanges::default(),
+            store_changes: super::store::StoreChanges::default(),
             is_verifying_edit: false,
             redaction: None,
             applying: None,

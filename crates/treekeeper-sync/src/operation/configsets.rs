@@ -66,7 +66,12 @@ impl Operation {
         }
 
         let changed = ChangedConfigsets::of(&plan, &live);
-        let Some(reads) = changed.reads(&live).filter(|_| self.redaction.is_none()) else {
+        let reads = if self.redaction.is_none() {
+            changed.reads(&live)
+        } else {
+            None
+        };
+        let Some(reads) = reads else {
             if let Some(desired) = &self.files.desired {
                 let deployed = self.deployed_tree().map(|tree| &**tree);
                 self.receipt.schema_findings =
@@ -80,7 +85,7 @@ impl Operation {
 
         self.configsets.changed = changed;
         self.configsets.waiting = Some((plan, live));
-        self.ask(OperationStep::ReadingCollections, Request::ReadCollections(reads))
+        self.request(OperationStep::ReadingCollections, Request::ReadCollections(reads))
     }
 
     /// Checks the plan against the collections, and asks Solr for their fields if a finding depends on them.
@@ -89,6 +94,7 @@ impl Operation {
         let Some((plan, live)) = &self.configsets.waiting else {
             unreachable!("collections are read for a plan")
         };
+
         let admission = &self.options.admission;
         let target = self.commit.target.as_ref().map(|target| target.revision.clone());
         let automatic = self.context.follow_ups.reloads_solr && self.is_followed_up();
@@ -128,7 +134,7 @@ impl Operation {
         }
         self.configsets.effect = effect;
         match query {
-            Some(query) => self.ask(OperationStep::AskingSolr, Request::ReadIndexes(query)),
+            Some(query) => self.request(OperationStep::AskingSolr, Request::ReadIndexes(query)),
             None => self.indexes_read(None),
         }
     }
@@ -175,7 +181,7 @@ impl Operation {
             return self.approve(plan);
         }
         let probes = take(&mut self.configsets.effect.probes);
-        self.ask(OperationStep::AskingSolr, Request::ReadBaseline(probes))
+        self.request(OperationStep::AskingSolr, Request::ReadBaseline(probes))
     }
 
     pub(super) fn baseline_read(&mut self, baseline: Baseline) -> Request {

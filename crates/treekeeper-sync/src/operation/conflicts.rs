@@ -36,10 +36,19 @@ impl Operation {
             };
             (is_untouched || extra.contains(path)) && !self.options.overwrite.contains(path)
         });
+
+        // A live value that one of the skipped commits contains is not a conflict.
         let is_current = self.between_ends().is_some() && self.between_ends() == self.between.ends;
-        let between = self.between.commits.iter().filter(|_| is_current);
-        let between = between.filter_map(|commit| Some(self.comparable(self.tree_of(commit)?)));
-        let between: Vec<_> = between.collect();
+        let between: Vec<_> = if is_current {
+            self.between
+                .commits
+                .iter()
+                .filter_map(|commit| Some(self.comparable(self.tree_of(commit)?)))
+                .collect()
+        } else {
+            Vec::new()
+        };
+
         for change in &plan.changes {
             if commits.undoes_a_write(change, live, &between) {
                 plan.conflicts.insert(change.path().clone());
@@ -69,9 +78,13 @@ impl Operation {
     /// Reads a commit that may contain the live side of a conflict; continues with the plan if none is left.
     pub(super) fn search_between(&mut self, plan: Plan, live: Box<LiveTree>) -> Request {
         let is_searched = !plan.refused_conflicts.is_empty() && !self.earlier_trees().is_empty();
-        let Some((deployed, target)) = is_searched.then(|| self.between_ends()).flatten() else {
+        if !is_searched {
+            return self.check_configsets(plan, live);
+        }
+        let Some((deployed, target)) = self.between_ends() else {
             return self.check_configsets(plan, live);
         };
+
         if self.between.ends != self.between_ends() {
             self.between.waiting = Some(live);
             let request = Request::ListBetween {
@@ -79,7 +92,7 @@ impl Operation {
                 target,
                 commits_max: BETWEEN_MAX,
             };
-            return self.ask(OperationStep::ListingBetween, request);
+            return self.request(OperationStep::ListingBetween, request);
         }
         match self.first_unread(self.between.commits.clone()) {
             Some(commit) => self.read_earlier(commit, Next::Plan(live)),

@@ -39,7 +39,10 @@ impl Operation {
 
     /// Removes the drift that must be kept from a plan, and marks the drift that the plan still overwrites.
     pub(super) fn settle_drift(&self, plan: &mut Plan, live: &LiveTree) {
-        let (Goal::Sync, Some(desired)) = (&self.goal, &self.files.desired) else {
+        if !matches!(self.goal, Goal::Sync) {
+            return;
+        }
+        let Some(desired) = &self.files.desired else {
             return;
         };
         let options = &self.options;
@@ -47,6 +50,8 @@ impl Operation {
         if options.reverts.is_none() && mode == OnDrift::Overwrite && options.held.paths.is_empty() {
             return;
         }
+
+        // Only the trees of the earlier commits can tell drift from the changes of this commit.
         let desired = &self.planned_tree(desired);
         let earlier = self.earlier_trees();
         if options.lacks_history && earlier.is_empty() && self.cluster.deployed().is_some() {
@@ -56,6 +61,7 @@ impl Operation {
             new: desired,
             earlier: &earlier,
         };
+
         let keeps = mode == OnDrift::Keep;
         if let Some(marks) = &options.reverts {
             plan.revert_only(marks);
@@ -68,6 +74,7 @@ impl Operation {
             });
         }
         plan.discount_kept_drift(desired);
+
         if options.reverts.is_none() && mode != OnDrift::NeverOverwrite {
             let drifted = plan
                 .changes
@@ -100,6 +107,7 @@ impl Operation {
         let Some(deployed) = self.cluster.deployed() else {
             return;
         };
+
         let is_held = plan.changes.iter().any(|change| held.contains(change.path()));
         let guard = match mode {
             OnDrift::Keep | OnDrift::Refuse if !plan.changes.is_empty() => {
@@ -108,14 +116,15 @@ impl Operation {
             OnDrift::Overwrite if is_held => Some("a pause of self-healing".to_owned()),
             _ => None,
         };
-        let warning = match (guard.filter(|_| self.earlier_trees().is_empty()), &held.unknown) {
-            (Some(guard), _) => format!(
+
+        let warning = match (guard, &held.unknown) {
+            (Some(guard), _) if self.earlier_trees().is_empty() => format!(
                 "{guard} does not apply, since this commit cannot be compared with the deployed {deployed:.12}: any drift is overwritten"
             ),
-            (None, Some(why)) => {
+            (_, Some(why)) => {
                 format!("self-healing counts as paused everywhere, so only the commit's changes apply: {why}")
             }
-            (None, None) => return,
+            (_, None) => return,
         };
         self.receipt.warn_once(warning);
     }
@@ -138,14 +147,14 @@ impl Operation {
 
     /// Returns why a plan may not be applied under `on_drift = "refuse"`.
     pub(super) fn refused_drift(&self, plan: &Plan, live: &LiveTree) -> Option<Blocker> {
-        let new = self
-            .files
-            .desired
-            .as_ref()
-            .filter(|_| self.on_drift() == OnDrift::Refuse)?;
+        let new = self.files.desired.as_ref()?;
+        if self.on_drift() != OnDrift::Refuse {
+            return None;
+        }
         if self.options.mode == Mode::Plan && self.is_already_deployed() {
             return None;
         }
+
         let new = &self.planned_tree(new);
         let earlier = &self.earlier_trees();
         let commits = DriftCheck { new, earlier };

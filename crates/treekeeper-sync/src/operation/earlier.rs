@@ -24,7 +24,7 @@ pub(super) struct EarlierCommits {
     /// `None` for a commit that cannot be read.
     trees: BTreeMap<Revision, Option<Arc<DesiredTree>>>,
     /// The commit that is being read.
-    asked: Option<(Revision, Next)>,
+    requested: Option<(Revision, Next)>,
 }
 
 /// The step that follows once an earlier commit is read.
@@ -60,7 +60,8 @@ impl Operation {
     }
 
     pub(super) fn first_unread(&self, revisions: impl IntoIterator<Item = Revision>) -> Option<Revision> {
-        let is_unread = |it: &Revision| *it != self.target().revision && !self.earlier.trees.contains_key(it);
+        let is_unread =
+            |commit: &Revision| *commit != self.target().revision && !self.earlier.trees.contains_key(commit);
         revisions.into_iter().find(is_unread)
     }
 
@@ -128,12 +129,14 @@ impl Operation {
         if !matches!(self.goal, Goal::Sync) {
             return None;
         }
+
         let only_creates = plan.counts().create == plan.changes.len();
         let overwrites = self.on_drift() == OnDrift::Overwrite && options.held.paths.is_empty();
         let is_plain = plan.changes.is_empty() || (only_creates && overwrites && options.mode == Mode::Apply);
         if is_plain && plan.denied.is_empty() && !self.has_owned_files() {
             return None;
         }
+
         let deployed = self.cluster.current()?;
         if self.first_unread([deployed.clone()]).is_some()
             && let Some(tree) = self.proved_deployed(plan, live)
@@ -160,6 +163,7 @@ impl Operation {
         if self.memory.is_some() || is_partial || state.phase != Phase::Clean {
             return None;
         }
+
         let recorded = state.commit.as_ref().and(state.tree_sha256.as_ref())?;
         let undone = plan::undone(self.files.desired.as_ref()?, plan, live)?;
         // The two trees share most subtrees, and so their digests.
@@ -175,17 +179,21 @@ impl Operation {
         let left = self.cluster.state.state().and_then(|state| state.left.as_ref());
         let left =
             left.filter(|left| left.at == *target || (goes_back && Some(&left.at) == deployed.as_ref()));
-        let leaves = deployed
-            .into_iter()
-            .chain(self.interrupted_commits())
-            .filter(|_| goes_back);
-        let all = left.iter().flat_map(|left| left.commits.clone()).chain(leaves);
-        distinct(all.filter(|commit| commit != target))
+
+        let mut all = left.map(|left| left.commits.clone()).unwrap_or_default();
+        if goes_back {
+            all.extend(deployed);
+            all.extend(self.interrupted_commits());
+        }
+        distinct(all.into_iter().filter(|commit| commit != target))
     }
 
     /// Returns a commit whose ownership must be known before the tree is read.
     pub(super) fn unread_left(&self) -> Option<Revision> {
-        matches!(self.goal, Goal::Sync).then(|| self.first_unread(self.left_commits()))?
+        match self.goal {
+            Goal::Sync => self.first_unread(self.left_commits()),
+            Goal::Edit(_) => None,
+        }
     }
 
     /// Returns the strictest `on_drift` of the target and of the commits that were rolled back to it.
@@ -234,9 +242,9 @@ impl Operation {
 
     /// Requests an earlier commit.
     pub(super) fn read_earlier(&mut self, revision: Revision, next: Next) -> Request {
-        self.earlier.asked = Some((revision.clone(), next));
+        self.earlier.requested = Some((revision.clone(), next));
         let request = self.files_request(revision, Scope::default());
-        self.ask(OperationStep::ReadingEarlier, request)
+        self.request(OperationStep::ReadingEarlier, request)
     }
 
     /// Handles the files of an earlier commit.
@@ -248,7 +256,7 @@ impl Operation {
 
     /// Stores the tree of an earlier commit; `None` if it is unavailable.
     pub(super) fn earlier_read(&mut self, desired: Option<DesiredTree>) -> Request {
-        let Some((revision, next)) = self.earlier.asked.take() else {
+        let Some((revision, next)) = self.earlier.requested.take() else {
             unreachable!("a commit is read only when it is asked for")
         };
         if desired.is_none() && matches!(next, Next::Observe) {

@@ -18,14 +18,22 @@ const NAMED_MAX: usize = 5;
 impl Operation {
     /// Adds a note if an edit changed managed znodes: the change is drift until the files have it too.
     pub(super) fn note_drift(&mut self, plan: &Plan) {
-        let (Goal::Edit(_), Some(state)) = (&self.goal, self.cluster.state.state()) else {
+        if !matches!(self.goal, Goal::Edit(_)) {
+            return;
+        }
+        let Some(state) = self.cluster.state.state() else {
             return;
         };
+
         let names = plan.changes.iter().flat_map(|change| change.path().prefixes());
         let managed: BTreeSet<&str> = names.filter(|name| state.roots.contains(*name)).collect();
-        let Some(commit) = state.commit.as_ref().filter(|_| !managed.is_empty()) else {
+        if managed.is_empty() {
+            return;
+        }
+        let Some(commit) = &state.commit else {
             return;
         };
+
         let named = managed.iter().map(|root| format!("/{}", printable(root)));
         let named = listed(&named.collect::<Vec<_>>(), NAMED_MAX);
         let verb = if managed.len() == 1 { "is" } else { "are" };
@@ -107,6 +115,7 @@ fn with_properties(path: &ZnodePath, changes: &[(Text, Value)], live: &LiveTree)
     {
         return Err(not_properties(path));
     }
+
     let mut properties = found.into_properties();
     for (key, value) in changes {
         properties.set(key.clone(), value.clone());

@@ -48,6 +48,8 @@ impl Operation {
         if decrypted.is_empty() {
             return None;
         }
+
+        // A renamed file appears in the plan as a deletion and a creation below the same parent.
         let is_deleted = |change: &&Change| change.data().is_none() && decrypted.has(change.path());
         let deleted = plan.changes.iter().filter(is_deleted).map(Change::path);
         let deleted: BTreeMap<_, _> = deleted.map(|path| (path.parent(), path)).collect();
@@ -59,11 +61,13 @@ impl Operation {
                 Change::Create { path, .. } => deleted.get(&path.parent())?,
                 _ => return None,
             };
-            let data = change
-                .data()
-                .filter(|_| !desired.encrypted.contains_key(change.path()))?;
+            let data = change.data()?;
+            if desired.encrypted.contains_key(change.path()) {
+                return None;
+            }
             Some((change.path(), replaced, Ciphertext::find(data)?.0))
         })?;
+
         let message = format!(
             "the file of {path} is encrypted with {program} but matches no [[encrypted]] rule, so its ciphertext would replace the decrypted data of {replaced}"
         );
@@ -84,6 +88,7 @@ impl Operation {
         let mut messages = faults
             .iter()
             .map(|(why, file)| format!("{} cannot be decrypted: {why}", printable(file)));
+
         if self.options.mode != Mode::Plan {
             return Some(
                 Failure::new(messages.next()?)

@@ -41,12 +41,18 @@ impl Operation {
             .collect();
         for hook in &self.context.follow_ups.hooks {
             let paths: BTreeSet<ZnodePath> = hook.written(plan).cloned().collect();
-            let step = (!paths.is_empty()).then(|| FollowUpStep::hook(hook.globs(), paths));
-            steps.extend(step.filter(|step| !steps.contains(step)));
+            if paths.is_empty() {
+                continue;
+            }
+            let step = FollowUpStep::hook(hook.globs(), paths);
+            if !steps.contains(&step) {
+                steps.push(step);
+            }
         }
         if steps.is_empty() || plan.changes.is_empty() || !self.is_followed_up() {
             return None;
         }
+
         let sync_id = &self.context.sync_id;
         let kind = self.kind();
         let owed = Owed {

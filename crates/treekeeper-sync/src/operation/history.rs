@@ -23,6 +23,7 @@ impl Operation {
         let is_edit = matches!(self.goal, Goal::Edit(_));
         // An edit does not create treekeeper's own znodes just to appear in the history.
         let is_listed = !is_edit || self.cluster.state.state().is_some() || entry.saved + entry.not_saved > 0;
+
         match reserved {
             Some(reserved) if !entry.kind.is_deployment() && !self.attempt.is_unrecordable => {
                 vec![Op::Set(reserved, entry.to_bytes(), DataVersion(-1))]
@@ -32,9 +33,12 @@ impl Operation {
             }
             _ if is_edit => Vec::new(),
             reserved => {
-                let reserved = reserved.filter(|_| !self.attempt.undeletable.contains(&number));
                 let mut ops = self.recording(HISTORY_PATH, number, &entry);
-                ops.extend(reserved.map(Op::delete_any));
+                if let Some(reserved) = reserved
+                    && !self.attempt.undeletable.contains(&number)
+                {
+                    ops.push(Op::delete_any(reserved));
+                }
                 ops
             }
         }
@@ -42,7 +46,10 @@ impl Operation {
 
     /// Returns the writes of the provisional entry, unless it exists.
     pub(super) fn reserving_ops(&self) -> Vec<Op> {
-        let Some(number) = self.attempt.number.filter(|_| !self.is_reserved()) else {
+        if self.is_reserved() {
+            return Vec::new();
+        }
+        let Some(number) = self.attempt.number else {
             return Vec::new();
         };
         let entry = Entry {
@@ -63,10 +70,10 @@ impl Operation {
 
     /// Returns the znode of the provisional entry, if it was written.
     pub(super) fn reserved_entry(&self) -> Option<ZnodePath> {
-        Some(place(
-            EDITS_PATH,
-            self.attempt.number.filter(|_| self.is_reserved())?,
-        ))
+        if !self.is_reserved() {
+            return None;
+        }
+        Some(place(EDITS_PATH, self.attempt.number?))
     }
 
     fn provisional_entry(&self) -> Entry {
@@ -86,17 +93,14 @@ impl Operation {
     }
 
     fn is_reserved(&self) -> bool {
-        let edits = self.cluster.edits.as_ref().zip(self.attempt.number);
-        edits.is_some_and(|(edits, number)| edits.contains(&number))
+        match (&self.cluster.edits, self.attempt.number) {
+            (Some(edits), Some(number)) => edits.contains(&number),
+            _ => false,
+        }
     }
 
     /// Returns the number of this operation, which follows those of the stored backups too; `None` if it cannot have one.
-    pub(super) fn take_number(
-        &mut self,
-        stored: impl Iterator<Item = u64>,
-        has_own_root: bool,
-    ) -> Option<u64> {
-        self.attempt.lacks_own_root = !has_own_root;
+    pub(super) fn take_number(&mut self, stored: impl Iterator<Item = u64>) -> Option<u64> {
         if self.attempt.number.is_none() && self.may_record() {
             self.attempt.number = Some(self.next_number(stored));
         }
@@ -124,15 +128,21 @@ impl Operation {
             HISTORY_PATH => &self.cluster.history,
             _ => &self.cluster.edits,
         };
+
         let mut ops = Vec::new();
-        ops.extend(self.attempt.lacks_own_root.then(|| Op::create_empty(OWN_PATH)));
-        ops.extend(numbers.is_none().then(|| Op::create_empty(ring)));
+        if self.attempt.lacks_own_root {
+            ops.push(Op::create_empty(OWN_PATH));
+        }
+        if numbers.is_none() {
+            ops.push(Op::create_empty(ring));
+        }
         ops.push(Op::Create(place(ring, number), entry.to_bytes()));
+
         if self.attempt.undeletable.len() <= UNDELETABLE_MAX {
             let numbers = numbers.clone().unwrap_or_else(BTreeSet::new);
-            let falling = history::entries_to_evict(&numbers, &self.attempt.undeletable);
+            let evicted = history::entries_to_evict(&numbers, &self.attempt.undeletable);
             ops.extend(
-                falling
+                evicted
                     .into_iter()
                     .map(|number| Op::delete_any(place(ring, number))),
             );
@@ -140,9 +150,12 @@ impl Operation {
         ops
     }
 
+    /// Returns the history entry for a plan, including the changes that earlier attempts applied.
     fn entry(&self, plan: &Plan, now: Timestamp) -> Entry {
-        let here = plan.counts();
+        let counts = plan.counts();
         let before = self.attempt.landed;
+
+        // While batches are applied, `/hosts` is paused and only the state knows the previous version.
         let from = if self.cluster.state.is_applying() {
             self.cluster.state.state().and_then(ClusterState::version_before)
         } else {
@@ -152,21 +165,24 @@ impl Operation {
             Goal::Sync => Some(self.deployed_revision()),
             Goal::Edit(_) => self.cluster.deployed(),
         };
+
         // Changes that were applied in parts, even by an earlier sync, can't be undone by a single plan.
         let is_whole = before == Counts::default() && !self.cluster.state.is_applying();
-        let asked = self.clock.asked_for_lock.as_millisecond() - self.clock.started.as_millisecond();
+        let prepared_ms = self.clock.asked_for_lock.as_millisecond() - self.clock.started.as_millisecond();
         let unsaved = self
             .receipt
             .backup
             .as_ref()
             .and_then(|it| Some((it.not_saved, it.reason.as_ref()?)));
         let unsaved = unsaved.filter(|(_, why)| why.is_failure());
+
         let path = matches!(self.goal, Goal::Sync).then(|| self.target_meaning().path);
         let recorded = self
             .cluster
             .state
             .state()
             .and_then(|state| Some(state.meaning.as_ref()?.path.clone()));
+
         Entry {
             from_path: recorded.filter(|recorded| path.as_ref().is_some_and(|path| path != recorded)),
             path,
@@ -177,23 +193,27 @@ impl Operation {
             by: self.context.actor.clone(),
             sync_id: self.context.sync_id.clone(),
             kind: self.kind(),
-            created: here.create + before.create,
-            changed: here.set + before.set,
-            deleted: here.delete + before.delete,
-            acls: here.acl
+            created: counts.create + before.create,
+            changed: counts.set + before.set,
+            deleted: counts.delete + before.delete,
+            acls: counts.acl
                 + self
                     .attempt
                     .earlier_acls
                     .iter()
                     .filter(|it| plan.acls.change_at(it).is_none())
                     .count(),
-            inverse: self.attempt.inverse.clone().filter(|_| is_whole),
-            prepared_ms: asked,
+            inverse: if is_whole {
+                self.attempt.inverse.clone()
+            } else {
+                None
+            },
+            prepared_ms,
             locked_ms: self.clock.locked_ms,
             saved: self.znodes_saved(),
             not_saved: unsaved.map_or(0, |(count, _)| count),
             not_saved_reason: unsaved.map(|(_, why)| why.to_string()),
-            evicted: self.keeping.all_evicted(),
+            evicted: self.store_changes.all_evicted(),
             interrupted: false,
             from_converged_ms: self.cluster.converged().map(|(_, at_ms)| at_ms),
         }
@@ -206,16 +226,24 @@ impl Operation {
                 .version()
                 .is_ok_and(|it| it.is(&self.deployed_revision()))
         };
-        match () {
-            () if self.restored().is_some() => Kind::Restore,
-            () if matches!(self.goal, Goal::Edit(_)) => Kind::Edit,
-            () if policy.intent == Intent::Rollback => Kind::Rollback,
-            () if policy.grants.force => Kind::Forced,
-            () if !self.options.overwrite.is_empty() && is_same() => Kind::Repair,
-            () if policy.intent != Intent::Repair || !is_same() => Kind::Sync,
+
+        if self.restored().is_some() {
+            Kind::Restore
+        } else if matches!(self.goal, Goal::Edit(_)) {
+            Kind::Edit
+        } else if policy.intent == Intent::Rollback {
+            Kind::Rollback
+        } else if policy.grants.force {
+            Kind::Forced
+        } else if !self.options.overwrite.is_empty() && is_same() {
+            Kind::Repair
+        } else if policy.intent != Intent::Repair || !is_same() {
+            Kind::Sync
+        } else if self.options.reverts.is_some() && self.may_record() {
             // 0.2.0 reads the ring of deployments, and knows no heals.
-            () if self.options.reverts.is_some() && self.may_record() => Kind::Heal,
-            () => Kind::Repair,
+            Kind::Heal
+        } else {
+            Kind::Repair
         }
     }
 
@@ -225,7 +253,10 @@ impl Operation {
             return false;
         };
         let is_entry = [HISTORY_PATH, EDITS_PATH].map(|ring| path.is_within(&ZnodePath::fixed(ring)));
-        let Some(number) = history::number(path.name()).filter(|_| is_entry.contains(&true)) else {
+        if !is_entry.contains(&true) {
+            return false;
+        }
+        let Some(number) = history::number(path.name()) else {
             return false;
         };
         self.attempt.undeletable.insert(number);
@@ -256,21 +287,25 @@ impl Operation {
         let Some(commitment) = &self.attempt.commitment else {
             return;
         };
+
         let landed = commitment.transactions().iter().take(transactions);
         let end = landed
             .map(|transaction| transaction.changes.end)
             .max()
             .unwrap_or(0);
-        let calls = (0..transactions).flat_map(|it| commitment.acl_calls(it));
+        let calls = (0..transactions).flat_map(|index| commitment.acl_calls(index));
         self.attempt
             .earlier_acls
             .extend(calls.map(|call| call.path.clone()));
+
+        // A plan lists its creates, then its sets, then its deletes.
         let counts = commitment.plan().counts();
         let create = end.min(counts.create);
         let set = (end - create).min(counts.set);
         self.attempt.landed.create += create;
         self.attempt.landed.set += set;
         self.attempt.landed.delete += end - create - set;
+
         let tails = commitment
             .transactions()
             .iter()

@@ -64,6 +64,7 @@ impl Operation {
         if hooks.is_empty() {
             return self.back_up();
         }
+
         let receipt = Receipt {
             outcome: Outcome::Planned,
             plan: self.plan.as_ref().map(Plan::concealed),
@@ -71,6 +72,6 @@ impl Operation {
             ..self.receipt.clone()
         };
         let approval = ApprovalRequest { hooks, receipt };
-        self.ask(OperationStep::Approving, Request::Approve(Box::new(approval)))
+        self.request(OperationStep::Approving, Request::Approve(Box::new(approval)))
     }
 }

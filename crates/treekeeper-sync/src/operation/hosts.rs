@@ -45,14 +45,13 @@ impl Operation {
 
     /// Records when a sync first found a host missing, which the host's agent cannot do.
     pub(super) fn note_missed(&mut self, blockers: &[Blocker]) {
-        let Some(fleet) = self
-            .cluster
-            .fleet
-            .as_ref()
-            .filter(|_| self.options.mode == Mode::Apply)
-        else {
+        if self.options.mode != Mode::Apply {
+            return;
+        }
+        let Some(fleet) = &self.cluster.fleet else {
             return;
         };
+
         let now = utc(self.clock.now);
         let missing = blockers.iter().filter_map(|blocker| match blocker {
             Blocker::Absent(Absence::Missing(hosts)) => Some(hosts),
@@ -72,10 +71,14 @@ impl Operation {
 
     /// Returns the order in which hosts deploy the commit, if that is configured and their version changes.
     fn rollout(&self) -> Option<Rollout> {
-        let revision = matches!(self.goal, Goal::Sync).then(|| self.deployed_revision())?;
-        let is_there = self.cluster.version().is_ok_and(|version| version.is(&revision));
-        let rollout = self.context.hosts.rollout(&revision, &self.cluster);
-        rollout.filter(|_| !is_there)
+        if !matches!(self.goal, Goal::Sync) {
+            return None;
+        }
+        let revision = self.deployed_revision();
+        if self.cluster.version().is_ok_and(|version| version.is(&revision)) {
+            return None;
+        }
+        self.context.hosts.rollout(&revision, &self.cluster)
     }
 
     /// Warns of canaries that will not deploy the commit first.

@@ -46,6 +46,6 @@ impl Operation {
             Mode::Plan => self.prefetch_scope(),
             Mode::DryRun | Mode::Apply => Scope::default(),
         };
-        self.ask(OperationStep::Fetching, Request::Fetch { known, prefetch })
+        self.request(OperationStep::Fetching, Request::Fetch { known, prefetch })
     }
 }

@@ -28,6 +28,7 @@ impl Operation {
         if let Some(left) = self.unread_left() {
             return self.read_earlier(left, Next::Observe);
         }
+
         let scope = match &self.goal {
             Goal::Sync => {
                 if self.options.mode != Mode::Plan && !self.output.resync {
@@ -35,14 +36,16 @@ impl Operation {
                     // At an equal version the tree is only compared.
                     let wanted = self.deployed_revision();
                     let is_equal = self.cluster.version().is_ok_and(|version| version.is(&wanted));
-                    self.output.events.extend((!is_equal).then_some(Event::Resyncing));
+                    if !is_equal {
+                        self.output.events.push(Event::Resyncing);
+                    }
                 }
                 let ownership = self.with_left_ownership(self.desired()).ownership;
                 self.sync_scope().ignoring(&ownership)
             }
             Goal::Edit(options) => super::edit::scope(options),
         };
-        self.ask(OperationStep::Observing, Request::Observe(scope))
+        self.request(OperationStep::Observing, Request::Observe(scope))
     }
 
     fn sync_scope(&self) -> Scope {
@@ -101,7 +104,10 @@ impl Operation {
     /// Returns the roots that an automatic rollback removes: the undone syncs created them, and they hold nothing else.
     fn undone_roots(&self, live: &LiveTree) -> BTreeSet<Box<str>> {
         let syncs = &self.options.admission.undone_syncs;
-        let Some(failed) = self.deployed_tree().filter(|_| !syncs.is_empty()) else {
+        if syncs.is_empty() {
+            return BTreeSet::new();
+        }
+        let Some(failed) = self.deployed_tree() else {
             return BTreeSet::new();
         };
         let is_as_written = |id| has_data_of(failed, live, id);
@@ -118,9 +124,12 @@ impl Operation {
             Ok(plan) => plan,
             Err(failure) => return self.fail(failure),
         };
+
+        // The plan is computed again once that commit has been read.
         if let Some(revision) = self.needed_for(&plan, &live) {
             return self.read_earlier(revision, Next::Plan(live));
         }
+
         plan.secret = self.secret_paths();
         plan.uncompared = self
             .files
@@ -142,6 +151,8 @@ impl Operation {
         self.warn_of_unknown_drift(&plan);
         self.warn_of_idle_overwrites(&plan);
         self.warn_of_skipped_canaries();
+
+        // Drift is judged first, while the plan's data are still redacted like those of the live tree.
         let drift = self.refused_drift(&plan, live);
         if let Some(redaction) = &self.redaction {
             plan = clear(plan, self.desired(), redaction);
@@ -151,6 +162,7 @@ impl Operation {
         if !plan.denied.is_empty() {
             return self.fail(denial::unread(&plan.denied));
         }
+
         self.warn_of_unread(&plan);
         for orphan in &mut plan.orphans {
             if is_protected(&orphan.path) {
@@ -158,6 +170,7 @@ impl Operation {
             }
         }
         plan.nested = plan::nested(&plan, live);
+
         let plan = Arc::new(plan);
         let drift = drift.or_else(|| self.refused_conflicts(&plan, live));
         if let Some(request) = self.refuse_when_stale(&plan.concealed(), live) {
@@ -167,6 +180,7 @@ impl Operation {
             let failure = Failure::new(plan::display::obstacle_text(obstacle)).with_code(Code::OBSTACLE);
             return self.fail(failure);
         }
+
         if matches!(self.goal, Goal::Sync) && self.options.mode == Mode::Apply {
             let secrets = Secrets::Masked(&self.context.secrets);
             self.attempt.inverse = Some(plan::inverse_digest(&plan, live, secrets));
@@ -174,9 +188,11 @@ impl Operation {
         if self.options.mode == Mode::Plan {
             self.receipt.last_writes = plan::last_writes(&plan, live);
         }
+
         if let Some(failure) = self.edits_hosts(&plan).or_else(|| self.replaces_decrypted(&plan)) {
             return self.fail(failure);
         }
+
         self.warn_of_content(&plan);
         self.warn_of_owned_edits(&plan, live);
         if !self.is_verifying_edit {
@@ -214,6 +230,7 @@ impl Operation {
         .with_code(Code::RESERVED)
     }
 
+    /// Compares the live tree with the desired tree of a sync, or with the change of an edit.
     fn make_plan(&mut self, live: &LiveTree, protections: &[Protection]) -> Result<plan::Plan, Failure> {
         let mut memory = self.memory.take();
         match &self.goal {
@@ -236,15 +253,18 @@ impl Operation {
                     protections: self.protections(protections),
                     ..DiffOptions::default()
                 };
-                let mut plan = match memory.as_mut().filter(|_| self.redaction.is_none()) {
-                    Some(memory) => {
+
+                let mut plan = match memory.as_mut() {
+                    Some(memory) if self.redaction.is_none() => {
                         let plan = plan::diff_cached(desired, live, &diff_options, memory);
                         debug_assert_eq!(plan, plan::diff(desired, live, &diff_options), "memory is true");
                         plan
                     }
-                    None => plan::diff(desired, live, &diff_options),
+                    _ => plan::diff(desired, live, &diff_options),
                 };
                 self.memory = memory;
+
+                // Removing the roots that the undone syncs created does not count against the delete budget.
                 plan.losses.retain(|loss| !undone.contains(&loss.root));
                 Ok(plan)
             }
@@ -281,9 +301,9 @@ impl Operation {
         self.output.files = true;
         let dry_run = self.options.mode == Mode::DryRun;
         let files = Arc::clone(&self.files.names);
-        self.output
-            .events
-            .extend((!files.is_empty()).then_some(Event::Importing { files, dry_run }));
+        if !files.is_empty() {
+            self.output.events.push(Event::Importing { files, dry_run });
+        }
     }
 
     /// Returns the managed roots of the commit, for the state; `before` has them nearly always.

@@ -22,10 +22,12 @@ enum CommitOutcome {
 }
 
 impl Operation {
-    fn fate(&self, cluster: &ClusterReading) -> CommitOutcome {
+    /// Determines from a new reading of the state how many of our transactions were applied.
+    fn commit_outcome(&self, cluster: &ClusterReading) -> CommitOutcome {
         let Some(state) = cluster.state.state() else {
             return CommitOutcome::Unknown;
         };
+
         let ours = |id: &str| id == self.context.sync_id;
         if state.outcomes.iter().any(|outcome| ours(&outcome.sync_id)) {
             return CommitOutcome::Whole;
@@ -33,6 +35,8 @@ impl Operation {
         if ours(&state.sync_id) && state.phase == Phase::Applying {
             return CommitOutcome::Part(state.step, state.steps);
         }
+
+        // The state does not mention this sync, so compare it with the state that the plan was based on.
         let Some(read) = self.cluster.state.state() else {
             return CommitOutcome::Nothing;
         };
@@ -40,6 +44,7 @@ impl Operation {
         {
             return CommitOutcome::Nothing;
         }
+
         let is_recreated = state.created != read.created || state.generation <= read.generation;
         // Another sync has written; within this many generations our outcome would still be kept.
         let is_kept = state.generation.saturating_sub(read.generation) <= OUTCOMES_MAX as u64;
@@ -49,34 +54,40 @@ impl Operation {
             .commitment
             .as_ref()
             .map_or(0, |sent| sent.transactions().len());
-        match sent > 1 || self.attempt.progress.is_some() {
-            _ if is_recreated => CommitOutcome::Unknown,
-            true => CommitOutcome::Superseded,
-            false if is_kept => CommitOutcome::Nothing,
-            false => CommitOutcome::Unknown,
+        if is_recreated {
+            CommitOutcome::Unknown
+        } else if sent > 1 || self.attempt.progress.is_some() {
+            CommitOutcome::Superseded
+        } else if is_kept {
+            CommitOutcome::Nothing
+        } else {
+            CommitOutcome::Unknown
         }
     }
 
     /// Continues after the barrier on the same session, when none of our transactions is in flight any more.
     pub(super) fn barrier_answered(
         &mut self,
-        held: bool,
+        holds_lock: bool,
         cluster: ClusterReading,
         now: Timestamp,
     ) -> Request {
-        if !held {
+        if !holds_lock {
             self.candidates.clear();
         }
+
         if matches!(self.goal, Goal::Edit(_)) {
             // No state shows how far the batches of an edit came.
-            self.keeping.has_overwritten |= self.attempt.commitment.is_some() && self.keeping.is_ahead;
-            return if held {
-                self.not_all_applied(held, cluster, now)
+            self.store_changes.has_overwritten |=
+                self.attempt.commitment.is_some() && self.store_changes.is_ahead;
+            return if holds_lock {
+                self.not_all_applied(holds_lock, cluster, now)
             } else {
                 self.verify_edit(cluster)
             };
         }
-        match self.fate(&cluster) {
+
+        match self.commit_outcome(&cluster) {
             CommitOutcome::Whole => {
                 self.cluster = cluster;
                 self.applied()
@@ -84,13 +95,13 @@ impl Operation {
             CommitOutcome::Part(step, steps) => {
                 self.record_applied(self.landed_since(&cluster, step));
                 self.attempt.progress = Some((step, steps));
-                self.not_all_applied(held, cluster, now)
+                self.not_all_applied(holds_lock, cluster, now)
             }
             // A lock that was still held at the barrier was taken away before the state was read.
             CommitOutcome::Superseded => self.superseded("the cluster lock was lost"),
-            CommitOutcome::Unknown if held => self.unknown_fate("a reply was lost"),
-            CommitOutcome::Unknown => self.unknown_fate("the cluster lock was lost"),
-            CommitOutcome::Nothing => self.not_all_applied(held, cluster, now),
+            CommitOutcome::Unknown if holds_lock => self.end_unknown("a reply was lost"),
+            CommitOutcome::Unknown => self.end_unknown("the cluster lock was lost"),
+            CommitOutcome::Nothing => self.not_all_applied(holds_lock, cluster, now),
         }
     }
 
@@ -120,7 +131,7 @@ impl Operation {
     }
 
     /// Ends a sync whose outcome cannot be determined.
-    fn unknown_fate(&mut self, why: &str) -> Request {
+    fn end_unknown(&mut self, why: &str) -> Request {
         self.end(Outcome::Unknown(
             Failure::new(format!(
                 "{why}, and /treekeeper/state no longer records what was written"
@@ -131,8 +142,8 @@ impl Operation {
     }
 
     /// Continues a partly applied plan from the current live tree, if the lock is still ours.
-    fn not_all_applied(&mut self, held: bool, cluster: ClusterReading, now: Timestamp) -> Request {
-        if !held {
+    fn not_all_applied(&mut self, holds_lock: bool, cluster: ClusterReading, now: Timestamp) -> Request {
+        if !holds_lock {
             return self.lock_lost();
         }
         match self.count_lost_reply() {
@@ -149,7 +160,8 @@ impl Operation {
         if matches!(self.goal, Goal::Edit(_)) {
             return self.verify_edit(cluster);
         }
-        match self.fate(&cluster) {
+
+        match self.commit_outcome(&cluster) {
             CommitOutcome::Whole => {
                 self.cluster = cluster;
                 self.receipt
@@ -165,7 +177,7 @@ impl Operation {
                 )
             }
             CommitOutcome::Superseded => self.superseded("the session was lost"),
-            CommitOutcome::Unknown => self.unknown_fate("the session was lost"),
+            CommitOutcome::Unknown => self.end_unknown("the session was lost"),
             CommitOutcome::Nothing => self.end(Outcome::Failed(
                 Failure::new("the session was lost before anything was written")
                     .with_code(Code::SESSION_LOST)
@@ -201,7 +213,7 @@ impl Operation {
             OperationStep::AwaitingBarrier
             | OperationStep::Committing
             | OperationStep::BackingUp
-            | OperationStep::Discarding => self.ask(OperationStep::Reopening, Request::Reopen),
+            | OperationStep::Discarding => self.request(OperationStep::Reopening, Request::Reopen),
             OperationStep::Reopening => {
                 self.candidates.clear();
                 self.end(Outcome::Unknown(
@@ -218,7 +230,7 @@ impl Operation {
                 self.finish()
             }
             OperationStep::ListingLeftovers | OperationStep::Sweeping => {
-                self.ask(OperationStep::Releasing, Request::Release)
+                self.request(OperationStep::Releasing, Request::Release)
             }
             OperationStep::Releasing => self.finish(),
             _ => {

@@ -319,7 +319,7 @@ pub struct Operation {
     context: Context,
     /// The grants given to this run, which hold for any commit. The options may hold more grants, which an earlier run
     /// stored in the cluster for one commit.
-    asked: SyncGrants,
+    given_grants: SyncGrants,
     step: OperationStep,
     clock: Clock,
     output: EventLog,
@@ -335,7 +335,7 @@ pub struct Operation {
     acls: acls::AclState,
     configsets: configsets::ConfigsetState,
     backup: backup::BackingUp,
-    keeping: store::StoreChanges,
+    store_changes: store::StoreChanges,
     /// Our candidates, as long as the lock is held.
     candidates: Vec<ZnodePath>,
     plan: Option<Arc<Plan>>,
@@ -366,7 +366,7 @@ impl Operation {
             (_, Answer::Failed(failure)) => self.failed(failure),
             (OperationStep::Starting, _) => {
                 self.clock.started = now;
-                self.ask(OperationStep::Reading, Request::ReadCluster(Depth::Versions))
+                self.request(OperationStep::Reading, Request::ReadCluster(Depth::Versions))
             }
             (OperationStep::Reading, Answer::Cluster(cluster)) => self.begin(cluster, now),
             (
@@ -411,7 +411,7 @@ impl Operation {
             (OperationStep::CheckingCreations, Answer::Acls(read)) => self.creations_read(&read),
             (OperationStep::ListingLeftovers, Answer::Store(store)) => self.sweep(store),
             (OperationStep::Sweeping, Answer::Commit(_)) => {
-                self.ask(OperationStep::Releasing, Request::Release)
+                self.request(OperationStep::Releasing, Request::Release)
             }
             (OperationStep::Approving, Answer::Vetoed(blocker)) => self.refuse(vec![blocker]),
             (OperationStep::ReadingStore, Answer::Store(store)) => self.store_read(store),
@@ -454,7 +454,8 @@ impl Operation {
         }
     }
 
-    fn ask(&mut self, step: OperationStep, request: Request) -> Request {
+    /// Returns the request, and records which answer the operation now waits for.
+    fn request(&mut self, step: OperationStep, request: Request) -> Request {
         self.step = step;
         request
     }
@@ -464,13 +465,15 @@ impl Operation {
         self.receipt.outcome = outcome;
         if self.candidates.is_empty() {
             self.finish()
-        } else if self.keeping.is_ahead {
-            self.ask(OperationStep::ListingLeftovers, Request::ReadStore(Vec::new()))
+        } else if self.store_changes.is_ahead {
+            // A backup that was written ahead may be unneeded, and can be removed only under the lock.
+            self.request(OperationStep::ListingLeftovers, Request::ReadStore(Vec::new()))
         } else {
-            self.ask(OperationStep::Releasing, Request::Release)
+            self.request(OperationStep::Releasing, Request::Release)
         }
     }
 
+    /// Completes the receipt and ends the operation.
     fn finish(&mut self) -> Request {
         if self.commit.only_changes_branch && matches!(self.receipt.outcome, Outcome::Applied) {
             self.receipt.outcome = Outcome::InSync;
@@ -486,6 +489,7 @@ impl Operation {
         self.receipt
             .warnings
             .extend(findings.map(|finding| finding.message.clone()));
+
         self.receipt.secrets = self.context.secrets.clone();
         self.receipt.is_restore = self.restored().is_some();
         self.receipt.is_rollback = self.options.policy.intent == Intent::Rollback;
@@ -493,7 +497,8 @@ impl Operation {
             (self.options.mode == Mode::Apply && self.is_followed_up()).then(|| self.context.sync_id.clone());
         self.receipt.plan = self.plan.take().as_ref().map(Plan::concealed);
         self.receipt.generation = self.cluster.state.state().map(|state| state.generation);
+
         let receipt = std::mem::take(&mut self.receipt);
-        self.ask(OperationStep::Finished, Request::Done(Box::new(receipt)))
+        self.request(OperationStep::Finished, Request::Done(Box::new(receipt)))
     }
 }

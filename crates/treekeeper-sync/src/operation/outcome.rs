@@ -289,10 +289,10 @@ impl Receipt {
 
     /// Returns the plan that was applied after reading the tree; a commit with the deployed tree is noted without that.
     pub fn synced_plan(&self) -> Option<&Plan> {
-        let plan = self
-            .plan
-            .as_deref()
-            .filter(|_| matches!(self.outcome, Outcome::Applied))?;
+        if !matches!(self.outcome, Outcome::Applied) {
+            return None;
+        }
+        let plan = self.plan.as_deref()?;
         (self.stays_at.is_none() || !plan.is_empty()).then_some(plan)
     }
 

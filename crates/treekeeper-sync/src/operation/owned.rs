@@ -12,15 +12,23 @@ impl Operation {
     /// Returns whether a new commit has files whose edits only the deployed commit can show.
     pub(super) fn has_owned_files(&self) -> bool {
         let is_new = self.cluster.deployed().as_ref() != Some(&self.target().revision);
-        let desired = self.files.desired.as_ref().filter(|_| is_new);
-        desired.is_some_and(|desired| !owned::defined(&self.with_left_ownership(desired)).is_empty())
+        is_new
+            && self
+                .files
+                .desired
+                .as_ref()
+                .is_some_and(|desired| !owned::defined(&self.with_left_ownership(desired)).is_empty())
     }
 
     /// Warns of each such edit. Without a deployed commit, every difference from the live tree counts as one.
     pub(super) fn warn_of_owned_edits(&mut self, plan: &Plan, live: &LiveTree) {
-        let (Goal::Sync, Some(desired)) = (&self.goal, &self.files.desired) else {
+        if !matches!(self.goal, Goal::Sync) {
+            return;
+        }
+        let Some(desired) = &self.files.desired else {
             return;
         };
+
         if self.options.is_comparison {
             // A daemon, which has a memory, captures nothing.
             if self.options.mode == Mode::Plan && self.memory.is_none() {
@@ -32,12 +40,13 @@ impl Operation {
         if !self.has_owned_files() {
             return;
         }
+
         let desired = self.with_left_ownership(desired);
         let compared = self.comparable(&desired);
         let deployed = self.deployed_tree();
         let warning = |(id, rule): (NodeId, &OwnershipRule)| {
             let path = desired.tree.path(id);
-            let before = deployed.and_then(|it| Some(&it.tree.content(it.tree.find(&path)?).data));
+            let before = deployed.and_then(|old| Some(&old.tree.content(old.tree.find(&path)?).data));
             if before.is_some_and(|before| !owned::differs(&desired, id, before)) {
                 return None;
             }
@@ -53,6 +62,7 @@ impl Operation {
                 )
             })
         };
+
         let mut warnings: Vec<String> = owned::defined(&desired).into_iter().filter_map(warning).collect();
         if let more @ 1.. = warnings.len().saturating_sub(NAMED_MAX) {
             warnings.truncate(NAMED_MAX);
@@ -60,8 +70,8 @@ impl Operation {
                 "[ownership] keeps more edits from being applied: {more} are not shown"
             ));
         }
-        warnings
-            .into_iter()
-            .for_each(|warning| self.receipt.warn_once(warning));
+        for warning in warnings {
+            self.receipt.warn_once(warning);
+        }
     }
 }

@@ -15,7 +15,7 @@ impl Operation {
         if paths.is_empty() {
             return self.back_up();
         }
-        self.ask(OperationStep::CheckingCreations, Request::ReadAcls(paths))
+        self.request(OperationStep::CheckingCreations, Request::ReadAcls(paths))
     }
 
     /// Replans if one of the znodes was recreated; the transaction itself detects a deleted znode.

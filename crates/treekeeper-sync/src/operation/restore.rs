@@ -29,10 +29,14 @@ impl Operation {
             return self.adopted_acls(plan);
         };
         let written: BTreeSet<&ZnodePath> = plan.changes.iter().map(Change::path).collect();
-        let originals = restore.znodes.iter().chain(&restore.parents).filter(|it| {
-            it.replaced.is_data() && written.contains(&it.path) && plan.acls.change_at(&it.path).is_none()
+        let originals = restore.znodes.iter().chain(&restore.parents).filter(|original| {
+            original.replaced.is_data()
+                && written.contains(&original.path)
+                && plan.acls.change_at(&original.path).is_none()
         });
-        let mut acls: BTreeMap<_, _> = originals.map(|it| (it.path.clone(), it.acl.clone())).collect();
+        let mut acls: BTreeMap<_, _> = originals
+            .map(|original| (original.path.clone(), original.acl.clone()))
+            .collect();
         let created: BTreeSet<&ZnodePath> = plan.parts().0.iter().map(Change::path).collect();
         let closings = plan
             .acls
@@ -50,7 +54,8 @@ impl Operation {
             .into_iter()
             .flat_map(|it| it.znodes.iter().chain(&it.parents));
         let parents: BTreeSet<ZnodePath> = all.clone().filter_map(|it| it.path.parent()).collect();
-        let is_closed = |it: &&OriginalZnode| it.is_deleted && it.acl.granted_to(&[]) & CREATE == 0;
+        let is_closed =
+            |original: &&OriginalZnode| original.is_deleted && original.acl.granted_to(&[]) & CREATE == 0;
         all.filter(|it| parents.contains(&it.path))
             .filter(is_closed)
             .collect()
@@ -73,6 +78,8 @@ impl Operation {
         };
         // An ACL that seems to give us nothing names us in a way that we cannot recognize.
         let is_closed = |acl: &Acl| acl.granted_to(session) & (READ | CREATE) == READ;
+
+        // A deleted parent is created with the interim ACL, and gets its saved ACL afterwards.
         for original in self.closed_parents() {
             let path = original.path.clone();
             let acl = original.acl.restorable(!own.is_empty());
@@ -88,7 +95,13 @@ impl Operation {
             let call = SetAcl { path, acl, version };
             plan.acls.closings.push(DeferredAcl { interim, call });
         }
-        for (path, _) in plan.parents.iter().filter(|_| self.restored().is_some()) {
+
+        if self.restored().is_none() {
+            return;
+        }
+
+        // An existing parent has the interim ACL during the restore, and then its own again.
+        for (path, _) in &plan.parents {
             if let Some(FoundAcl::Present(old)) = found.get(path)
                 && is_closed(&old.acl)
                 && old.acl.granted_to(session) & ADMIN != 0
@@ -110,9 +123,9 @@ impl Operation {
         if self.restored().is_none() {
             return;
         }
-        let opens = |it: &mut AclChange| {
-            let mut added = it.new.beyond(&it.old.acl).0.into_iter();
-            secret.has(&it.path) && added.any(|it| it.permissions & (READ | ADMIN) != 0)
+        let opens = |change: &mut AclChange| {
+            let mut added = change.new.beyond(&change.old.acl).0.into_iter();
+            secret.has(&change.path) && added.any(|entry| entry.permissions & (READ | ADMIN) != 0)
         };
         for change in acls.changes.extract_if(.., opens) {
             self.receipt.warn_once(format!(
@@ -166,6 +179,7 @@ pub(super) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> 
         .collect();
     let originals = with_data.iter().chain(absent);
     let saved: BTreeMap<&ZnodePath, &SharedBytes> = originals.map(|it| (&it.path, &it.data)).collect();
+
     let found = |path: &ZnodePath| live.find(path).map(|id| live.content(id));
     let mut plan = Plan::default();
     let mut sets = Vec::new();
@@ -175,7 +189,7 @@ pub(super) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> 
         match (found(&path), data) {
             (None, data) => {
                 let parent = path.parent().filter(|parent| !parent.is_root());
-                parents.extend(parent.and_then(|it| Some((it.clone(), found(&it)?.czxid))));
+                parents.extend(parent.and_then(|parent| Some((parent.clone(), found(&parent)?.czxid))));
                 let data = data.unwrap_or_default();
                 plan.changes.push(Change::Create { path, data });
             }
@@ -193,6 +207,7 @@ pub(super) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> 
             }),
         }
     }
+
     plan.managed = plan.unchanged + sets.len();
     plan.parents = parents.into_iter().collect();
     plan.changes.append(&mut sets);

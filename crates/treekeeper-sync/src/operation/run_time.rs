@@ -15,6 +15,7 @@ impl Operation {
         let desired = self.files.desired.clone()?;
         let near = RUN_TIME_ROOTS.iter().flat_map(|known| desired.roots_near(known));
         let owned: BTreeMap<_, _> = near.filter(|(_, scope)| *scope == RootScope::Trim).collect();
+
         for root in owned.into_keys() {
             let path = ZnodePath::root().join(root);
             let Some(data) = run_time_root(&path, true) else {
@@ -25,6 +26,7 @@ impl Operation {
             {
                 continue;
             }
+
             let shown = printable(path.as_str());
             let state = self.cluster.state.state();
             if state.is_some_and(|state| state.roots.contains(root)) {
@@ -32,6 +34,7 @@ impl Operation {
                 self.receipt.warn_once(warning);
                 continue;
             }
+
             let message =
                 format!("a tree file defines {shown}: a sync would delete the runtime state in {data}");
             return Some(

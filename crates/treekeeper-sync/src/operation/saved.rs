@@ -45,6 +45,7 @@ impl Operation {
             },
             ..options
         };
+
         let mut operation = Operation::sync(options, context);
         operation.applying = Some(Applying {
             saved,
@@ -89,6 +90,8 @@ impl Operation {
         let applying = self.applying.as_mut()?;
         let conflict = applying.conflict.take();
         let saved = applying.saved.clone();
+
+        // Once batches are applied, our own marker has changed `/hosts` and the state.
         let is_begun = self.attempt.progress.is_some();
         let (remaining, mut items) = if is_begun {
             (Remaining::Rest, Vec::new())
@@ -104,6 +107,7 @@ impl Operation {
         if items.is_empty() {
             return None;
         }
+
         let is_done = plan.is_empty() && plan.obstacles.is_empty() && self.is_at_target(&self.cluster);
         Some(self.end_stale(Stale {
             items,

@@ -41,25 +41,28 @@ impl Operation {
             self.receipt.server_check = Some(CheckOutcome::default());
             return self.end(Outcome::Planned);
         }
+
+        // The server applies nothing, so it would reject a change that depends on an earlier batch.
         let several = whole.transactions().len() > 1;
-        let asked = Arc::new(if several { independent(&whole) } else { whole });
+        let checked = Arc::new(if several { independent(&whole) } else { whole });
         let operations = |transaction: &Transaction| {
             transaction.head.len() + transaction.changes.len() + transaction.tail.len()
         };
         let result = CheckOutcome {
-            transactions: asked.transactions().len(),
-            operations: asked.transactions().iter().map(operations).sum(),
-            unasked: plan.changes.len() - asked.plan().changes.len(),
+            transactions: checked.transactions().len(),
+            operations: checked.transactions().iter().map(operations).sum(),
+            unasked: plan.changes.len() - checked.plan().changes.len(),
             refusal: None,
         };
-        self.check.commitment = Some(Arc::clone(&asked));
+
+        self.check.commitment = Some(Arc::clone(&checked));
         self.check.result = result;
-        self.ask(
+        self.request(
             OperationStep::CheckingOnServer,
             Request::CheckOnServer {
                 hosts,
                 state,
-                commitment: asked,
+                commitment: checked,
             },
         )
     }
@@ -104,7 +107,9 @@ impl Operation {
                 Some((action, path, cause))
             }
         };
-        let asks_acls = several
+
+        // The server stops at the first denial and does not see dependent changes; the ACLs show the rest.
+        let needs_acls = several
             || refusal
                 .as_ref()
                 .is_some_and(|(.., cause)| *cause == OpFault::NoAuth);
@@ -114,10 +119,11 @@ impl Operation {
             cause,
             denied: Vec::new(),
         });
+
         match &self.plan {
-            Some(plan) if asks_acls => {
+            Some(plan) if needs_acls => {
                 let plan = plan.clone();
-                self.ask(OperationStep::CheckingDenials, Request::CheckAccess(plan))
+                self.request(OperationStep::CheckingDenials, Request::CheckAccess(plan))
             }
             _ => self.end_checked(),
         }
@@ -148,6 +154,7 @@ impl Operation {
         self.end(Outcome::Planned)
     }
 
+    /// Returns the action and the path of a rejected operation, for the message.
     fn place_of(&mut self, transaction: usize, operation: Option<usize>) -> (&'static str, ZnodePath) {
         let find = |commitment: &Commitment| {
             let transaction = commitment.transactions().get(transaction)?;
@@ -240,17 +247,18 @@ fn independent(whole: &Commitment) -> Commitment {
         .iter()
         .map(|transaction| transaction.changes.clone());
     let alone = plan::independent(&whole.plan().changes, ranges);
-    let mut asked = Plan::default();
+
+    let mut checked = Plan::default();
     let mut transactions = Vec::new();
     for places in alone {
-        let begin = asked.changes.len();
+        let begin = checked.changes.len();
         let changes = places.iter().map(|place| whole.plan().changes[*place].clone());
-        asked.changes.extend(changes);
+        checked.changes.extend(changes);
         let is_marker = transactions.is_empty();
-        if is_marker || asked.changes.len() > begin {
+        if is_marker || checked.changes.len() > begin {
             transactions.push(Transaction {
                 head: if is_marker { own_writes(whole) } else { Vec::new() },
-                changes: begin..asked.changes.len(),
+                changes: begin..checked.changes.len(),
                 tail: match (is_marker, whole.transactions().last()) {
                     (true, Some(last)) => last.tail.clone(),
                     _ => Vec::new(),
@@ -258,5 +266,5 @@ fn independent(whole: &Commitment) -> Commitment {
             });
         }
     }
-    Commitment::unfenced(Arc::new(asked), transactions, 1)
+    Commitment::unfenced(Arc::new(checked), transactions, 1)
 }

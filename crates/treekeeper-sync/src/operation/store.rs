@@ -45,25 +45,28 @@ impl StoreChanges {
 impl Operation {
     /// Builds the writes of the backup from the store's contents and the ACLs of the originals.
     pub(super) fn store_read(&mut self, store: Result<Store, String>) -> Request {
-        let planned = std::mem::take(&mut self.keeping.evictions);
-        self.keeping.is_pending = false;
-        self.keeping.is_whole = false;
+        let planned = std::mem::take(&mut self.store_changes.evictions);
+        self.store_changes.is_pending = false;
+        self.store_changes.is_whole = false;
         let mut store = match store {
             Ok(store) => store,
             Err(why) => {
-                self.take_number(std::iter::empty(), true);
+                self.attempt.lacks_own_root = false;
+                self.take_number(std::iter::empty());
                 return self.cannot_back_up(Unsaved::Unwritable(why));
             }
         };
+
         self.note_evicted(&planned, &store);
         if let Some(path) = self.take_acls(std::mem::take(&mut store.acls)) {
             return self
                 .count_conflict(path.as_str())
                 .unwrap_or_else(|| self.reread_under_lock());
         }
+
         let numbers = store.parts.iter().flatten().map(|name| name.number);
-        let Some(number) = self.take_number(numbers.chain(store.pending.iter().copied()), store.has_own_root)
-        else {
+        self.attempt.lacks_own_root = !store.has_own_root;
+        let Some(number) = self.take_number(numbers.chain(store.pending.iter().copied())) else {
             let why = "the ACL of the history does not allow reading it".to_owned();
             return self.cannot_back_up(self.unsaved().unwrap_or(Unsaved::Unwritable(why)));
         };
@@ -77,15 +80,19 @@ impl Operation {
 
         let own = store.parts.iter().flatten().filter(|name| name.number == number);
         let is_pending = store.pending.contains(&number);
-        if !self.keeping.has_overwritten && !is_pending {
+        if !self.store_changes.has_overwritten && !is_pending {
             self.backup.parts = own.map(|name| name.part + 1).max().unwrap_or(0);
         }
+
+        // Parts from unconfirmed writes and the pending backups of other operations are garbage.
         let first = self.backup.parts;
         let is_surplus = |name: &PartName| name.number == number && name.part >= first;
         let is_abandoned = |name: &PartName| name.number != number && store.pending.contains(&name.number);
         let is_garbage = |name: &PartName| is_surplus(name) || is_abandoned(name);
         let (garbage, stored): (BTreeSet<_>, BTreeSet<_>) =
             store.parts.iter().flatten().copied().partition(is_garbage);
+
+        // Make room for the new parts, but never by evicting the backup that is being restored.
         let mut parts = if self.unsaved().is_none() {
             self.parts(number)
         } else {
@@ -95,7 +102,7 @@ impl Operation {
         let kept = self.restored().map(|it| it.number);
         match backup::evicted(&stored, &parts, bytes_max, &[Some(number), kept]) {
             _ if parts.is_empty() && first == 0 => {}
-            Some(evictions) => self.keeping.evictions = evictions,
+            Some(evictions) => self.store_changes.evictions = evictions,
             None if parts.is_empty() => {}
             None => {
                 parts.clear();
@@ -105,12 +112,13 @@ impl Operation {
                 }
             }
         }
-        self.keeping.is_pending = is_pending && (first > 0 || !parts.is_empty());
-        self.keeping.is_whole = first == 0 && !parts.is_empty();
+
+        self.store_changes.is_pending = is_pending && (first > 0 || !parts.is_empty());
+        self.store_changes.is_whole = first == 0 && !parts.is_empty();
         let ended = store
             .pending
             .iter()
-            .filter(|it| **it != number || !self.keeping.is_pending);
+            .filter(|it| **it != number || !self.store_changes.is_pending);
         let deleted = garbage
             .iter()
             .map(PartName::path)
@@ -135,18 +143,20 @@ impl Operation {
     fn note_evicted(&mut self, planned: &[PartName], store: &Store) {
         let is_gone = |name: &&PartName| store.parts.as_ref().is_none_or(|parts| !parts.contains(name));
         let gone = planned.iter().filter(is_gone).map(|name| name.number);
-        self.keeping.evicted.extend(gone);
+        self.store_changes.evicted.extend(gone);
     }
 
     /// Returns the deletion that ends the pending state of this operation's backup.
     pub(super) fn confirmation(&self) -> Option<Op> {
-        let number = self.attempt.number.filter(|_| self.keeping.is_pending)?;
-        Some(Op::delete_any(pending_path(number)))
+        if !self.store_changes.is_pending {
+            return None;
+        }
+        Some(Op::delete_any(pending_path(self.attempt.number?)))
     }
 
     /// Returns the deletions that make room for the backup.
     pub(super) fn eviction_ops(&self) -> impl Iterator<Item = Op> {
-        self.keeping
+        self.store_changes
             .evictions
             .iter()
             .map(|name| Op::delete_any(name.path()))
@@ -167,6 +177,8 @@ impl Operation {
                 .any(|it| saved.contains(it.path()))
         };
         let after = batches.iter().position(overwrites).map_or(0, |place| place + 1);
+
+        // Older backups are evicted only after the first batch that overwrites a saved znode.
         let limits = &self.context.batch_limits;
         let at_once = (limits.batch_operations_max / 2).min(limits.batch_bytes_max / DELETION_BYTES);
         let deletions: Vec<Op> = self.eviction_ops().collect();
@@ -175,6 +187,7 @@ impl Operation {
             evictions.extend(self.announcement());
         }
         batches.splice(after..after, evictions.iter().map(|_| 0..0));
+
         let place = first + plan.acls.changes.len().div_ceil(ACL_GROUP_MAX) + after;
         // ACLs are replaced before any data.
         let confirmed = if plan.acls.changes.is_empty() {
@@ -190,16 +203,16 @@ impl Operation {
     /// Records the effect of applied transactions on the store.
     pub(super) fn note_stored(&mut self, landed: &[ZnodePath]) {
         let counts = self.attempt.landed;
-        let is_pending = self.keeping.is_pending;
+        let is_pending = self.store_changes.is_pending;
         let is_confirmed = self.confirmation().is_some_and(|op| landed.contains(op.path()));
-        self.keeping.has_overwritten |= is_confirmed || (!is_pending && counts.set + counts.delete > 0);
+        self.store_changes.has_overwritten |= is_confirmed || (!is_pending && counts.set + counts.delete > 0);
         let landed: BTreeSet<&ZnodePath> = landed.iter().collect();
         let gone = self
-            .keeping
+            .store_changes
             .evictions
             .iter()
             .filter(|name| landed.contains(&name.path()));
-        self.keeping.evicted.extend(gone.map(|name| name.number));
+        self.store_changes.evicted.extend(gone.map(|name| name.number));
     }
 
     /// Returns whether the current request removes the backup that a failed operation wrote ahead. Cancellation must
@@ -213,21 +226,28 @@ impl Operation {
 
     /// Deletes the backup that a failed operation wrote ahead, if the operation has overwritten nothing.
     pub(super) fn sweep(&mut self, store: Result<Store, String>) -> Request {
-        let (Ok(store), Some(number)) = (store, self.attempt.number) else {
-            return self.ask(OperationStep::Releasing, Request::Release);
+        let Ok(store) = store else {
+            return self.request(OperationStep::Releasing, Request::Release);
         };
-        self.note_evicted(&self.keeping.evictions.clone(), &store);
+        let Some(number) = self.attempt.number else {
+            return self.request(OperationStep::Releasing, Request::Release);
+        };
+
+        self.note_evicted(&self.store_changes.evictions.clone(), &store);
         let own = store.parts.iter().flatten().filter(|name| name.number == number);
         let mut paths: Vec<ZnodePath> = own.map(PartName::path).collect();
         let is_pending = store.pending.contains(&number);
-        if !is_pending && (self.keeping.has_overwritten || !paths.is_empty()) {
-            return self.ask(OperationStep::Releasing, Request::Release);
+        if !is_pending && (self.store_changes.has_overwritten || !paths.is_empty()) {
+            return self.request(OperationStep::Releasing, Request::Release);
         }
+
         self.receipt.backup = None;
         paths.extend(self.reserved_entry());
-        paths.extend(is_pending.then(|| pending_path(number)));
+        if is_pending {
+            paths.push(pending_path(number));
+        }
         if paths.is_empty() {
-            return self.ask(OperationStep::Releasing, Request::Release);
+            return self.request(OperationStep::Releasing, Request::Release);
         }
         self.send_own(
             OperationStep::Sweeping,

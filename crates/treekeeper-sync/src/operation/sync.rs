@@ -30,6 +30,7 @@ impl Operation {
         if let Some(failure) = unusable(&cluster) {
             return self.end(Outcome::Failed(failure));
         }
+
         self.receipt.from = cluster.version().ok();
         self.receipt.altered_by_hand = altered_by_hand(&cluster);
         if let odd @ 1.. = cluster.state.state().map_or(0, |state| state.odd_roots) {
@@ -37,6 +38,8 @@ impl Operation {
                 .notes
                 .push(format!("skipped {odd} invalid znode names in {ROOTS_PATH}"));
         }
+
+        // An automatic rollback may lift only the stop that the failure of the deployed commit caused.
         let undoes_its_cause = || {
             cluster
                 .deployed()
@@ -46,10 +49,12 @@ impl Operation {
         if cluster.version() == Ok(ClusterVersion::Stop) && may_lift {
             self.stop_seen = cluster.hosts_node.as_ref().map(|node| node.data_version);
         }
+
         self.take_cluster(cluster);
         if let Some(request) = self.refuse_when_stopped() {
             return request;
         }
+
         match &self.goal {
             Goal::Sync => self.fetch(),
             Goal::Edit(_) if self.options.mode == Mode::DryRun => self.observe_for_edit(),
@@ -72,6 +77,7 @@ impl Operation {
                 hosts: Vec::new(),
             });
         let blocker = gate::stopped(cluster, &self.options.policy, self.stop_seen).or(stored);
+
         if self.options.mode == Mode::Plan {
             self.receipt.blockers.extend(blocker);
             return None;
@@ -130,7 +136,7 @@ impl Operation {
             self.set_relation(Relation::Same, deployed);
             return self.compare();
         }
-        self.ask(
+        self.request(
             OperationStep::Relating,
             Request::Relate {
                 deployed,
@@ -141,8 +147,10 @@ impl Operation {
 
     /// Returns whether `--adopt` has something to take over.
     fn adopts(&self) -> bool {
-        let adopts = self.options.policy.grants.adopt;
-        let Some(state) = self.cluster.state.state().filter(|_| adopts) else {
+        if !self.options.policy.grants.adopt {
+            return false;
+        }
+        let Some(state) = self.cluster.state.state() else {
             return false;
         };
         let other_repository = state.repository.as_ref() != Some(&self.target().repository);
@@ -158,14 +166,14 @@ impl Operation {
     pub(super) fn compares_at_equal_version(&self) -> bool {
         let revision = &self.target().revision;
         let state = self.cluster.state.state();
-        let looks = match self.options.policy.intent {
+        let is_requested = match self.options.policy.intent {
             Intent::Deploy => !self.options.overwrite.is_empty(),
             Intent::Repair => true,
             Intent::Rollback => !state.is_some_and(|state| is_pinned_at(state, revision)),
         };
         // With another hosts znode, too, an equal commit does not mean an equal deployment.
         let is_elsewhere = self.is_other_meaning() || self.cluster.other_hosts.is_some();
-        looks || self.adopts() || is_elsewhere || !self.is_recorded()
+        is_requested || self.adopts() || is_elsewhere || !self.is_recorded()
     }
 
     fn set_relation(&mut self, relation: Relation, deployed: Revision) {
@@ -206,6 +214,7 @@ impl Operation {
         self.compare()
     }
 
+    /// Ends the sync if the commit is deployed already, and otherwise requests its files.
     fn compare(&mut self) -> Request {
         let revision = self.target().revision.clone();
         let version = match self.cluster.version() {
@@ -220,8 +229,9 @@ impl Operation {
             self.receipt.stays_at = self.stays_at();
             return self.end(Outcome::InSync);
         }
+
         let request = self.files_request(revision, self.prefetch_scope());
-        self.ask(OperationStep::ReadingFiles, request)
+        self.request(OperationStep::ReadingFiles, request)
     }
 
     /// Returns whether a sync ends without reading the files and the tree, since the version is equal.
@@ -234,12 +244,9 @@ impl Operation {
     /// Returns the znodes to prefetch. Only operations without the lock prefetch, since an applied plan must be based
     /// on reads under the lock. The scope is empty if the tree is cached or only a subtree is compared.
     pub(super) fn prefetch_scope(&self) -> Scope {
-        let state = self
-            .cluster
-            .state
-            .state()
-            .filter(|_| !self.takes_lock() && self.memory.is_none());
-        let state = state.filter(|state| !state.ignores && self.options.within.is_none());
+        let may_prefetch = !self.takes_lock() && self.memory.is_none() && self.options.within.is_none();
+        let state = self.cluster.state.state();
+        let state = state.filter(|state| may_prefetch && !state.ignores);
         let roots = state.iter().flat_map(|state| state.roots.union(&state.orphans));
         Scope::of_roots(roots.map(String::as_str))
     }
@@ -249,9 +256,9 @@ impl Operation {
         let names = files.iter().map(|file| file.name.clone()).collect();
         let files: Vec<_> = files.into_iter().map(Arc::new).collect();
         let (desired, diagnostics) = layer::read(&files, &self.options.rules);
-        match desired.filter(|_| diagnostics.is_empty()) {
-            Some(desired) => self.files_read(names, desired),
-            None => self.end(Outcome::Invalid(diagnostics)),
+        match desired {
+            Some(desired) if diagnostics.is_empty() => self.files_read(names, desired),
+            _ => self.end(Outcome::Invalid(diagnostics)),
         }
     }
 
@@ -267,6 +274,7 @@ impl Operation {
             self.receipt.warn_once(warning.clone());
         }
         self.files.desired = Some(Arc::new(desired));
+
         if let Some(failure) = self
             .defines_hosts()
             .or_else(|| self.owns_run_time_data())
@@ -285,6 +293,7 @@ impl Operation {
         }
         self.take_cluster(cluster);
         self.receipt.blockers.clear();
+
         if let Some(request) = self.refuse_when_stopped() {
             return request;
         }
@@ -294,6 +303,7 @@ impl Operation {
         if let Some(request) = self.refuse_when_blocked() {
             return request;
         }
+
         self.receipt.stays_at = self.stays_at();
         match self.options.mode {
             Mode::DryRun if self.only_notes() => self.end(Outcome::InSync),
@@ -309,9 +319,10 @@ impl Operation {
             // An edit is numbered in the history, and needs no permission to read it.
             Goal::Edit(_) => Depth::Permitted,
         };
-        self.ask(OperationStep::LockedReading, Request::ReadCluster(depth))
+        self.request(OperationStep::LockedReading, Request::ReadCluster(depth))
     }
 
+    /// Ends the operation if a gate that needs no tree refuses it; a plan only reports the blockers.
     fn refuse_when_blocked(&mut self) -> Option<Request> {
         self.grant_again();
         let mut blockers = self.judge();
@@ -324,6 +335,7 @@ impl Operation {
         if blockers.is_empty() {
             return None;
         }
+
         if self.options.mode == Mode::Plan {
             // A sync at an equal version runs none of these gates.
             if !self.is_already_deployed() || self.changes_branch() {
@@ -331,6 +343,7 @@ impl Operation {
             }
             return None;
         }
+
         let logged = blockers.iter().flat_map(Blocker::logged);
         self.output.events.extend(logged.map(Event::NotConverged));
         self.note_missed(&blockers);
@@ -343,11 +356,11 @@ impl Operation {
     fn grant_again(&mut self) {
         let kept = self.kept_grants();
         self.options.policy.grants = SyncGrants {
-            force: self.asked.force,
-            adopt: self.asked.adopt || kept.adopt,
-            rewind: self.asked.rewind || kept.allow_rewind,
-            prune_roots: self.asked.prune_roots || kept.prune_roots,
-            allow_delete: self.asked.allow_delete.max(kept.allow_delete),
+            force: self.given_grants.force,
+            adopt: self.given_grants.adopt || kept.adopt,
+            rewind: self.given_grants.rewind || kept.allow_rewind,
+            prune_roots: self.given_grants.prune_roots || kept.prune_roots,
+            allow_delete: self.given_grants.allow_delete.max(kept.allow_delete),
         };
     }
 
@@ -365,7 +378,7 @@ impl Operation {
     pub(super) fn prepare(&mut self, now: Timestamp) -> Request {
         match self.absent_nodes(now) {
             (None, None) => self.prepared(),
-            (hosts, state) => self.ask(OperationStep::Preparing, Request::Prepare { hosts, state }),
+            (hosts, state) => self.request(OperationStep::Preparing, Request::Prepare { hosts, state }),
         }
     }
 
@@ -397,7 +410,7 @@ impl Operation {
             let policy = &self.options.policy;
             let state = self.cluster.state.state();
             let changes = policy.grants.adopt && state.is_some_and(|state| state.lock != policy.lock);
-            return self.ask(
+            return self.request(
                 OperationStep::Locking,
                 Request::AcquireLock(wait, changes.then_some(LockStyle::Both)),
             );
@@ -422,6 +435,7 @@ impl Operation {
         if matches!(self.goal, Goal::Edit(_)) {
             return self.observe_for_edit();
         }
+
         if self.attempt.progress.is_some() && !self.marker_stands() {
             return self.fail(
                 Failure::new(
@@ -440,14 +454,18 @@ impl Operation {
                 None => self.prepare(now),
             };
         }
+
+        // Another syncer may have deployed this commit while we waited for the lock.
         let revision = self.target().revision.clone();
         self.receipt.stays_at = self.stays_at();
         let needs_no_note = (self.receipt.stays_at.is_none() || self.is_noted()) && !self.changes_branch();
         if self.is_finished() && needs_no_note && !self.compares_at_equal_version() {
             return self.end(Outcome::InSync);
         }
+
+        // If it has deployed a different commit, the relation that git reported is out of date.
         match self.cluster.deployed() {
-            Some(deployed) if deployed != revision && !self.is_related(&deployed) => self.ask(
+            Some(deployed) if deployed != revision && !self.is_related(&deployed) => self.request(
                 OperationStep::LockedRelating,
                 Request::Relate {
                     deployed,

@@ -53,6 +53,7 @@ impl Operation {
             .collect()
     }
 
+    /// Puts an edit into transactions, which check the data version of `/hosts` but never write it.
     fn assemble_edit(&self, plan: &Arc<Plan>, records: Vec<Op>) -> Result<Commitment, Failure> {
         // Without a marker, another process could run the steps between two batches, so the last one owes them again.
         let tail = [records, Vec::from_iter(self.owing(plan, "end")), self.release()].concat();
@@ -60,6 +61,8 @@ impl Operation {
         if let Some(node) = &self.cluster.hosts_node {
             head.push(Op::Check(self.hosts_path(), node.data_version));
         }
+
+        // ZooKeeper cannot set an ACL in a transaction, so a plan that does needs several steps.
         let whole: Vec<Op> = self
             .confirmation()
             .into_iter()
@@ -79,6 +82,7 @@ impl Operation {
                 1,
             ));
         }
+
         let start = self.owing(plan, "start");
         let around = Vec::from_iter(self.confirmation());
         let roomy = self.batches(plan, &head, &[&around[..], &tail].concat());
@@ -86,9 +90,12 @@ impl Operation {
         let is_crowded = roomy.is_err();
         let batches =
             roomy.or_else(|_| self.batches(plan, &head, &[&around[..], start.as_slice()].concat()))?;
+
         let (Steps { mut changes, calls }, stored) = self.steps_with_store(plan, batches, 0);
         // The lock is released only after the last call.
-        changes.extend((has_calls || is_crowded).then_some(0..0));
+        if has_calls || is_crowded {
+            changes.push(0..0);
+        }
         let transaction = |changes| Transaction {
             head: head.clone(),
             changes,
@@ -96,15 +103,21 @@ impl Operation {
         };
         let mut transactions: Vec<Transaction> = changes.into_iter().map(transaction).collect();
         if let Some(last) = transactions.len().checked_sub(1) {
-            let start = (0, Vec::from_iter(start.filter(|_| last > 0)));
-            for (place, ops) in stored.into_iter().chain([start, (last, tail)]) {
+            let start = if last > 0 {
+                Vec::from_iter(start)
+            } else {
+                Vec::new()
+            };
+            for (place, ops) in stored.into_iter().chain([(0, start), (last, tail)]) {
                 transactions[place].tail.extend(ops);
             }
         }
+
         // Without a state node to chain them, batches go one by one.
         Ok(Commitment::fenced(&self.candidates, plan, transactions, 1).with_acl_calls(calls))
     }
 
+    /// Puts a sync into one transaction if it fits, and otherwise into a marker, batches and a final one.
     fn assemble_sync(
         &self,
         plan: &Arc<Plan>,
@@ -125,6 +138,7 @@ impl Operation {
         if self.only_notes() {
             return Ok(self.note(hosts, state, state_version));
         }
+
         let revision = self.deployed_revision();
         let finished = self.finished_state(state, plan, now);
         let tail: Vec<Op> = [records, self.rollout_ops(), self.release()].concat();
@@ -139,6 +153,8 @@ impl Operation {
         single_head.extend(owing.clone());
         let stored = self.confirmation().into_iter().chain(self.eviction_ops());
         let whole: Vec<Op> = stored.chain(tail.clone()).collect();
+
+        // ZooKeeper cannot set an ACL in a transaction, so a plan that does needs the marker.
         let is_one = self
             .batches(plan, &single_head, &whole)
             .is_ok_and(|batches| batches.len() <= 1);
@@ -148,7 +164,7 @@ impl Operation {
                 && same_version
                 && !cluster.state.is_applying()
                 && !self.has_state_changed(state, &finished)
-                && !self.keeping.is_ahead;
+                && !self.store_changes.is_ahead;
             if same_version {
                 // Only differences are written: a repair leaves /hosts alone.
                 single_head[0] = Op::Check(self.hosts_path(), hosts.data_version);
@@ -161,6 +177,8 @@ impl Operation {
             let transactions = if nothing { Vec::new() } else { vec![transaction] };
             return Ok(Commitment::fenced(&self.candidates, plan, transactions, 1));
         }
+
+        // The marker records the owed steps, so that they survive a crash between two batches.
         let around: Vec<Op> = self.confirmation().into_iter().chain(self.release()).collect();
         let (steps, stored) = self.steps_with_store(plan, self.batches(plan, &batch_head, &around)?, 1);
         let applying = self.applying_state(state, hosts, steps.changes.len(), now);
@@ -168,9 +186,9 @@ impl Operation {
         let mut transactions = self.marked(steps.changes, hosts, state, state_version, states, tail);
         transactions[0].head.extend(owing);
         transactions[0].tail.extend(probe_ops(plan));
-        stored
-            .into_iter()
-            .for_each(|(place, ops)| transactions[place].tail.extend(ops));
+        for (place, ops) in stored {
+            transactions[place].tail.extend(ops);
+        }
         Ok(
             Commitment::fenced(&self.candidates, plan, transactions, BATCHES_IN_FLIGHT_MAX)
                 .with_acl_calls(steps.calls),
@@ -193,6 +211,8 @@ impl Operation {
         let marked = DataVersion(hosts.data_version.0.wrapping_add(1));
         let state_at = |step: usize| DataVersion(state_version.0.wrapping_add(step as i32));
         let steps = batches.len();
+
+        // The marker pauses the hosts, so that none of them deploys from a half-written tree.
         let mut head = Vec::new();
         head.push(self.set_hosts(hosts, Value::Bool(false), hosts.data_version));
         head.push(Op::Set(state_path(), applying.to_bytes(), state_at(0)));
@@ -206,6 +226,8 @@ impl Operation {
             changes: 0..0,
             tail: Vec::new(),
         });
+
+        // Each batch expects the state that its predecessor wrote, so none applies after a rejected one.
         for (index, changes) in batches.into_iter().enumerate() {
             applying.step = index + 1;
             let head = vec![
@@ -218,6 +240,8 @@ impl Operation {
                 tail: Vec::new(),
             });
         }
+
+        // The final transaction sets the version, which lets the hosts deploy.
         let mut head = Vec::new();
         head.push(self.set_hosts(hosts, Value::String(Text::from(revision.as_str())), marked));
         head.push(Op::Set(state_path(), finished.to_bytes(), state_at(steps + 1)));
@@ -258,9 +282,11 @@ impl Operation {
         Ok(batches.into_iter().map(|batch| batch.range).collect())
     }
 
+    /// Returns the state that the last transaction of a sync writes.
     fn finished_state(&self, read: &ClusterState, plan: &Plan, now: Timestamp) -> ClusterState {
         let revision = self.deployed_revision();
         let mut state = read.clone();
+
         // A pruned root whose ephemeral nodes keep it alive is an orphan still.
         let spared = plan.spared.iter().flat_map(|spared| spared.path.prefixes());
         let pruned = LazyCell::new(|| self.possible_orphans());
@@ -272,6 +298,7 @@ impl Operation {
         let kept = kept.map(str::to_owned);
         state.orphans = kept.chain(spared).chain(self.kept_by_overlays(read)).collect();
         state.roots = self.managed_roots(read);
+
         state.repository = Some(self.target().repository.clone());
         self.note_source(&mut state);
         state.generation = state.generation.saturating_add(1);
@@ -288,17 +315,17 @@ impl Operation {
         state.hosts = self.cluster.hosts_path.clone();
         state.grants = KeptGrants::default();
         state.protected = self.protected_from_now_on();
+
         // The same tree keeps its digest in the format that it has, which older releases may still read.
         let digest = self.files.digest.as_ref().map(|digest| {
             let recorded = state.tree_sha256.take().filter(|it| digest.is_recorded_as(it));
             recorded.unwrap_or_else(|| digest.force().to_owned())
         });
-        state.tree_sha256 = self
-            .files
-            .reencrypts
-            .clone()
-            .filter(|_| self.stays_at().is_some())
-            .or(digest);
+        state.tree_sha256 = match &self.files.reencrypts {
+            Some(recorded) if self.stays_at().is_some() => Some(recorded.clone()),
+            _ => digest,
+        };
+
         self.note_access(&mut state);
         state.see(&self.target().revision);
         self.pin(&mut state, now);
@@ -307,6 +334,7 @@ impl Operation {
         state
     }
 
+    /// Returns the state that the marker writes, from which a later sync can finish an interrupted one.
     fn applying_state(
         &self,
         read: &ClusterState,
@@ -317,6 +345,7 @@ impl Operation {
         let revision = &self.target().revision;
         let mut state = read.clone();
         state.generation = state.generation.saturating_add(1);
+
         // A syncer that knows no state may have deployed a commit while batches of an earlier sync were left.
         let names_a_commit = || {
             self.cluster
@@ -330,6 +359,7 @@ impl Operation {
                 String::from_utf8_lossy(&json).into_owned()
             });
         }
+
         state.phase = Phase::Applying;
         state.interrupted = self.interrupted_commits();
         state
@@ -343,12 +373,15 @@ impl Operation {
         state.hosts = self.cluster.hosts_path.clone();
         state.repository = Some(self.target().repository.clone());
         self.note_source(&mut state);
+
         // The new commit's roots are managed from now on: a later commit must recognize them as orphans.
         let newer = self.managed_roots(read);
         let older = state.roots.difference(&newer).cloned().collect::<Vec<_>>();
         state.orphans.extend(older);
         state.orphans.extend(self.kept_by_overlays(read));
         state.roots = newer;
+
+        // The sync that finishes an interrupted one must not need the operator's flags again.
         let grants = self.options.policy.grants;
         state.grants = KeptGrants {
             commit: Some(revision.clone()),
@@ -358,6 +391,7 @@ impl Operation {
             prune_roots: grants.prune_roots,
             allow_reindex: self.reindexed_configsets(),
         };
+
         // The new commit's protections apply at once; protections that it removes last until it is completely applied.
         state.protected.extend(self.protected_from_now_on());
         state.protected.sort();

@@ -28,7 +28,9 @@ impl Operation {
         let new = self.files.desired.clone();
         let new =
             new.filter(|it| self.options.bump == Bump::Tree && !it.encrypted.is_empty() && it.is_decrypted());
-        if let Some((new, deployed)) = new.zip(self.cluster.deployed()) {
+        if let Some(new) = new
+            && let Some(deployed) = self.cluster.deployed()
+        {
             if let Some(unread) = self.first_unread(self.cluster.current()) {
                 return self.read_earlier(unread, Next::ReadHosts);
             }
@@ -40,7 +42,8 @@ impl Operation {
                 .filter(|it| is_same && it.commit == Some(deployed));
             self.files.reencrypts = state.and_then(|state| state.tree_sha256.clone());
         }
-        self.ask(
+
+        self.request(
             OperationStep::ReadingHosts,
             Request::ReadCluster(self.hosts_depth()),
         )
@@ -54,6 +57,7 @@ impl Operation {
         let target = &self.commit.target.as_ref()?.revision;
         let state = self.cluster.state.state()?;
         let deployed = state.commit.clone()?;
+
         // The files may not have been read yet; a commit that was already seen need not be read again.
         let is_same_tree = || match &self.files.digest {
             Some(digest) => state
@@ -65,12 +69,14 @@ impl Operation {
                 }),
             None => state.has_seen(target),
         };
+
         // A version that another client has set is not left there, nor set back.
         let is_there = match self.cluster.version() {
             Ok(ClusterVersion::Paused | ClusterVersion::Stop) => was_there(state, &deployed),
             Ok(version) => version.is(&deployed),
             Err(_) => false,
         };
+
         // The target of an interrupted rollback goes into `/hosts` even if its tree is the same: the cluster is pinned
         // at it.
         let goes_back = self.options.policy.intent == Intent::Rollback || is_pinned_at(state, target);
@@ -87,24 +93,27 @@ impl Operation {
     ) -> ControlFlow<Request, Relation> {
         let is_forward = matches!(relation, Relation::Same | Relation::Forward);
         if let Some(to_deployed) = self.commit.to_deployed.take() {
+            // This is the second answer, which relates the target to the commit that was seen.
             return ControlFlow::Continue(if is_forward {
                 Relation::Forward
             } else {
                 to_deployed
             });
         }
+
         let seen = self
             .cluster
             .current()
             .filter(|it| Some(it) != self.cluster.deployed().as_ref());
-        match seen.filter(|_| !is_forward && self.options.policy.intent != Intent::Rollback) {
-            None => ControlFlow::Continue(relation),
-            Some(deployed) => {
-                self.commit.to_deployed = Some(relation);
-                let target = self.target().revision.clone();
-                ControlFlow::Break(self.ask(step, Request::Relate { deployed, target }))
-            }
+        if let Some(deployed) = seen
+            && !is_forward
+            && self.options.policy.intent != Intent::Rollback
+        {
+            self.commit.to_deployed = Some(relation);
+            let target = self.target().revision.clone();
+            return ControlFlow::Break(self.request(step, Request::Relate { deployed, target }));
         }
+        ControlFlow::Continue(relation)
     }
 
     /// Returns the commit that `/hosts` names when the sync is done.
@@ -170,6 +179,7 @@ impl Operation {
         state.see(&self.target().revision);
         state.protected = self.protected_from_now_on();
         state.ignores |= self.files.desired.iter().any(|it| it.ownership.has_ignores());
+
         let mut transactions = Vec::new();
         if self.has_state_changed(read, &state) {
             state.generation = state.generation.saturating_add(1);

@@ -24,6 +24,7 @@ pub fn unusable(cluster: &ClusterReading) -> Option<Failure> {
     if let Err(fault) = cluster.version() {
         return Some(unusable_hosts(cluster, &fault));
     }
+
     let bytes = cluster.hosts_node.as_ref().map_or(0, |node| node.bytes);
     if bytes > OWN_NODE_BYTES_MAX {
         let message = format!(
@@ -33,6 +34,7 @@ pub fn unusable(cluster: &ClusterReading) -> Option<Failure> {
         let failure = Failure::new(message).with_code(Code::HOSTS_TOO_LONG);
         return Some(failure.with_remedy(Fix::ShrinkHostsData));
     }
+
     match &cluster.state {
         Observed::Unreadable { fault, .. } => Some(
             Failure::new(fault.failed_read())

@@ -160,15 +160,18 @@ impl Heals {
             self.commit = Some(commit.clone());
             self.done.retain(|_, healed| healed.is_contested());
         }
+
+        // The times of heals are offset by `REMEMBERED`, so that those before startup are not negative.
         let now = now + REMEMBERED;
         self.done
             .retain(|_, healed| now.saturating_sub(healed.last) < REMEMBERED);
-        let mut verdict = HealDecision::default();
+
+        let mut decision = HealDecision::default();
         for mark in plan.marks() {
             let due = match self.done.get(&mark.0) {
                 Some(healed) if healed.is_contested() => {
-                    verdict.contested.push(mark.0.clone());
-                    verdict.left.push(mark.0);
+                    decision.contested.push(mark.0.clone());
+                    decision.left.push(mark.0);
                     continue;
                 }
                 Some(healed) if healed.found.is_none_or(|found| found == mark.1) => {
@@ -176,17 +179,18 @@ impl Heals {
                 }
                 _ => now,
             };
+
             if !bounds.permit(&mark.0) {
-                verdict.left.push(mark.0);
+                decision.left.push(mark.0);
             } else if due <= now {
-                verdict.healing.insert(mark);
+                decision.healing.insert(mark);
             } else {
                 let due = due - REMEMBERED;
-                verdict.again_at = Some(verdict.again_at.map_or(due, |at| at.min(due)));
-                verdict.left.push(mark.0);
+                decision.again_at = Some(decision.again_at.map_or(due, |at| at.min(due)));
+                decision.left.push(mark.0);
             }
         }
-        verdict
+        decision
     }
 
     /// Records that these changes were reverted.

@@ -10,7 +10,7 @@ const STEPS: usize = 300;
 struct Trial {
     seed: u64,
     daemon: Reconciler,
-    chance: Jitter,
+    jitter: Jitter,
     schedule: Schedule,
     now: Moment,
     role: Option<Role>,
@@ -27,11 +27,11 @@ struct Trial {
 
 impl Trial {
     fn new(seed: u64) -> Trial {
-        let mut chance = Jitter(seed);
+        let mut jitter = Jitter(seed);
         let schedule = Schedule {
-            syncing: *pick(&mut chance, &[Syncing::Auto, Syncing::Auto, Syncing::Manual]),
+            syncing: *pick(&mut jitter, &[Syncing::Auto, Syncing::Auto, Syncing::Manual]),
             drift: *pick(
-                &mut chance,
+                &mut jitter,
                 &[Drift::Off, Drift::Report, Drift::Heal, Drift::Heal],
             ),
             ..Schedule::default()
@@ -39,7 +39,7 @@ impl Trial {
         Trial {
             seed,
             daemon: Reconciler::new(schedule, seed, Moment::ZERO),
-            chance,
+            jitter,
             schedule,
             now: Moment::ZERO,
             role: None,
@@ -76,10 +76,10 @@ impl Trial {
             let latest = self.now + Duration::from_secs(3);
             assert!(until <= latest, "seed {seed}: an event was forgotten");
         }
-        if self.chance.fraction() < 0.5 {
+        if self.jitter.fraction() < 0.5 {
             self.now = until;
         } else {
-            self.now += (until - self.now).mul_f64(self.chance.fraction());
+            self.now += (until - self.now).mul_f64(self.jitter.fraction());
             self.event();
         }
     }
@@ -87,6 +87,7 @@ impl Trial {
     /// Work takes some time, and anything may happen meanwhile.
     fn work(&mut self, work: Work) {
         self.check(work);
+
         let answers = match self.role {
             Some(Role::Leader) => work.is_poll(),
             _ => work == Work::Forward,
@@ -100,12 +101,14 @@ impl Trial {
         if !matches!(work, Work::Join | Work::CheckChangedZnodes) {
             self.begun.push(self.now);
         }
+
         for _ in 0..2 {
-            self.now += Duration::from_secs(3).mul_f64(self.chance.fraction().powi(3));
-            if self.chance.fraction() < 0.2 {
+            self.now += Duration::from_secs(3).mul_f64(self.jitter.fraction().powi(3));
+            if self.jitter.fraction() < 0.2 {
                 self.event();
             }
         }
+
         let endings = [
             Ending::Succeeded,
             Ending::Succeeded,
@@ -114,9 +117,9 @@ impl Trial {
             Ending::Failed,
             Ending::Aborted,
         ];
-        let ending = *pick(&mut self.chance, &endings);
+        let ending = *pick(&mut self.jitter, &endings);
         if work == Work::Join && ending == Ending::Succeeded {
-            let role = *pick(&mut self.chance, &[Role::Leader, Role::Standby]);
+            let role = *pick(&mut self.jitter, &[Role::Leader, Role::Standby]);
             self.handle_event(Event::Elected(role));
         }
         if work == Work::Forward && ending == Ending::Failed {
@@ -152,17 +155,18 @@ impl Trial {
     }
 
     fn event(&mut self) {
-        let held = |chance: &mut Jitter, now| {
-            let until = now + Duration::from_secs(100).mul_f64(chance.fraction());
-            (chance.fraction() < 0.5).then_some(until)
+        let held = |jitter: &mut Jitter, now| {
+            let until = now + Duration::from_secs(100).mul_f64(jitter.fraction());
+            (jitter.fraction() < 0.5).then_some(until)
         };
         let holds = Holds {
-            hosts: self.chance.fraction() < 0.2,
-            syncing: held(&mut self.chance, self.now),
-            healing: held(&mut self.chance, self.now),
+            hosts: self.jitter.fraction() < 0.2,
+            syncing: held(&mut self.jitter, self.now),
+            healing: held(&mut self.jitter, self.now),
         };
+
         let event = *pick(
-            &mut self.chance,
+            &mut self.jitter,
             &[
                 Event::Hook,
                 Event::Hook,
@@ -178,6 +182,7 @@ impl Trial {
                 Event::Disconnected,
             ],
         );
+
         // Only a session has an election.
         if self.role.is_some() || !matches!(event, Event::Elected(_)) {
             self.handle_event(event);
@@ -203,8 +208,8 @@ impl Trial {
     }
 }
 
-fn pick<'a, T>(chance: &mut Jitter, all: &'a [T]) -> &'a T {
-    let place = (chance.fraction() * all.len() as f64) as usize;
+fn pick<'a, T>(jitter: &mut Jitter, all: &'a [T]) -> &'a T {
+    let place = (jitter.fraction() * all.len() as f64) as usize;
     &all[place.min(all.len() - 1)]
 }
 

@@ -33,7 +33,7 @@ impl DueTime {
     }
 
     /// Makes the task due no later than `at`.
-    pub(super) fn ask(&mut self, at: Moment) {
+    pub(super) fn due_by(&mut self, at: Moment) {
         self.asked = Some(self.asked.map_or(at, |earlier| earlier.min(at)));
     }
 

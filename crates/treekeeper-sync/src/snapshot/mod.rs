@@ -60,6 +60,7 @@ impl Snapshot {
                 .over(if is_decrypted { &[] } else { &content.data })
                 .into();
         }
+
         Snapshot {
             taken,
             by,
@@ -90,6 +91,7 @@ impl Snapshot {
             let Some(top) = self.live.find(path) else {
                 continue;
             };
+
             let mut parent = found.root();
             let names: Vec<&str> = path.names().collect();
             for name in &names[..names.len().saturating_sub(1)] {
@@ -99,6 +101,7 @@ impl Snapshot {
             }
             self.graft(&mut found, parent, top);
         }
+
         for path in nodes {
             let Some(live) = self.live.find(path) else {
                 continue;

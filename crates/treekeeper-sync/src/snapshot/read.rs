@@ -136,6 +136,7 @@ fn json(value: &Value) -> Vec<u8> {
     bytes
 }
 
+/// Parses the hosts and the state of a snapshot.
 fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
     let mut reading = ClusterReading {
         hosts_node: None,
@@ -146,6 +147,7 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
         is_state_gone: false,
         ..ClusterReading::never_synced()
     };
+
     if *top.get("hosts")? != Value::Null {
         let hosts = Fields::new(top.get("hosts")?, "hosts")?;
         let version = (Text::from("version"), hosts.get("version")?.clone());
@@ -162,6 +164,7 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
             });
         }
     }
+
     if *top.get("state")? != Value::Null {
         let state = json(top.get("state")?);
         let roots = json(top.get("roots")?);
@@ -176,6 +179,7 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
     Ok(reading)
 }
 
+/// Builds the tree from a snapshot's znodes, in which parents precede their children.
 fn live(nodes: &[Value]) -> Result<LiveTree, SnapshotError> {
     let mut tree = Tree::new(LiveNode::unread());
     let mut counts = Vec::with_capacity(nodes.len());
@@ -184,19 +188,23 @@ fn live(nodes: &[Value]) -> Result<LiveTree, SnapshotError> {
         let path = node.text("path")?;
         let path = ZnodePath::of_server(&path).ok_or_else(|| node.fault("path", "it is not a znode path"))?;
         node.place = format!("znode {}", printable(path.as_str()));
-        let (Some(parent), Some(name)) = (
-            path.parent().and_then(|parent| tree.find(&parent)),
-            path.names().last(),
-        ) else {
-            return Err(node.fault("path", "its parent is not listed before it"));
-        };
+
+        let no_parent = || node.fault("path", "its parent is not listed before it");
+        let parent = path
+            .parent()
+            .and_then(|parent| tree.find(&parent))
+            .ok_or_else(no_parent)?;
+        let name = path.names().last().ok_or_else(no_parent)?;
         if tree.child(parent, name).is_some() {
             return Err(node.fault("path", "it is listed twice"));
         }
+
         let content = content(&node)?;
         let id = tree.add(parent, name, content);
         counts.push((id, node.number("children")?));
     }
+
+    // The recorded numbers of children reveal znodes that are missing from the file.
     let short = counts
         .iter()
         .find(|(id, count)| usize::try_from(*count) != Ok(tree.children(*id).len()));

@@ -87,20 +87,22 @@ fn lines(
     let mut waiting = vec![(Vec::new(), content)];
     while let Some((names, content)) = waiting.pop() {
         let below = |name| [&names[..], &[name]].concat();
-        let values = match content.text.as_ref().filter(|_| !names.is_empty()) {
-            Some(own) => vec![(key(&names), String::from_utf8_lossy(own))],
-            None => {
+        let values = match &content.text {
+            Some(own) if !names.is_empty() => vec![(key(&names), String::from_utf8_lossy(own))],
+            _ => {
                 let properties = content.properties.iter();
                 properties
                     .map(|(name, value)| (key(&below(name.as_str())), text(value)))
                     .collect()
             }
         };
+
         for (key, value) in values {
             if lines.insert(key.clone(), value.into_owned()).is_some() {
                 return Err(RenderError::Twice(key));
             }
         }
+
         waiting.extend(
             content
                 .children

@@ -47,11 +47,14 @@ fn check_names(name: &str, text: &str) -> Result<(), RenderError> {
         .template_from_named_str(name, text)
         .map_err(|error| unfit(&error))?;
     let instructions = &get_compiled_template(&template).instructions;
+
+    // Names are resolved only at run time, so each is tried in an expression of its own.
     let fails_as = |expression: String, kind| {
         let compiled = environment.compile_expression(&expression);
         let value = compiled.and_then(|it| it.eval(Shown::from(BTreeMap::<String, Shown>::new())));
         value.is_err_and(|error| error.kind() == kind)
     };
+
     for (instruction, index) in (0..).map_while(|index| Some((instructions.get(index)?, index))) {
         let (what, used, is_unknown) = match *instruction {
             Instruction::ApplyFilter(used, ..) => (
@@ -145,18 +148,20 @@ fn shown(value: &Value) -> Shown {
 /// Converts a template error, omitting any detail that may contain a value.
 fn unfit(error: &Error) -> RenderError {
     let kind = error.kind();
-    let detail = error.detail().filter(|_| {
-        matches!(
-            kind,
-            ErrorKind::SyntaxError
-                | ErrorKind::UndefinedError
-                | ErrorKind::UnknownFilter
-                | ErrorKind::UnknownFunction
-                | ErrorKind::UnknownTest
-                | ErrorKind::UnknownMethod
-        )
-    });
-    let detail = detail.map(|detail| format!(": {detail}")).unwrap_or_default();
+    let is_detail_safe = matches!(
+        kind,
+        ErrorKind::SyntaxError
+            | ErrorKind::UndefinedError
+            | ErrorKind::UnknownFilter
+            | ErrorKind::UnknownFunction
+            | ErrorKind::UnknownTest
+            | ErrorKind::UnknownMethod
+    );
+    let detail = match error.detail() {
+        Some(detail) if is_detail_safe => format!(": {detail}"),
+        _ => String::new(),
+    };
+
     let place = match (error.name(), error.line()) {
         (Some(name), Some(line)) => format!("{name}:{line}: "),
         _ => String::new(),

@@ -39,6 +39,7 @@ impl<M: Machine> Agent<M> {
         self.note_waiting(&version);
         self.enter(DEPLOYING, None);
         self.report(client).await?;
+
         match self.tries(client, &version, at, turn).await.or_halt()? {
             Ended::Interrupted => {
                 turn.keeps_role = true;
@@ -71,6 +72,7 @@ impl<M: Machine> Agent<M> {
                     .failed(version, at, self.machine.rules().stops.then_some(why));
             }
         }
+
         self.report(client).await
     }
 
@@ -104,6 +106,7 @@ impl<M: Machine> Agent<M> {
                 Ended::Failed(failed) if left > 0 => failed,
                 ended => return Ok(ended),
             };
+
             let shown = ClusterVersion::from_value(version).short();
             let seconds = pause.as_secs_f32();
             self.warn(format!(
@@ -117,12 +120,13 @@ impl<M: Machine> Agent<M> {
             if self.machine.is_cancelled() {
                 return Ok(Ended::Interrupted);
             }
+
             pause *= 2;
             left -= 1;
         }
     }
 
-    /// Tries once.
+    /// Prepares and runs one attempt to deploy, unless `/hosts` has changed or the turn is lost.
     async fn once(
         &mut self,
         client: &M::Client,
@@ -145,9 +149,11 @@ impl<M: Machine> Agent<M> {
                 None => {}
             }
         };
+
         if !self.keep_turn(client, turn, pause).await? {
             return Ok(Ended::Overtaken);
         }
+
         let ran = self.execute(client, version, work).await;
         Ok(ran.map_or_else(Ended::Failed, |()| Ended::Deployed))
     }

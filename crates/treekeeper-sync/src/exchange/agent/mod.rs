@@ -55,12 +55,14 @@ impl<M: Machine> Agent<M> {
                 Err(Halt::Session(error)) if !M::is_fatal(&error) => error,
                 Err(halt) => return Err(halt),
             };
+
             // The kept subtrees need no ZooKeeper.
             self.machine.end_leftover().await;
             self.repair().await;
             if once {
                 return Err(Halt::Session(error));
             }
+
             self.warn(format!("{error}; retrying in {} s", pause.as_secs()));
             self.machine
                 .note(Note::Status("waiting for ZooKeeper".to_owned()));
@@ -88,11 +90,13 @@ impl<M: Machine> Agent<M> {
                 self.record.state = WAITING;
             }
         }
+
         self.report(client).await?;
         self.machine.note(Note::Ready);
         // After the session is resumed, which would expire while this waits.
         self.machine.end_leftover().await;
         self.enrol(client).await;
+
         let mut may_hold_role = true;
         let mut may_hold_slot = true;
         while !self.machine.is_cancelled() {
@@ -104,6 +108,7 @@ impl<M: Machine> Agent<M> {
                 self.release_leftovers(client).await.or_halt()?;
                 may_hold_slot = false;
             }
+
             match step {
                 AgentStep::Deploy(version) => {
                     may_hold_role = true;
@@ -124,6 +129,7 @@ impl<M: Machine> Agent<M> {
                     if once {
                         return self.end(why);
                     }
+
                     let changed = async {
                         any([change].into_iter().chain(synced).collect()).await;
                     };

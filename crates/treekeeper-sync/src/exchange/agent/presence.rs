@@ -56,7 +56,8 @@ impl<M: Machine> Agent<M> {
     pub(super) async fn await_first_sync(&mut self, client: &M::Client, once: bool) -> Result<(), Halt<M>> {
         let hosts = self.machine.rules().hosts.clone();
         let placeholder = Value::String(INITIAL_VERSION.into());
-        let mut is_said = false;
+        let mut is_logged = false;
+
         while !self.machine.is_cancelled() {
             let (node, change) = watch_hosts(client, &hosts).await.or_halt()?;
             if let Some(node) = &node
@@ -65,6 +66,7 @@ impl<M: Machine> Agent<M> {
             {
                 return Ok(());
             }
+
             if once {
                 if node.is_some() {
                     // Servers that refuse the host's node are the more useful error.
@@ -72,7 +74,8 @@ impl<M: Machine> Agent<M> {
                 }
                 return Err(Halt::NotSynced(hosts));
             }
-            if !std::mem::replace(&mut is_said, true) {
+
+            if !std::mem::replace(&mut is_logged, true) {
                 self.info(format!(
                     "waiting for the first sync: {} has no version yet",
                     printable(hosts.as_str())
@@ -89,28 +92,33 @@ impl<M: Machine> Agent<M> {
     /// to end.
     pub(super) async fn report(&mut self, client: &M::Client) -> Result<(), Halt<M>> {
         let begin = client.now();
-        let patience = client.timeout() * 2;
-        let mut is_said = false;
+        let wait_max = client.timeout() * 2;
+        let mut is_logged = false;
+
         loop {
             match claim_host(client, &self.node, &self.data()).await.or_halt()? {
                 Claim::Ours => return Ok(()),
                 Claim::Replaced(old) => {
                     let version = old.get("version").filter(|version| **version != Value::Null);
-                    let (None, Some(version)) = (self.convergence.own(), version) else {
+                    let Some(version) = version else {
                         return Ok(());
                     };
+                    if self.convergence.own().is_some() {
+                        return Ok(());
+                    }
+
                     // An operator registered the host by hand, with the version that runs there.
                     self.machine.write_version(version).map_err(Halt::RunDirectory)?;
                     self.convergence.deployed(version.clone());
                 }
                 Claim::Taken if self.machine.is_cancelled() => return Err(Halt::Cancelled),
-                Claim::Taken if client.now() - begin >= patience => {
+                Claim::Taken if client.now() - begin >= wait_max => {
                     return Err(Halt::NameTaken(self.node.clone()));
                 }
                 Claim::Taken => {
-                    if !std::mem::replace(&mut is_said, true) {
+                    if !std::mem::replace(&mut is_logged, true) {
                         let node = printable(self.node.as_str());
-                        let limit = patience.as_secs();
+                        let limit = wait_max.as_secs();
                         self.info(format!(
                             "another session holds {node}: waiting up to {limit} s for it to \
                              expire"
@@ -149,6 +157,7 @@ impl<M: Machine> Agent<M> {
     ) -> T {
         let data = self.data();
         let machine = &self.machine;
+
         let returning = async {
             loop {
                 machine.sleep(CLAIM_PAUSE).await;
@@ -168,6 +177,7 @@ impl<M: Machine> Agent<M> {
                 }
             }
         };
+
         first(work(machine), returning).await
     }
 

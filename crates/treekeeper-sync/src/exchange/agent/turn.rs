@@ -109,10 +109,12 @@ impl<M: Machine> Agent<M> {
             before: (self.record.clone(), self.machine.status()),
             ..Turn::default()
         };
+
         let mut fault = turn.read_rollout(client, &named, &host).await.or_halt()?;
         if fault.is_some() || turn.rollout.is_some() || rules.max_parallel.is_some() || rules.lock.is_some() {
             turn.clock = Some(self.wait_in_line(client, version).await?);
         }
+
         let mut reported = String::new();
         loop {
             // A damaged rollout may have named canaries, so no host deploys until it is repaired or deleted.
@@ -121,6 +123,7 @@ impl<M: Machine> Agent<M> {
                 repair = Some(client.watch(ROLLOUT_PATH).await.or_halt()?.1);
                 fault = turn.read_rollout(client, &named, &host).await.or_halt()?;
             }
+
             let mut hold = match &fault {
                 Some(fault) => hold(fault.to_string(), repair, POLL_INTERVAL),
                 None => self.canaries(client, &mut turn).await?,
@@ -128,6 +131,7 @@ impl<M: Machine> Agent<M> {
             if hold.is_none() {
                 hold = self.take(client, &mut turn).await.or_halt()?;
             }
+
             // If something of another version was read, `/hosts` has changed, and that event comes before the answer.
             if (&mut change).now_or_never().is_some() {
                 break;
@@ -139,6 +143,7 @@ impl<M: Machine> Agent<M> {
                 turn.clock = Some(self.wait_in_line(client, version).await?);
                 continue;
             }
+
             if hold.why != reported {
                 self.info(format!("{} waits: {}", named.short(), hold.why));
                 reported = hold.why;
@@ -152,6 +157,8 @@ impl<M: Machine> Agent<M> {
             }
             self.report(client).await?;
         }
+
+        // This version is not deployed now, so give back the locks and slots that were taken for it.
         self.go_back(&turn);
         self.end_turn(client, turn).await.or_halt()?;
         self.report(client).await?;
@@ -199,7 +206,7 @@ impl<M: Machine> Agent<M> {
         for slot in [turn.slot, turn.shared_slot].into_iter().flatten() {
             slot.free(client).await?;
         }
-        let role = turn.role.filter(|_| !turn.keeps_role);
+        let role = if turn.keeps_role { None } else { turn.role };
         for lock in [turn.shared, role].into_iter().flatten() {
             lock.release(client).await?;
         }
@@ -265,6 +272,7 @@ impl<M: Machine> Agent<M> {
                 }
                 RolloutProgress::Canaries(pending) => pending,
             };
+
             if watches.is_empty() {
                 for path in pending
                     .iter()
@@ -277,11 +285,13 @@ impl<M: Machine> Agent<M> {
                 // The canaries may have changed before the watches were set.
                 continue;
             }
+
             // A canary that is gone for good does not hold up hosts that come later.
             let is_gone = |canary: &Canary| canary.since_ms == 0 || !pending.contains(&canary.name);
             if canaries.iter().all(is_gone) && rollout::was_open(rollout, &client.hosts().await.or_halt()?) {
                 break;
             }
+
             self.yield_role(client, &pending).await?;
             return Ok(hold(
                 format!("the canary {} deploys it first", names(&pending)),
@@ -289,6 +299,7 @@ impl<M: Machine> Agent<M> {
                 POLL_INTERVAL,
             ));
         }
+
         // A rollout that was open once stays open: a canary may restart.
         turn.rollout = None;
         Ok(None)
@@ -315,6 +326,7 @@ impl<M: Machine> Agent<M> {
         let holder = self.holder(rules.retry_pause);
         // Time spent waiting must not shorten the slots that are held already.
         turn.renew(client, &holder).await?;
+
         if let (None, Some(role)) = (&turn.role, &rules.role) {
             turn.role = AgentLock::enter_role(client, role, &rules.host, &rules.machine).await?;
             turn.keeps_role = turn.role.as_ref().is_some_and(|lock| lock.is_leftover);
@@ -322,12 +334,14 @@ impl<M: Machine> Agent<M> {
         if let Some(hold) = queued(client, &mut turn.role).await? {
             return Ok(Some(hold));
         }
+
         if let (None, Some(of)) = (&turn.shared, &rules.lock) {
             turn.shared = Some(AgentLock::enter(client, of, &rules.host, &rules.machine).await?);
         }
         if let Some(hold) = queued(client, &mut turn.shared).await? {
             return Ok(Some(hold));
         }
+
         let mut wanted = Vec::new();
         if let (None, Some(of)) = (&turn.shared_slot, &rules.lock) {
             let why = "a host with the same lock may still be deploying".to_owned();
@@ -351,6 +365,8 @@ impl<M: Machine> Agent<M> {
                 }
             }
         }
+
+        // The entry is read again after the watch is set, since it may have changed in between.
         let mut watch = None;
         while let Some((at, left)) = self
             .enter_alone(client, &holder, turn.commit.as_ref(), now_ms)

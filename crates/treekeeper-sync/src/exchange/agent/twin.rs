@@ -53,6 +53,7 @@ impl<M: Machine> Agent<M> {
             twin = other.and_then(|other| Some((other.at, slot::left(other.seconds, since_ms, now_ms)?)));
             twin.is_none().then_some(known)
         };
+
         match remember_host(client, &holder.host, renew).await {
             // Agents need not be allowed to write the roster.
             Err(error) if M::Client::is_refused(&error) => self.warn(format!(

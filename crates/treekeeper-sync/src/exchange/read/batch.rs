@@ -51,9 +51,9 @@ pub struct Batch {
 }
 
 impl Batch {
-    pub(super) fn new(is_one_request: bool) -> Batch {
+    pub(super) fn new() -> Batch {
         Batch {
-            is_one_request,
+            is_one_request: false,
             wants_sizes: false,
             reply_bytes: 0,
             pending: Vec::new(),

@@ -12,8 +12,10 @@ pub struct Expected(Option<ExpectedNode>);
 impl Expected {
     /// Expects exactly this tree.
     pub fn of(tree: &Tree<DesiredNode>) -> Expected {
-        let (tree, node) = (tree.clone(), tree.root());
-        Expected(Some(ExpectedNode { tree, node }))
+        Expected(Some(ExpectedNode {
+            tree: tree.clone(),
+            node: tree.root(),
+        }))
     }
 
     /// Returns the expected node for a znode of `tree`.

@@ -250,14 +250,14 @@ impl TreeReader {
             return None;
         }
 
-        let mut batch = Batch::new(false);
+        let mut batch = Batch::new();
         let mut parent = Parent::default();
         while batch.len() < znodes
             && let Some(pending) = self.next_read(expected)
         {
             if pending.what == ReadKind::Children {
                 self.lists.push(pending);
-            } else if let Err(pending) = self.add(&mut batch, (pending, 0), &mut parent) {
+            } else if let Err(pending) = self.add(&mut batch, pending, 0, &mut parent) {
                 self.pending.push_front(pending);
                 break;
             }
@@ -270,7 +270,7 @@ impl TreeReader {
 
         while let Some(pending) = self.lists.pop() {
             let bytes = pending.bytes.unwrap_or(znode_bytes_max);
-            if let Err(pending) = self.add(&mut batch, (pending, bytes), &mut parent) {
+            if let Err(pending) = self.add(&mut batch, pending, bytes, &mut parent) {
                 self.lists.push(pending);
                 break;
             }
@@ -280,7 +280,7 @@ impl TreeReader {
 
     /// Returns a batch of stats and lists. A few last znodes are read at once instead, which saves a round trip.
     fn fill_unsized(&mut self, in_flight: usize, expected: &Expected) -> Batch {
-        let mut batch = Batch::new(false);
+        let mut batch = Batch::new();
         let mut parent = Parent::default();
         while batch.len() < self.limits.batch_reads_max
             && let Some(pending) = self.next_read(expected)
@@ -289,7 +289,7 @@ impl TreeReader {
                 ReadKind::Children => pending.bytes.unwrap_or(self.limits.znode_bytes_max),
                 ReadKind::Data { .. } | ReadKind::Guess(_) => ANSWER_BYTES,
             };
-            if let Err(pending) = self.add(&mut batch, (pending, bytes), &mut parent) {
+            if let Err(pending) = self.add(&mut batch, pending, bytes, &mut parent) {
                 self.pending.push_front(pending);
                 break;
             }
@@ -304,13 +304,14 @@ impl TreeReader {
     }
 
     fn fill_sized(&mut self) -> Batch {
-        let mut batch = Batch::new(self.method == ReadMethod::Batched);
+        let mut batch = Batch::new();
+        batch.is_one_request = self.method == ReadMethod::Batched;
         let mut parent = Parent::default();
         while batch.len() < self.limits.batch_reads_max
             && let Some(pending) = self.sized.pop_front()
         {
             let bytes = pending.bytes.unwrap_or(self.limits.znode_bytes_max) + ANSWER_BYTES;
-            if let Err(pending) = self.add(&mut batch, (pending, bytes), &mut parent) {
+            if let Err(pending) = self.add(&mut batch, pending, bytes, &mut parent) {
                 self.sized.push_front(pending);
                 break;
             }
@@ -322,7 +323,8 @@ impl TreeReader {
     fn add(
         &self,
         batch: &mut Batch,
-        (pending, bytes): (Pending, usize),
+        pending: Pending,
+        bytes: usize,
         parent: &mut Parent,
     ) -> Result<(), Pending> {
         if !batch.is_empty() && batch.reply_bytes + bytes > BATCH_BYTES_MAX {
@@ -358,6 +360,7 @@ impl TreeReader {
                 reason: format!("{} answers to {} questions", found.len(), batch.len()),
             });
         }
+
         self.in_flight_bytes -= batch.reply_bytes;
         for (place, found) in found.iter().enumerate() {
             if let Answer::Found(Found::Refused(cause)) = found
@@ -366,11 +369,13 @@ impl TreeReader {
                 return Err(Fault::refused("reading", batch.path(place), cause.clone()));
             }
         }
+
         self.window.adjust(found.iter().filter_map(|answer| match answer {
             Answer::Found(Found::Data(data, _)) => Some(data.len()),
             Answer::Found(Found::Absent | Found::Refused(_)) => Some(0),
             _ => None,
         }));
+
         batch.share_data(&mut found);
         for (pending, found) in batch.into_pending().into_iter().zip(found) {
             match found {
@@ -393,6 +398,7 @@ impl TreeReader {
             Found::Data(_, stat) => Some(stat.czxid),
             Found::Children(_) | Found::Absent | Found::Refused(_) => None,
         };
+
         match found {
             Found::Refused(_) => {}
             Found::Absent => {
@@ -412,6 +418,8 @@ impl TreeReader {
             }
             Found::Children(names) => self.list(node, names, expected.as_ref()),
         }
+
+        // After a wrong guess at the names of its children, the parent has to be listed after all.
         if let ReadKind::Guess(guessed) = what
             && self.guesses.answer(guessed, czxid) == GuessState::Wrong
         {
@@ -466,6 +474,7 @@ impl TreeReader {
             names.windows(2).all(|pair| pair[0] < pair[1]),
             "siblings have different names"
         );
+
         // A wrong guess left some children: those that exist stay.
         for guessed in self.tree.children(node).collect::<Vec<_>>() {
             let name = self.tree.name(guessed);
@@ -473,6 +482,7 @@ impl TreeReader {
                 self.tree.detach(guessed);
             }
         }
+
         let parent = self
             .ignored
             .has_ignores()

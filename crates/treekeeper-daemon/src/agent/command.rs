@@ -50,10 +50,11 @@ impl CommandSpec {
 ///
 /// # Errors
 /// A program that can't be started, a non-zero exit code, a signal, a deadline.
-pub fn run(order: &CommandSpec, directory: &Path, cancel: &CancellationToken) -> Result<(), Failed> {
-    let Some((program, arguments)) = order.words.split_first() else {
+pub fn run(spec: &CommandSpec, directory: &Path, cancel: &CancellationToken) -> Result<(), Failed> {
+    let Some((program, arguments)) = spec.words.split_first() else {
         return Ok(());
     };
+
     let unwritable = |error| Failed::new(format!("cannot write {OUTPUT}: {error}"));
     let output = Output::open(directory).map_err(unwritable)?;
     let [out, errors] = output.handles().map_err(unwritable)?;
@@ -62,26 +63,29 @@ pub fn run(order: &CommandSpec, directory: &Path, cancel: &CancellationToken) ->
         .args(arguments)
         .env_clear()
         .envs(inherited(&PASSED))
-        .envs(order.variables.iter().map(|(name, value)| (*name, value)))
+        .envs(spec.variables.iter().map(|(name, value)| (*name, value)))
         .current_dir(directory)
         .stdin(Stdio::piped())
         .stdout(out)
         .stderr(errors);
-    let process = Process::spawn(command, order.input.clone())
+    let process = Process::spawn(command, spec.input.clone())
         .map_err(|error| Failed::new(format!("{program} {}", ProgramError::NotStarted(error))))?;
+
     let started = Instant::now();
-    let ended = process.with_grace(order.grace).wait(|_| {
+    let ended = process.with_grace(spec.grace).wait(|_| {
         output.trim();
-        ProgramError::check_limits(cancel, started, order.timeout)
+        ProgramError::check_limits(cancel, started, spec.timeout)
     });
+
     let is_done = ended.as_ref().is_ok_and(ExitStatus::success);
     let tail = if is_done {
         String::new()
     } else {
-        output.tail(&order.secret_names)
+        output.tail(&spec.secret_names)
     };
     output.compact();
     leftover::forget(directory);
+
     let message = match ended {
         Ok(status) if status.success() => return Ok(()),
         Ok(status) => match (status.code(), status.signal()) {
@@ -90,7 +94,7 @@ pub fn run(order: &CommandSpec, directory: &Path, cancel: &CancellationToken) ->
         },
         Err(why) => format!("{program} {why}"),
     };
-    if order.is_secret && !tail.is_empty() {
+    if spec.is_secret && !tail.is_empty() {
         let log = directory.join(OUTPUT);
         return Err(Failed::new(format!(
             "{message}; its output can quote decrypted data, and is only in {} on the host",
@@ -111,7 +115,7 @@ mod tests {
     /// Runs a script, and returns how it ended and all of its output.
     fn ran(script: &str, timeout: Duration, cancel: &CancellationToken) -> (Result<(), Failed>, String) {
         let place = tempfile::tempdir().unwrap();
-        let order = CommandSpec {
+        let spec = CommandSpec {
             words: ["/bin/sh", "-c", script].map(str::to_owned).to_vec(),
             input: b"{\"version\":1}".to_vec(),
             variables: vec![("TREEKEEPER_VERSION", "1".to_owned())],
@@ -120,7 +124,7 @@ mod tests {
             secret_names: SecretNames::default(),
             is_secret: false,
         };
-        let result = run(&order, place.path(), cancel);
+        let result = run(&spec, place.path(), cancel);
         let output = fs::read_to_string(place.path().join(OUTPUT)).unwrap();
         (result, output)
     }
@@ -198,7 +202,7 @@ mod tests {
     fn endless_output_needs_little_space() {
         let place = tempfile::tempdir().unwrap();
         let script = "head -c 200000000 /dev/zero; echo; echo the end; exit 1";
-        let order = CommandSpec {
+        let spec = CommandSpec {
             words: ["/bin/sh", "-c", script].map(str::to_owned).to_vec(),
             input: Vec::new(),
             variables: Vec::new(),
@@ -207,7 +211,7 @@ mod tests {
             secret_names: SecretNames::default(),
             is_secret: false,
         };
-        let failed = run(&order, place.path(), &CancellationToken::new()).unwrap_err();
+        let failed = run(&spec, place.path(), &CancellationToken::new()).unwrap_err();
         assert!(failed.tail.ends_with("the end"), "{failed:?}");
         let output = fs::metadata(place.path().join(OUTPUT)).unwrap();
         let used = output.blocks() * 512;

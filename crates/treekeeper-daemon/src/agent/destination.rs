@@ -71,6 +71,8 @@ impl Destination {
     pub fn stage(&self, bytes: &[u8], mode: Option<u32>, spare: &Path) -> io::Result<Staged> {
         let old_mode = self.old.as_ref().map(|old| old.mode() & 0o7777);
         let mode = Permissions::from_mode(mode.or(old_mode).unwrap_or(NEW_MODE));
+
+        // A mount point cannot be replaced by a rename, so the new data will be copied into it.
         if self.is_mounted {
             let copy_to = File::options().write(true).open(&self.path)?;
             if old_mode != Some(mode.mode()) {
@@ -83,10 +85,12 @@ impl Destination {
                 copy_to: Some(copy_to),
             });
         }
+
         if let Some(directory) = self.path.parent() {
             DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
         }
         let file = NewFile::write(&self.path, MARK, bytes, 0o600)?;
+
         let new = fs::metadata(file.path())?;
         let owner = |file: &Metadata| (file.uid(), file.gid());
         if let Some(old) = self.old.as_ref().filter(|old| owner(old) != owner(&new)) {
@@ -132,7 +136,10 @@ pub fn writable_directory(path: &Path) -> io::Result<Metadata> {
 
 /// Resolves the symbolic links in a path; unlike with `canonicalize`, the end of the path need not exist.
 fn resolved(path: &Path, links_left: usize) -> io::Result<PathBuf> {
-    let (Some(parent), Some(name)) = (path.parent(), path.file_name()) else {
+    let Some(parent) = path.parent() else {
+        return fs::canonicalize(path);
+    };
+    let Some(name) = path.file_name() else {
         return fs::canonicalize(path);
     };
     let parent = resolved(parent, links_left)?;

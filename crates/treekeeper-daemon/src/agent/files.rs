@@ -81,6 +81,7 @@ pub fn install(
     run: impl Fn(&[String]) -> Result<(), Failed>,
     accepted: impl FnOnce() -> Result<(), Failed>,
 ) -> Result<(), Failed> {
+    // Stage and check every file before the first one is replaced.
     let mut new = Vec::new();
     for Rendered { settings, bytes } in files.iter().filter(|file| file.differs()) {
         let staged = Destination::of(&settings.path).and_then(|to| to.stage(bytes, settings.mode, directory));
@@ -90,6 +91,7 @@ pub fn install(
         new.push((&settings.path, staged));
     }
     accepted()?;
+
     // Record the reloads first, so that a process that is killed in between runs them after its restart.
     let list = directory.join(RELOADS);
     let mut pending = pending(directory);
@@ -99,12 +101,14 @@ pub fn install(
         let noted = noted.and_then(|noted| replace(&list, &noted));
         noted.map_err(|error| cannot_write(&list, &error))?;
     }
+
     for (path, staged) in new {
         staged.take_place().map_err(|error| cannot_write(path, &error))?;
     }
     for words in reloads(files, &pending) {
         run(&words).map_err(|failed| failed.about("a reload failed"))?;
     }
+
     // If the list stays, the next deploy only runs a needless reload.
     let _ = fs::remove_file(list);
     Ok(())

@@ -198,6 +198,7 @@ impl Machine for Agent {
             host,
             reason,
         };
+
         match intervene_on(session, command, &self.settings.host, Timestamp::now()).await {
             Ending::Stopped { .. } => {
                 tracing::warn!(target: NOTE, "raised ALL STOP, so no other host deploys this version");

@@ -68,6 +68,7 @@ pub fn check_without_writing(settings: &AgentSettings) -> Result<(), Problem> {
             );
         }
     }
+
     let mut destinations = BTreeSet::new();
     for file in &settings.files {
         file.format()?;
@@ -118,6 +119,7 @@ pub async fn preview(settings: &AgentSettings, connection: &SessionOptions) -> R
     previewed
 }
 
+/// Works out the agent's next step, with the files and commands that it involves, and writes nothing.
 async fn preview_on(
     session: &Session,
     settings: &AgentSettings,
@@ -125,10 +127,13 @@ async fn preview_on(
 ) -> Result<Preview, Problem> {
     let hosts = connection.hosts.clone().unwrap_or_default();
     let convergence = convergence_in(&settings.run_directory);
+
+    // Start again if a sync changes the tree while it is being read.
     for _ in 0..READS_MAX {
         let (node, _) = watch_hosts(session, hosts.path()).await?;
         let step = convergence.next(node.as_ref());
         let at = node.as_ref().map_or(DataVersion(0), |node| node.data_version);
+
         let mut sources = match step {
             AgentStep::Deploy(_) => Sources::default(),
             _ => Sources::kept(&settings.run_directory),
@@ -145,6 +150,7 @@ async fn preview_on(
                 Err(SourcesError::Session(error)) => return Err(error.into()),
             };
         }
+
         let files = files::rendered(&settings.files, &sources);
         let files = files.map_err(|failed| Problem::error(failed.message))?;
         let mut preview = Preview {
@@ -167,6 +173,7 @@ async fn preview_on(
         preview.add_work(settings, &files);
         return Ok(preview);
     }
+
     Err(Problem::error("the cluster version keeps changing"))
 }
 
@@ -175,13 +182,15 @@ impl Preview {
         let differing: Vec<&Rendered> = files.iter().filter(|file| file.differs()).collect();
         let path = |file: &&Rendered| file.settings.path.to_string_lossy().into_owned();
         self.writes = differing.iter().map(path).collect();
+
         let checks = differing.iter().map(|file| &file.settings.check);
         let changed = differing.iter().map(|file| file.settings.path.clone()).collect();
         let reloads = files::reloads(files, &changed);
-        let deploy = [&settings.deploy, &settings.after]
-            .into_iter()
-            .filter(|_| self.deploys.is_some());
-        let commands = checks.chain(&reloads).chain(deploy);
-        self.commands = commands.filter(|words| !words.is_empty()).cloned().collect();
+        let mut commands: Vec<_> = checks.chain(&reloads).cloned().collect();
+        if self.deploys.is_some() {
+            commands.extend([settings.deploy.clone(), settings.after.clone()]);
+        }
+        commands.retain(|words| !words.is_empty());
+        self.commands = commands;
     }
 }

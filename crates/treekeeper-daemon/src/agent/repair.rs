@@ -57,8 +57,11 @@ impl Agent {
         if !self.settings.files.is_empty() {
             let (state, watch) = session.watch(STATE_PATH).await?;
             // A watch on a znode that may not be read would poll.
-            synced = Some(watch).filter(|_| !matches!(state, Found::Refused(_)));
+            if !matches!(state, Found::Refused(_)) {
+                synced = Some(watch);
+            }
         }
+
         let read = self
             .upkeep
             .sources
@@ -81,9 +84,10 @@ impl Agent {
         if self.upkeep.due <= Instant::now() {
             self.upkeep.due = Instant::now() + PERIOD;
             let failed = self.repair_files(convergence).await.err();
-            self.upkeep.unrepaired = failed
-                .filter(|_| !self.cancel.is_cancelled())
-                .map(|failed| failed.line());
+            self.upkeep.unrepaired = match failed {
+                Some(failed) if !self.cancel.is_cancelled() => Some(failed.line()),
+                _ => None,
+            };
         }
         let error = self.upkeep.unread.clone().or(self.upkeep.unrepaired.clone());
         if self.directory.write_repair_error(error.as_deref())
@@ -102,6 +106,7 @@ impl Agent {
         self.directory.write_repair_error(None);
     }
 
+    /// Rewrites the files that differ from the stored subtrees, and runs the pending reloads.
     async fn repair_files(&self, convergence: &Convergence) -> Result<(), Failed> {
         let files = files::rendered(&self.settings.files, &self.upkeep.sources)?;
         let wrong = files.iter().filter(|file| file.differs());
@@ -111,19 +116,21 @@ impl Agent {
         if wrong.is_empty() && (convergence.is_torn() || files::pending(&directory).is_empty()) {
             return Ok(());
         }
-        let order = self.order(
+
+        let spec = self.order(
             convergence.own().unwrap_or(&Value::Null),
             convergence.own(),
             &self.upkeep.sources,
         );
         let cancel = self.cancel.clone();
         let installed = tokio::task::spawn_blocking(move || {
-            let run = |words: &[String]| command::run(&order.with(words), &directory, &cancel);
+            let run = |words: &[String]| command::run(&spec.with(words), &directory, &cancel);
             files::install(&files, &directory, run, || Ok(()))
         });
         installed
             .await
             .unwrap_or_else(|error| Err(Failed::new(error.to_string())))?;
+
         for name in wrong {
             tracing::info!(target: NOTE, "repaired {name}");
         }

@@ -49,6 +49,7 @@ impl RunDirectory {
     pub fn open(path: &Path) -> Result<RunDirectory, Problem> {
         let made = DirBuilder::new().recursive(true).mode(0o755).create(path);
         made.map_err(|error| FileError::doing("create", path, error))?;
+
         let file = path.join("agent.lock");
         let mut options = File::options();
         let opened = options
@@ -68,11 +69,14 @@ impl RunDirectory {
             }
             Err(TryLockError::Error(error)) => return Err(FileError::doing("lock", &file, error).into()),
         }
+
+        // A second agent reads this process id for its error message.
         let noted = lock
             .set_len(0)
             .and_then(|()| lock.rewind())
             .and_then(|()| writeln!(lock, "{}", std::process::id()));
         noted.map_err(|error| FileError::writing(&file, error))?;
+
         Ok(RunDirectory {
             path: path.to_owned(),
             repair_error: None,
@@ -159,14 +163,14 @@ impl RunDirectory {
     }
 
     /// Restores the earlier contents of the status file, after a deploy that waited and never ran.
-    pub fn restore_status(&self, said: &str) {
+    pub fn restore_status(&self, previous: &str) {
         if !Status::parse(&self.status()).is_ok_and(|now| now.status == WAITING) {
             return;
         }
-        let restored = match said {
+        let restored = match previous {
             "" => fs::remove_file(self.path.join("status")).map_err(|error| error.to_string()),
-            said => self
-                .replace("status", said.as_bytes())
+            previous => self
+                .replace("status", previous.as_bytes())
                 .map_err(|error| error.to_string()),
         };
         if let Err(error) = restored {

@@ -100,34 +100,40 @@ impl Sources {
         if files.is_empty() {
             return Ok((*self != read).then_some(read));
         }
+
         read.generation = generation(session).await?;
         let has_moved = read.generation.is_some() && read.generation != self.generation;
         let wanted: BTreeSet<&ZnodePath> = files.iter().map(|file| &file.from).collect();
         if !has_moved && wanted.iter().copied().eq(self.subtrees.keys()) {
             return Ok(None);
         }
+
         let decrypted = zk::decrypted_below(session, "").await?;
         let mut failed = None;
         for file in files {
             if read.subtrees.contains_key(&file.from) {
                 continue;
             }
-            let known = self.subtrees.get(&file.from).filter(|_| !has_moved);
-            let found = match known {
-                Some(known) => Ok((known.clone(), self.holds_plaintext(&file.from))),
-                None => subtree(session, &file.from, decrypted.as_ref()).await?,
+            let found = match self.subtrees.get(&file.from) {
+                Some(known) if !has_moved => Ok((known.clone(), self.holds_plaintext(&file.from))),
+                _ => subtree(session, &file.from, decrypted.as_ref()).await?,
             };
             match found {
                 Ok((found, is_secret)) => {
                     read.subtrees.insert(file.from.clone(), found);
-                    read.plain.extend((!is_secret).then(|| file.from.clone()));
+                    if !is_secret {
+                        read.plain.insert(file.from.clone());
+                    }
                 }
                 Err(why) => failed = failed.or(Some(file.cannot_render(&why))),
             }
         }
+
+        // This check precedes any failure, which a concurrent sync may have caused.
         if generation(session).await? != read.generation || !is_asked_for(session, hosts, at).await? {
             return Err(SourcesError::Overtaken);
         }
+
         read.generation = read.generation.or(self.generation);
         failed.map_or(Ok(Some(read)), |failed| Err(SourcesError::Failed(failed)))
     }

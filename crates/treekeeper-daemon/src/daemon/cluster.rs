@@ -30,7 +30,7 @@ pub fn cluster_of_thread() -> Option<String> {
 pub(super) struct Running {
     handle: Handle,
     cache: CacheClient,
-    pub(super) audience: watch::Sender<NotifierSettings>,
+    pub(super) notifier: watch::Sender<NotifierSettings>,
     pub(super) cancel: CancellationToken,
     /// Closed when the thread ends.
     pub(super) ended: oneshot::Receiver<()>,
@@ -40,23 +40,25 @@ impl Running {
     /// Starts a cluster, which ends when `cancel` or its own token is cancelled.
     pub(super) fn start(
         name: Option<String>,
-        (settings, audience): (Settings, NotifierSettings),
+        settings: Settings,
+        notifier: NotifierSettings,
         log: &dyn Log,
         cancel: &CancellationToken,
     ) -> Result<Running, Problem> {
         let (cache, borrowers) = CacheClient::new();
         let (daemon, handle, mut notices) = Daemon::new(settings);
-        let (audience, recipients) = watch::channel(audience);
+        let (notifier, recipients) = watch::channel(notifier);
         let own = cancel.child_token();
         let mut print = log.of_cluster();
         let (ending, ended) = oneshot::channel();
         let running = Running {
             handle: handle.clone(),
             cache,
-            audience,
+            notifier,
             cancel: own.clone(),
             ended,
         };
+
         let runtime = tokio::runtime::Handle::current();
         let all = cancel.clone();
         let run = move || {
@@ -79,6 +81,7 @@ impl Running {
             on_panic.disarm();
             let _ = ending.send(());
         };
+
         let spawned = std::thread::Builder::new()
             .name("cluster".to_owned())
             .stack_size(STACK_BYTES)
@@ -88,9 +91,9 @@ impl Running {
     }
 
     /// Replaces the cluster's settings.
-    pub(super) fn configure(&self, (settings, audience): (Settings, NotifierSettings)) {
+    pub(super) fn configure(&self, settings: Settings, notifier: NotifierSettings) {
         self.handle.configure(settings);
-        self.audience.send_replace(audience);
+        self.notifier.send_replace(notifier);
     }
 
     /// Returns the HTTP server's view of the cluster, with a new reader.

@@ -44,32 +44,38 @@ impl<'a> Clusters<'a> {
         configured
             .promoter
             .configure(Arc::clone(&settings.stages), settings.members());
+
         let mut names = Vec::new();
         let mut clusters = Vec::new();
-        for (cluster, parts) in settings.clusters.iter().zip(configured.clusters.drain(..)) {
+        for (cluster, (supervisor, notifier)) in settings.clusters.iter().zip(configured.clusters.drain(..)) {
             let name = settings.has_sections.then(|| cluster.cluster_name());
             match self.running.get(&name) {
-                Some(running) => running.configure(parts),
-                None => drop(self.running.insert(
-                    name.clone(),
-                    Running::start(name.clone(), parts, self.log, &self.cancel)?,
-                )),
+                Some(running) => running.configure(supervisor, notifier),
+                None => {
+                    let running = Running::start(name.clone(), supervisor, notifier, self.log, &self.cancel)?;
+                    self.running.insert(name.clone(), running);
+                }
             }
             clusters.push(self.running[&name].served(cluster));
             names.push(name);
         }
+
         for (_, removed) in self.running.extract_if(.., |name, _| !names.contains(name)) {
             removed.cancel.cancel();
             self.tasks.spawn(async move { removed.ended.await.is_ok() });
         }
+
         let fleet = Arc::new(Fleet {
             clusters,
             sources: configured.sources.clone(),
             promoter: Arc::clone(&configured.promoter),
             git: self.git.clone(),
         });
+
+        // End the previous fleet's task, which then closes its readers.
         std::mem::replace(&mut self.replaced, self.cancel.child_token()).cancel();
         while self.tasks.try_join_next().is_some() {}
+
         let own = Arc::clone(&fleet);
         let replaced = self.replaced.clone();
         self.tasks.spawn(async move {

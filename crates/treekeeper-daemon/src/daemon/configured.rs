@@ -53,6 +53,7 @@ impl LoadedConfiguration {
         LoadedConfiguration::read_for(configuration, Arc::new(Promoter::new(Timestamp::now())))
     }
 
+    /// Builds the clusters, git sources and server settings of a configuration, and reads its credentials.
     pub(super) fn read_for(
         configuration: Configuration,
         promoter: Arc<Promoter>,
@@ -61,8 +62,10 @@ impl LoadedConfiguration {
         let serve = fleet.shared.serve()?;
         let repositories = fleet.repositories()?;
         let sources = sources(fleet, &repositories)?;
-        let peer = |it: &settings::Settings| Some((it.cluster_name(), connection(it).ok()?));
+
+        let peer = |cluster: &settings::Settings| Some((cluster.cluster_name(), connection(cluster).ok()?));
         let peers: Peers = Arc::new(fleet.clusters.iter().filter_map(peer).collect());
+
         let cluster = |(settings, repository): (&settings::Settings, &Repository)| {
             let membership = Membership {
                 name: settings.cluster_name(),
@@ -87,6 +90,7 @@ impl LoadedConfiguration {
             .zip(&repositories)
             .map(cluster)
             .collect::<Result<_, _>>()?;
+
         let hooks = hooks(fleet)?;
         let tokens = serve.tokens()?;
         Ok(LoadedConfiguration {
@@ -108,18 +112,18 @@ type Sources<'a> = BTreeMap<(&'a std::path::Path, Option<&'a str>), (Arc<Source>
 
 /// Returns a source for each branch, which polls at the shortest interval of its clusters.
 fn sources<'a>(fleet: &FleetSettings, repositories: &'a [Repository]) -> Result<Sources<'a>, Problem> {
+    if !fleet.has_sections {
+        return Ok(Sources::new());
+    }
+
     let mut polls = Vec::new();
-    for (settings, repository) in fleet
-        .clusters
-        .iter()
-        .zip(repositories)
-        .filter(|_| fleet.has_sections)
-    {
+    for (settings, repository) in fleet.clusters.iter().zip(repositories) {
         let serve = settings
             .serve()
             .map_err(|problem| fleet.of_cluster(settings, problem))?;
         polls.push((serve.schedule.poll, repository));
     }
+
     polls.sort_by_key(|(poll, _)| *poll);
     let mut sources = Sources::new();
     for (poll, repository) in polls {
@@ -130,6 +134,7 @@ fn sources<'a>(fleet: &FleetSettings, repositories: &'a [Repository]) -> Result<
     Ok(sources)
 }
 
+/// Returns the settings for the supervisor and the notifier of one cluster.
 fn cluster(
     settings: &settings::Settings,
     repository: Repository,
@@ -139,6 +144,8 @@ fn cluster(
 ) -> Result<(Settings, NotifierSettings), Problem> {
     let schedule = settings.serve()?.schedule;
     let connection = connection(settings)?;
+
+    // Commands in notifications need these options to reach this daemon and this cluster.
     let mut invocation = Invocation::default();
     invocation.add(Scope::Server, "--server", settings.serve()?.url);
     invocation.add(
@@ -146,12 +153,13 @@ fn cluster(
         "--cluster",
         membership.source.as_ref().map(|_| &membership.name),
     );
-    let audience = NotifierSettings {
+    let notifier = NotifierSettings {
         invocation,
         connection: connection.clone(),
         cluster: settings.cluster_name(),
         recipients: settings.recipients(&repository)?,
     };
+
     let mut syncer = settings.syncer(connection, None, actor())?;
     syncer.policy.for_daemon(schedule.drift, on_drift);
     let repository = match membership.source {
@@ -166,7 +174,7 @@ fn cluster(
             health: settings.health()?,
             membership: Some((membership, peers)),
         },
-        audience,
+        notifier,
     ))
 }
 

@@ -13,7 +13,7 @@ use crate::supervisor::{Fleet, Snapshot};
 /// one.
 pub(super) async fn report(mut server_config: watch::Receiver<ServerConfig>) {
     let mut is_ready = false;
-    let mut said = String::new();
+    let mut last_status = String::new();
     let mut beat = None;
     loop {
         let fleet = Arc::clone(&server_config.borrow_and_update().fleet);
@@ -22,6 +22,8 @@ pub(super) async fn report(mut server_config: watch::Receiver<ServerConfig>) {
             .iter()
             .map(|cluster| cluster.handle.published())
             .collect();
+
+        // A reload can change the set of clusters, so the outer loop then subscribes again.
         while !server_config.has_changed().unwrap_or(false) {
             if !is_ready
                 && published
@@ -31,15 +33,18 @@ pub(super) async fn report(mut server_config: watch::Receiver<ServerConfig>) {
                 is_ready = true;
                 service_manager::ready();
             }
+
             let sentence = sentence(&fleet, &published);
-            if sentence != said {
+            if sentence != last_status {
                 service_manager::status(&sentence);
-                said = sentence;
+                last_status = sentence;
             }
+
             let oldest = published.iter().map(|it| it.borrow().beat()).min();
             if std::mem::replace(&mut beat, oldest) != oldest {
                 service_manager::alive();
             }
+
             let news = select_all(published.iter_mut().map(|it| Box::pin(changed(it))));
             tokio::select! {
                 _ = news => {}

@@ -80,10 +80,11 @@ pub async fn run(
         hooks: configured.hooks.rules(),
         server_config,
     };
+
     let server = Server::new(configured.hooks, address, received.clone());
     let following = async {
         tokio::join!(
-            reloader.run((reloads, files), read, log),
+            reloader.run(reloads, files, read, log),
             promoter.run(&Tokio),
             manager::report(received)
         );
@@ -92,6 +93,7 @@ pub async fn run(
         server::serve(listener, server, cancel),
         cancel.run_until_cancelled(following)
     );
+
     service_manager::stopping();
     if reloader.clusters.end().await {
         Ok(())

@@ -76,7 +76,8 @@ impl Reloader<'_> {
     /// Calls `read` at each SIGHUP, and reads the files with credentials when they change; it never returns.
     pub(super) async fn run(
         &mut self,
-        (mut signals, mut files): (Signal, ChangedFiles),
+        mut signals: Signal,
+        mut files: ChangedFiles,
         read: impl Fn() -> Result<Configuration, Problem>,
         log: &dyn Log,
     ) {
@@ -96,6 +97,7 @@ impl Reloader<'_> {
                          remains in effect.")
                 }
             };
+
             let text = if result.is_ok() { done } else { failed };
             log.reloaded(result.as_ref().err(), text);
             self.server_config
@@ -137,6 +139,7 @@ impl Reloader<'_> {
         let fleet = &self.configuration.fleet;
         let serve = fleet.shared.serve()?;
         let server_config = &self.server_config;
+
         let oidc = fleet
             .shared
             .oidc()
@@ -149,14 +152,16 @@ impl Reloader<'_> {
             configured::certificate(&serve).map(|tls| server_config.send_modify(|it| it.tls = tls)),
             configured::hooks(fleet).map(|hooks| self.hooks.replace(&hooks)),
         ];
+
         let mut must_reconnect = false;
         for (settings, running) in fleet.clusters.iter().zip(self.clusters.all()) {
             let connection = configured::connection(settings);
             let compared =
-                connection.map(|new| must_reconnect |= running.audience.borrow().connection != new);
-            let both = [renew_recipients(settings, &running.audience), compared];
+                connection.map(|new| must_reconnect |= running.notifier.borrow().connection != new);
+            let both = [renew_recipients(settings, &running.notifier), compared];
             renewed.extend(both.map(|result| result.map_err(|problem| fleet.of_cluster(settings, problem))));
         }
+
         // With the old principals, it would enforce the ACLs of a host that was removed.
         if must_reconnect || principals(&self.configuration) != self.principals {
             renewed.push(self.take(self.configuration.clone()));
@@ -165,12 +170,12 @@ impl Reloader<'_> {
     }
 }
 
-fn renew_recipients(settings: &Settings, audience: &watch::Sender<NotifierSettings>) -> Result<(), Problem> {
+fn renew_recipients(settings: &Settings, notifier: &watch::Sender<NotifierSettings>) -> Result<(), Problem> {
     let new = settings.recipients(&settings.repository()?)?;
     // Replacing the recipients ends their pauses, so do it only if a secret has changed.
     let secrets = |all: &[Recipient]| all.iter().map(|it| it.way.secret()).collect::<Vec<_>>();
-    if secrets(&audience.borrow().recipients) != secrets(&new) {
-        audience.send_modify(|audience| audience.recipients = new);
+    if secrets(&notifier.borrow().recipients) != secrets(&new) {
+        notifier.send_modify(|notifier| notifier.recipients = new);
     }
     Ok(())
 }

@@ -34,6 +34,7 @@ pub(super) fn call(forge: &Forge, status: &CommitStatus, cluster: &str) -> Call 
         ForgeKey::Gitea | ForgeKey::Forgejo => format!("/api/v1/repos/{repository}/statuses/{commit}"),
         ForgeKey::Bitbucket => format!("/2.0/repositories/{repository}/commit/{commit}/statuses/build"),
     };
+
     let mut headers = HeaderMap::new();
     headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
     headers.insert(ACCEPT, HeaderValue::from_static("application/json"));
@@ -46,6 +47,7 @@ pub(super) fn call(forge: &Forge, status: &CommitStatus, cluster: &str) -> Call 
         value.set_sensitive(true);
         headers.insert(name, value);
     }
+
     Call {
         method: Method::POST,
         address: forge.address.below(&path),
@@ -54,6 +56,7 @@ pub(super) fn call(forge: &Forge, status: &CommitStatus, cluster: &str) -> Call 
     }
 }
 
+/// Returns a commit status as the JSON that the forge expects.
 fn body(forge: &Forge, status: &CommitStatus, cluster: &str) -> Value {
     let context: String = replace_wide_characters(&format!("treekeeper/{cluster}"))
         .chars()
@@ -61,6 +64,7 @@ fn body(forge: &Forge, status: &CommitStatus, cluster: &str) -> Value {
         .collect();
     let state = state(forge.kind, status);
     let text = replace_wide_characters(&status.text);
+
     let mut body = match forge.kind {
         ForgeKey::GitLab => json!({"state": state, "name": context, "description": text}),
         ForgeKey::Bitbucket => {
@@ -70,6 +74,7 @@ fn body(forge: &Forge, status: &CommitStatus, cluster: &str) -> Value {
             json!({"state": state, "context": context, "description": text})
         }
     };
+
     let (field, link) = match forge.kind {
         // Bitbucket rejects a status without a URL.
         ForgeKey::Bitbucket => {
@@ -86,6 +91,7 @@ fn body(forge: &Forge, status: &CommitStatus, cluster: &str) -> Value {
     if let Some(link) = link {
         body[field] = Value::String(link);
     }
+
     // Without the branch, GitLab chooses any branch that has the commit.
     if let (ForgeKey::GitLab, Some(branch)) = (forge.kind, forge.git.followed_branch()) {
         body["ref"] = Value::String(branch);

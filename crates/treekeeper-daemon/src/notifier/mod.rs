@@ -52,14 +52,14 @@ pub struct NotifierSettings {
 /// Sends notifications until `cancel` is cancelled. Messages in flight when the settings change are sent again.
 pub async fn notify(
     handle: &Handle,
-    mut audience: watch::Receiver<NotifierSettings>,
+    mut settings: watch::Receiver<NotifierSettings>,
     cancel: &CancellationToken,
 ) {
     while !cancel.is_cancelled() {
-        let notifier = Notifier::new(handle.clone(), audience.borrow_and_update().clone());
+        let notifier = Notifier::new(handle.clone(), settings.borrow_and_update().clone());
         let replaced = cancel.child_token();
         let wait_for_another = async {
-            if let Some(Err(_)) = cancel.run_until_cancelled(audience.changed()).await {
+            if let Some(Err(_)) = cancel.run_until_cancelled(settings.changed()).await {
                 cancel.cancelled().await;
             }
             replaced.cancel();
@@ -75,7 +75,7 @@ struct Notifier {
     /// The cluster's name.
     cluster: String,
     invocation: Invocation,
-    lines: Vec<RecipientState>,
+    recipients: Vec<RecipientState>,
     client: Client,
     started: Instant,
     store: Option<Store>,
@@ -98,14 +98,14 @@ struct RecipientState {
 type Delivery = (usize, Message, SendResult);
 
 impl Notifier {
-    fn new(handle: Handle, audience: NotifierSettings) -> Notifier {
+    fn new(handle: Handle, settings: NotifierSettings) -> Notifier {
         let NotifierSettings {
             connection,
             cluster,
             recipients,
             invocation,
-        } = audience;
-        let line = |recipient| RecipientState {
+        } = settings;
+        let state = |recipient| RecipientState {
             recipient,
             attempts: DeliveryAttempts::default(),
             is_busy: false,
@@ -116,7 +116,7 @@ impl Notifier {
             connection,
             cluster,
             invocation,
-            lines: recipients.into_iter().map(line).collect(),
+            recipients: recipients.into_iter().map(state).collect(),
             client: Client::new(Authorities::System, ANSWER_MAX),
             started: Instant::now(),
             store: None,
@@ -127,33 +127,36 @@ impl Notifier {
 
     /// Sends notifications until `cancel` is cancelled. The next leader resends the messages that were in flight.
     async fn run(mut self, cancel: &CancellationToken) {
-        if self.lines.is_empty() {
+        if self.recipients.is_empty() {
             return;
         }
+
         let mut published = self.handle.published();
         let mut sending: JoinSet<Delivery> = JoinSet::new();
         loop {
             tokio::select! {
                 () = cancel.cancelled() => break,
                 Some(delivery) = sending.join_next() => match delivery {
-                    Ok(delivery) => self.delivered(delivery),
+                    Ok((index, message, sent)) => self.delivered(index, message, sent),
                     // Only a panic can end a delivery without an answer: it is not tried again.
                     Err(_) => tracing::warn!(target: NOTE, "a notification was interrupted"),
                 },
                 changed = published.changed() => if changed.is_err() { break },
                 () = tokio::time::sleep(self.pause()) => {}
             }
+
             let snapshot = published.borrow_and_update().clone();
-            let looked = tokio::select! {
-                looked = self.look(&snapshot) => looked,
+            let updated = tokio::select! {
+                updated = self.update_outbox(&snapshot) => updated,
                 () = cancel.cancelled() => break,
             };
-            if let Err(error) = looked {
+            if let Err(error) = updated {
                 tracing::debug!("cannot access the notification queue: {error}");
                 self.store_at = self.started.elapsed() + STORE_PAUSE;
             }
             self.send(&mut sending);
         }
+
         if let Some(store) = self.store.take() {
             store.close().await;
         }
@@ -162,13 +165,13 @@ impl Notifier {
     /// Returns the time until the next delivery or outbox access is due.
     fn pause(&self) -> Duration {
         let now = self.started.elapsed();
-        let idle = self.lines.iter().filter(|line| !line.is_busy);
-        let due = idle.flat_map(|line| {
+        let idle = self.recipients.iter().filter(|state| !state.is_busy);
+        let due = idle.flat_map(|state| {
             let waiting = self
                 .store
                 .iter()
-                .flat_map(|store| store.outbox().waiting(&line.recipient.sink.name));
-            waiting.map(|message| line.attempts.due_at(&message.id))
+                .flat_map(|store| store.outbox().waiting(&state.recipient.sink.name));
+            waiting.map(|message| state.attempts.due_at(&message.id))
         });
         let due = due
             .filter(|at| *at > now)
@@ -177,13 +180,14 @@ impl Notifier {
     }
 
     /// Updates the outbox with the answered messages and the new events.
-    async fn look(&mut self, snapshot: &Snapshot) -> Result<(), ZkError> {
+    async fn update_outbox(&mut self, snapshot: &Snapshot) -> Result<(), ZkError> {
         if !snapshot.is_leader {
             if let Some(store) = self.store.take() {
                 store.close().await;
             }
             return Ok(());
         }
+
         let is_early = self.started.elapsed() < self.store_at;
         if self.store.is_none() && (is_early || snapshot.outage.is_some()) {
             return Ok(());
@@ -192,8 +196,9 @@ impl Notifier {
             Some(store) => store,
             None => Store::open(&self.connection).await?,
         };
-        let open = self.lines.iter().filter(|line| line.attempts.is_open());
-        let sinks: Vec<Sink> = open.map(|line| line.recipient.sink.clone()).collect();
+
+        let open = self.recipients.iter().filter(|state| state.attempts.is_open());
+        let sinks: Vec<Sink> = open.map(|state| state.recipient.sink.clone()).collect();
         let names: Vec<&str> = sinks.iter().map(|sink| sink.name.as_str()).collect();
         let now = Timestamp::now();
         let nonce = uuid::Uuid::new_v4().simple().to_string();
@@ -213,6 +218,7 @@ impl Notifier {
             };
         });
         changed.await?;
+
         self.store = Some(store);
         self.answered.clear();
         if lost > 0 {
@@ -226,18 +232,26 @@ impl Notifier {
         let Some(store) = &self.store else {
             return;
         };
+
         let now = self.started.elapsed();
-        for (place, line) in self.lines.iter_mut().enumerate() {
-            let waiting = || store.outbox().waiting(&line.recipient.sink.name);
-            line.attempts
+        for (index, state) in self.recipients.iter_mut().enumerate() {
+            let waiting = || store.outbox().waiting(&state.recipient.sink.name);
+            state
+                .attempts
                 .retain(|id| waiting().any(|message| message.id == id));
-            let next = waiting().find(|message| line.attempts.due_at(&message.id) <= now);
-            let Some(message) = next.filter(|_| line.attempts.is_open() && !line.is_busy).cloned() else {
+            if !state.attempts.is_open() || state.is_busy {
+                continue;
+            }
+            let next = waiting().find(|message| state.attempts.due_at(&message.id) <= now);
+            let Some(message) = next.cloned() else {
                 continue;
             };
-            line.is_busy = true;
-            if let (Channel::Forge(forge), Some(last), Content::Status(next)) =
-                (&line.recipient.way, &line.status, &message.content)
+            state.is_busy = true;
+
+            // The forge would refuse this change of status, so it counts as delivered and the last status stays.
+            if let Channel::Forge(forge) = &state.recipient.way
+                && let Some(last) = &state.status
+                && let Content::Status(next) = &message.content
                 && forge::is_stuck(forge.kind, last, next)
             {
                 let message = Message {
@@ -245,10 +259,11 @@ impl Notifier {
                     ..message
                 };
                 sending
-                    .spawn(async move { (place, message, SendResult::new(DeliveryOutcome::Delivered, "")) });
+                    .spawn(async move { (index, message, SendResult::new(DeliveryOutcome::Delivered, "")) });
                 continue;
             }
-            let way = line.recipient.way.clone();
+
+            let channel = state.recipient.way.clone();
             let cluster = self.cluster.clone();
             let client = self.client.clone();
             let mut message = message;
@@ -256,24 +271,27 @@ impl Notifier {
                 news.text = self.invocation.text(&news.text).into_owned();
             }
             sending.spawn(async move {
-                let sent = send::send(&way, &message, &cluster, &client).await;
-                (place, message, sent)
+                let sent = send::send(&channel, &message, &cluster, &client).await;
+                (index, message, sent)
             });
         }
     }
 
-    fn delivered(&mut self, (place, Message { id, content, .. }, sent): Delivery) {
+    /// Records the result of a delivery attempt in the retry schedule, the log and the metrics.
+    fn delivered(&mut self, index: usize, message: Message, sent: SendResult) {
+        let Message { id, content, .. } = message;
         let now = self.started.elapsed();
-        let chance = self.chance();
-        let Some(line) = self.lines.get_mut(place) else {
+        let jitter = self.jitter();
+        let Some(state) = self.recipients.get_mut(index) else {
             return;
         };
-        line.is_busy = false;
-        let answer = line.attempts.answered(&id, sent.answer, sent.asked, now, chance);
+        state.is_busy = false;
+        let answer = state.attempts.answered(&id, sent.answer, sent.asked, now, jitter);
         if let (DeliveryOutcome::Delivered, Content::Status(status)) = (answer, content) {
-            line.status = Some(status);
+            state.status = Some(status);
         }
-        let name = &line.recipient.sink.name;
+
+        let name = &state.recipient.sink.name;
         let why = &sent.why;
         let outcome = match answer {
             DeliveryOutcome::Delivered => "delivered",
@@ -291,13 +309,15 @@ impl Notifier {
                 "disabled"
             }
             DeliveryOutcome::TemporaryFailure | DeliveryOutcome::SinkUnavailable => {
-                if line.attempts.has_begun_to_fail(&id) {
+                if state.attempts.has_begun_to_fail(&id) {
                     tracing::warn!(target: NOTE, "cannot notify {name} yet: {why}");
                 }
                 "retried"
             }
         };
         self.handle.measures().notified(name, outcome);
+
+        // The next update of the outbox removes the messages that need no retry.
         if matches!(
             answer,
             DeliveryOutcome::Delivered | DeliveryOutcome::PermanentFailure
@@ -307,7 +327,7 @@ impl Notifier {
     }
 
     /// Returns a random number from 0 to 1.
-    fn chance(&self) -> f64 {
+    fn jitter(&self) -> f64 {
         f64::from(self.started.elapsed().subsec_micros() % 1_000) / 1_000.0
     }
 }

@@ -18,8 +18,8 @@ use crate::http::{Address, Call, Client};
 use crate::program::{Output, Program};
 
 /// Sends a message from `cluster`.
-pub(super) async fn send(way: &Channel, message: &Message, cluster: &str, client: &Client) -> SendResult {
-    let (call, forge) = match (way, &message.content) {
+pub(super) async fn send(channel: &Channel, message: &Message, cluster: &str, client: &Client) -> SendResult {
+    let (call, forge) = match (channel, &message.content) {
         (Channel::Command(words), Content::News(news)) => {
             return run_command(words, &json(message, news, cluster)).await;
         }
@@ -37,6 +37,7 @@ pub(super) async fn send(way: &Channel, message: &Message, cluster: &str, client
         // The message is from a configuration in which this name belonged to another recipient.
         _ => return SendResult::new(DeliveryOutcome::PermanentFailure, "it was for another recipient"),
     };
+
     let origin = call.address.to_string();
     match client.send(call).await {
         Ok(reply) => {
@@ -51,6 +52,7 @@ pub(super) async fn send(way: &Channel, message: &Message, cluster: &str, client
                 (400 | 409 | 413 | 415 | 422, None) => (DeliveryOutcome::TemporaryFailure, Duration::ZERO),
                 (_, None) => (DeliveryOutcome::SinkUnavailable, Duration::ZERO),
             };
+
             let about = match &message.content {
                 Content::Status(status) => format!(" for {:.12}", status.commit),
                 Content::News(_) => String::new(),

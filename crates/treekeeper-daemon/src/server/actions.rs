@@ -62,6 +62,8 @@ pub(super) async fn take(
         Ok(request) => request,
         Err(problem) => return answer::problem(&problem),
     };
+
+    // The route has checked the role for this kind of action, but its options can require a higher one.
     if let Err(denial) = judge(
         caller.holder.as_ref(),
         request.action.role(),
@@ -69,6 +71,7 @@ pub(super) async fn take(
     ) {
         return answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None);
     }
+
     let submitted = match UnresolvedCommitRequest::of(&request.action) {
         Some(requested) => context.grant(caller, requested, &request).await,
         None => Ok(context.handle.submit(request).await),

@@ -71,7 +71,7 @@ pub(super) fn problem_of_action(problem: &Problem, entry: &AuditEntry) -> Respon
         action: ActionReport<'a>,
     }
     let reply = &problem.reply();
-    said(
+    with_details(
         json(
             status_of(problem),
             &NotDone {
@@ -84,10 +84,10 @@ pub(super) fn problem_of_action(problem: &Problem, entry: &AuditEntry) -> Respon
 }
 
 fn refused(status: StatusCode, reply: &Reply<Messages>) -> Response {
-    said(json(status, reply), reply)
+    with_details(json(status, reply), reply)
 }
 
-fn said(mut response: Response, reply: &Reply<Messages>) -> Response {
+fn with_details(mut response: Response, reply: &Reply<Messages>) -> Response {
     response.extensions_mut().insert(RefusalDetails {
         reasons: reply.body.reasons.clone(),
         hints: reply.body.hints.clone(),

@@ -42,7 +42,7 @@ pub(super) async fn hosts(
     Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
 ) -> Response {
-    ask_in(&context, ClusterQuery::Hosts, form).await
+    respond_in(&context, ClusterQuery::Hosts, form).await
 }
 
 /// Returns the holder and the waiters of the lock.
@@ -50,7 +50,7 @@ pub(super) async fn lock(
     Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
 ) -> Response {
-    ask_in(&context, ClusterQuery::Lock, form).await
+    respond_in(&context, ClusterQuery::Lock, form).await
 }
 
 /// A read-only command.
@@ -68,14 +68,15 @@ pub(super) async fn output(
     Extension(caller): Extension<Caller>,
     command: ParsedQuery<Command>,
 ) -> Response {
-    let parsed = command.ok().and_then(|it| {
-        serde_json::from_str(&it.query)
-            .ok()
-            .zip(serde_json::from_str(&it.view).ok())
+    let parsed = command.ok().and_then(|command| {
+        let query: ClusterQuery = serde_json::from_str(&command.query).ok()?;
+        let view: View = serde_json::from_str(&command.view).ok()?;
+        Some((query, view))
     });
-    let Some((query, view)): Option<(ClusterQuery, View)> = parsed else {
+    let Some((query, view)) = parsed else {
         return bad_request("this daemon does not know the command or one of its options");
     };
+
     let role = if query.checks_on_server() {
         Role::Operator
     } else {
@@ -88,6 +89,7 @@ pub(super) async fn output(
     ) {
         return answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None);
     }
+
     let found = match query {
         ClusterQuery::Action(id) => context
             .action(&id)
@@ -95,6 +97,8 @@ pub(super) async fn output(
             .map(|entry| Arc::new(Answer::Action(Box::new(entry)))),
         query => context.reader().read(query).await,
     };
+
+    // JSON that is too large is rendered again with shorter lists; other formats get one attempt.
     let printed = found.and_then(|found| {
         let mut limits = [usize::MAX]
             .into_iter()
@@ -110,6 +114,7 @@ pub(super) async fn output(
         })?;
         Ok(Printed::new(text, &found.output(view)))
     });
+
     answer::json(
         StatusCode::OK,
         &printed.unwrap_or_else(|problem| Printed::of_problem(&problem, view)),
@@ -118,7 +123,7 @@ pub(super) async fn output(
 
 /// Returns the audit log.
 pub(super) async fn audit(Extension(context): Extension<Arc<RequestContext>>) -> Response {
-    ask(&context, ClusterQuery::Audit).await
+    respond(&context, ClusterQuery::Audit).await
 }
 
 /// Returns an action, with its outcome once it has one.
@@ -179,12 +184,14 @@ pub(super) async fn plan(
             "`back_to` must be a commit, `restore` a backup number, and `text` true or false",
         );
     };
+
     let Some(number) = planned.restore else {
         let query = planned
             .back_to
             .map_or(ClusterQuery::plan(planned.revision), ClusterQuery::rollback);
-        return ask_with(&context, query, planned.text).await;
+        return respond_with(&context, query, planned.text).await;
     };
+
     // `Query` cannot parse repeated parameters.
     let fields = fields(&query.unwrap_or_default()).into_iter();
     planned
@@ -192,7 +199,7 @@ pub(super) async fn plan(
         .extend(fields.filter(|(name, _)| name == "path").map(|(_, path)| path));
     match planned.path.iter().map(|path| live_path(path)).collect() {
         Ok(paths) => {
-            ask_with(
+            respond_with(
                 &context,
                 ClusterQuery::Plan(Preview::Restore { number, paths }),
                 planned.text,
@@ -208,7 +215,7 @@ pub(super) async fn drift(
     Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
 ) -> Response {
-    ask_in(&context, ClusterQuery::Drift(None), form).await
+    respond_in(&context, ClusterQuery::Drift(None), form).await
 }
 
 /// Returns the last deployments.
@@ -216,7 +223,7 @@ pub(super) async fn history(
     Extension(context): Extension<Arc<RequestContext>>,
     form: ParsedTextOption,
 ) -> Response {
-    ask_in(&context, ClusterQuery::History, form).await
+    respond_in(&context, ClusterQuery::History, form).await
 }
 
 /// Returns the changes of a deployment.
@@ -226,7 +233,7 @@ pub(super) async fn deployment(
     form: ParsedTextOption,
 ) -> Response {
     match number {
-        Ok(Path(number)) => ask_in(&context, ClusterQuery::Deployment(number), form).await,
+        Ok(Path(number)) => respond_in(&context, ClusterQuery::Deployment(number), form).await,
         Err(_) => bad_request("expected a deployment number"),
     }
 }
@@ -313,11 +320,11 @@ pub(super) async fn blame(
 
 async fn ask_about<T>(
     context: &RequestContext,
-    asked: ParsedQuery<T>,
-    question: impl FnOnce(T) -> Result<(ClusterQuery, bool), Problem>,
+    params: ParsedQuery<T>,
+    to_query: impl FnOnce(T) -> Result<(ClusterQuery, bool), Problem>,
 ) -> Response {
-    match asked.map(|Query(asked)| question(asked)) {
-        Ok(Ok((question, has_text))) => ask_with(context, question, has_text).await,
+    match params.map(|Query(params)| to_query(params)) {
+        Ok(Ok((query, has_text))) => respond_with(context, query, has_text).await,
         Ok(Err(problem)) => answer::problem(&problem),
         Err(_) => bad_request("`path` must be a znode path"),
     }
@@ -338,7 +345,7 @@ pub(super) async fn search(
 ) -> Response {
     match wanted {
         Ok(Query(wanted)) if !wanted.text.is_empty() => {
-            ask(&context, ClusterQuery::Search(wanted.text)).await
+            respond(&context, ClusterQuery::Search(wanted.text)).await
         }
         _ => bad_request("`text` must be the search text"),
     }
@@ -360,28 +367,27 @@ impl RequestContext {
             Ok(Answer::Action(entry)) => Ok(ended().unwrap_or_else(|| AuditEntry::clone(entry))),
             Ok(_) => unreachable!("an action answers a question about it"),
             // Only the leader knows an outcome that could not be written to the log.
-            Err(problem) => self
-                .handle
-                .action(id)
-                .filter(|_| self.handle.snapshot().report.is_leader)
-                .ok_or_else(|| problem.clone()),
+            Err(problem) => match self.handle.action(id) {
+                Some(entry) if self.handle.snapshot().report.is_leader => Ok(entry),
+                _ => Err(problem.clone()),
+            },
         }
     }
 }
 
-async fn ask(context: &RequestContext, question: ClusterQuery) -> Response {
-    ask_with(context, question, false).await
+async fn respond(context: &RequestContext, query: ClusterQuery) -> Response {
+    respond_with(context, query, false).await
 }
 
-async fn ask_in(context: &RequestContext, question: ClusterQuery, form: ParsedTextOption) -> Response {
+async fn respond_in(context: &RequestContext, query: ClusterQuery, form: ParsedTextOption) -> Response {
     match form {
-        Ok(Query(form)) => ask_with(context, question, form.text).await,
+        Ok(Query(form)) => respond_with(context, query, form.text).await,
         Err(_) => bad_request("`text` must be true or false"),
     }
 }
 
 /// Answers a query; with `has_text`, includes the text that the command prints.
-async fn ask_with(context: &RequestContext, query: ClusterQuery, has_text: bool) -> Response {
+async fn respond_with(context: &RequestContext, query: ClusterQuery, has_text: bool) -> Response {
     let found = match context.reader().read(query).await {
         Ok(found) => found,
         Err(problem) => return answer::problem(&problem),
@@ -391,6 +397,7 @@ async fn ask_with(context: &RequestContext, query: ClusterQuery, has_text: bool)
     {
         return unplanned(failure);
     }
+
     let view = View::default();
     let json = View {
         format: Format::Json,
@@ -398,9 +405,14 @@ async fn ask_with(context: &RequestContext, query: ClusterQuery, has_text: bool)
     };
     let with_text = |items_max| {
         let json = written(&found, json, items_max)?;
-        let Some(open) = json.trim_end().strip_suffix('}').filter(|_| has_text) else {
+        if !has_text {
+            return Ok(json);
+        }
+        let Some(open) = json.trim_end().strip_suffix('}') else {
             return Ok::<_, fmt::Error>(json);
         };
+
+        // Append the text as the last field of the JSON object.
         let text = written(&found, view, items_max)? + &found.output(view).footer;
         Ok(format!(
             "{},\n\"text\":{}}}\n",

@@ -44,9 +44,13 @@ pub(super) fn is_ours(host: &str, address: SocketAddr, names: &[String]) -> bool
 }
 
 fn matches_wildcard(pattern: &str, name: &str) -> bool {
-    let (Some(domain), Some((label, rest))) = (pattern.strip_prefix("*."), name.split_once('.')) else {
+    let Some(domain) = pattern.strip_prefix("*.") else {
         return false;
     };
+    let Some((label, rest)) = name.split_once('.') else {
+        return false;
+    };
+
     // The host also goes into redirect URLs, so the label must not contain their delimiters.
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || byte == b'-';
     !label.is_empty() && label.bytes().all(is_plain) && rest.eq_ignore_ascii_case(domain)

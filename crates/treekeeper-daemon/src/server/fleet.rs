@@ -169,6 +169,7 @@ impl RequestContext {
                 Role::Viewer,
             )?;
         }
+
         let commit = match &planned.commit {
             Some(id) => Some(self.fleet.commit(id).await?),
             None => None,
@@ -177,6 +178,7 @@ impl RequestContext {
             caller.sees(cluster.stage.as_deref())
                 && (planned.stage.is_none() || planned.stage == cluster.stage)
         };
+
         let options = planned
             .options
             .as_deref()
@@ -193,8 +195,11 @@ impl RequestContext {
                 ..options
             },
         };
+
         let mut plan = self.fleet.plan(is_wanted, &preview).await;
         plan.options.clone_from(&planned.options);
+
+        // The preview of an approval or a promotion also tells whether it would be refused.
         if let (Some(action), stage @ Some(_), Some(commit)) =
             (planned.grant, planned.stage.as_deref(), &planned.commit)
         {
@@ -228,7 +233,10 @@ impl RequestContext {
             self.permits(caller, &facts, Some(stage_named(&facts.stages, stage)?), role)?;
         }
         check_stages(&facts.stages)?;
+
         self.fleet.commit(requested.commit).await?;
+
+        // Take the facts again, because they may have changed while the commit was looked up.
         let facts = self.fleet.promoter.facts();
         let resolved = requested.resolved(&facts, &request.by, reason)?;
         self.permits_on_commit(caller, &facts, &resolved, role)?;
@@ -305,10 +313,9 @@ impl RequestContext {
         match stage {
             Some(stage) => permits(Some(&facts.stages[stage].name)),
             None if facts.stages.is_empty() => permits(None),
-            None => facts
-                .stages
-                .iter()
-                .try_for_each(|it| permits(Some(&it.name)).map_err(|it| it.with_hint(ONE_STAGE))),
+            None => facts.stages.iter().try_for_each(|stage| {
+                permits(Some(&stage.name)).map_err(|denial| denial.with_hint(ONE_STAGE))
+            }),
         }
     }
 }

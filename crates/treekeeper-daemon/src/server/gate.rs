@@ -111,20 +111,21 @@ impl Caller {
 
 /// Checks a request against the route's access policy and the limits, and then runs the route.
 pub(super) async fn admit(
-    State((admits, reach)): State<(AccessPolicy, RouteScope)>,
+    State((policy, scope)): State<(AccessPolicy, RouteScope)>,
     Extension(context): Extension<Arc<RequestContext>>,
     request: Request,
     next: Next,
 ) -> Response {
     let generation = context.changes().get().generation();
     let (parts, body) = request.into_parts();
-    let caller = match admitted(&context, admits, reach, &parts).await {
+    let caller = match admitted(&context, policy, scope, &parts).await {
         Ok(holder) => Caller { holder, generation },
         Err(refused) => return *refused,
     };
     let mut request = Request::from_parts(parts, body);
+
     // Health checks and webhooks are exempt, so that other clients on the same machine cannot crowd them out.
-    let is_limited = !matches!(admits, AccessPolicy::SignedWebhooks | AccessPolicy::Everybody);
+    let is_limited = !matches!(policy, AccessPolicy::SignedWebhooks | AccessPolicy::Everybody);
     if is_limited
         && !context
             .requests
@@ -132,13 +133,15 @@ pub(super) async fn admit(
     {
         return answer::too_many("too many requests", 1);
     }
+
     request.extensions_mut().insert(caller.clone());
     let outage = || context.handle.snapshot().outage;
-    if admits == AccessPolicy::SignedWebhooks {
+    if policy == AccessPolicy::SignedWebhooks {
         // The route verifies a large body while it arrives.
         return with_timeout_and_recovery(next.run(request), hook::BODY_MAX, outage).await;
     }
-    let limit = if admits == AccessPolicy::SigningOn {
+
+    let limit = if policy == AccessPolicy::SigningOn {
         SIGN_ON_MAX
     } else {
         ANSWER_MAX
@@ -147,8 +150,9 @@ pub(super) async fn admit(
         Ok(request) => with_timeout_and_recovery(next.run(request), limit, outage).await,
         Err(refused) => refused,
     };
+
     if matches!(
-        admits,
+        policy,
         AccessPolicy::Readers | AccessPolicy::Form(_) | AccessPolicy::May(_)
     ) {
         // The caller may read, so an error page can include the navigation.
@@ -165,22 +169,24 @@ fn peer_of(context: &RequestContext, request: &Request) -> IpAddr {
 /// Authenticates and authorizes a request, and returns its token holder or the error response.
 async fn admitted(
     context: &RequestContext,
-    admits: AccessPolicy,
-    reach: RouteScope,
+    policy: AccessPolicy,
+    scope: RouteScope,
     request: &Parts,
 ) -> Result<Option<TokenHolder>, Box<Response>> {
+    // An unknown host name can be a DNS rebinding attack.
     let headers = &request.headers;
     let host = browser::host(&request.uri, headers).unwrap_or_default();
     let is_ours = browser::is_ours(host, context.address, &context.server_config.borrow().hosts);
-    if !matches!(admits, AccessPolicy::Everybody | AccessPolicy::Metrics) && !is_ours {
-        if admits == AccessPolicy::SignedWebhooks {
+    if !matches!(policy, AccessPolicy::Everybody | AccessPolicy::Metrics) && !is_ours {
+        if policy == AccessPolicy::SignedWebhooks {
             context.log_refusal(Refusal::OtherHost);
         }
         let hint = "add this server's names to `hosts` in [serve]";
         let refused = answer::refusal(StatusCode::MISDIRECTED_REQUEST, "unknown Host header", Some(hint));
         return Err(refused.into());
     }
-    let action = match admits {
+
+    let role = match policy {
         AccessPolicy::Everybody | AccessPolicy::SignedWebhooks => return Ok(None),
         AccessPolicy::Metrics if context.server_config.borrow().has_open_metrics => return Ok(None),
         AccessPolicy::Anonymous | AccessPolicy::SigningOn => {
@@ -192,19 +198,22 @@ async fn admitted(
         }
         AccessPolicy::Metrics | AccessPolicy::Readers => Role::Viewer,
         AccessPolicy::Form(_) if request.method.is_safe() => Role::Viewer,
-        AccessPolicy::Form(action) | AccessPolicy::May(action) => action,
+        AccessPolicy::Form(role) | AccessPolicy::May(role) => role,
     };
-    let shown = shown(context, headers).await;
+
+    let credentials = credentials(context, headers).await;
     // Without tokens, a viewer's form needs no cookie, so any site could submit it.
-    let is_ambient = match shown {
+    let is_ambient = match credentials {
         Credentials::Cookie(_) => true,
-        Credentials::Nothing => admits == AccessPolicy::Form(Role::Viewer),
+        Credentials::Nothing => policy == AccessPolicy::Form(Role::Viewer),
         Credentials::Token(_) => false,
     };
     if is_ambient && !request.method.is_safe() && !browser::is_from_here(headers, host) {
         return Err(elsewhere().into());
     }
-    permitted(context, shown, action, reach).map_err(|refused| match admits {
+
+    // A browser that is not signed in goes to the login page, and returns here afterwards.
+    permitted(context, credentials, role, scope).map_err(|refused| match policy {
         AccessPolicy::Readers | AccessPolicy::Form(_)
             if request.method.is_safe() && refused.status() == StatusCode::UNAUTHORIZED =>
         {
@@ -213,9 +222,9 @@ async fn admitted(
                 .get::<ClusterPath>()
                 .cloned()
                 .unwrap_or_default();
-            let asked = cluster.0 + request.uri.path_and_query().map_or("", |asked| asked.as_str());
-            let asked = if asked == "/" { "" } else { &asked };
-            Redirect::to(&super::form::address("/login", &[("next", asked)]))
+            let target = cluster.0 + request.uri.path_and_query().map_or("", |target| target.as_str());
+            let target = if target == "/" { "" } else { &target };
+            Redirect::to(&super::form::address("/login", &[("next", target)]))
                 .into_response()
                 .into()
         }
@@ -232,7 +241,7 @@ enum Credentials {
 
 /// Returns the credentials of a request. A proxy with its own authentication may add an `Authorization` header, which
 /// must not hide a login.
-async fn shown(context: &RequestContext, headers: &HeaderMap) -> Credentials {
+async fn credentials(context: &RequestContext, headers: &HeaderMap) -> Credentials {
     let token = headers.get(header::AUTHORIZATION).and_then(bearer);
     if let Some(token) = token {
         let holder = context
@@ -245,16 +254,21 @@ async fn shown(context: &RequestContext, headers: &HeaderMap) -> Credentials {
             return Credentials::Token(holder.ok_or_else(|| Rejection::Invalid(WRONG.to_owned())));
         }
     }
+
     if let Some(login) = context.logins(headers).into_iter().next() {
         return Credentials::Cookie(login.holder);
     }
-    let Some((token, oidc)) = token.zip(context.oidc()) else {
+
+    let Some(oidc) = context.oidc() else {
+        return Credentials::Nothing;
+    };
+    let Some(token) = token else {
         return Credentials::Nothing;
     };
     // A proxy may add the token for any page that the browser is on.
     let is_cross_site = headers
         .get("sec-fetch-site")
-        .is_some_and(|context| context != "same-origin");
+        .is_some_and(|site| site != "same-origin");
     match oidc.bearer(token).await {
         Some(Ok(holder)) if is_cross_site => Credentials::Cookie(holder),
         Some(verified) => Credentials::Token(verified),
@@ -272,11 +286,11 @@ fn bearer(line: &HeaderValue) -> Option<&str> {
 /// Invalid bearer tokens are not rate-limited: 128 random bits cannot be guessed, and all clients may share one proxy.
 fn permitted(
     context: &RequestContext,
-    shown: Credentials,
-    action: Role,
-    reach: RouteScope,
+    credentials: Credentials,
+    role: Role,
+    scope: RouteScope,
 ) -> Result<Option<TokenHolder>, Response> {
-    let holder = match shown {
+    let holder = match credentials {
         Credentials::Nothing => None,
         Credentials::Token(Ok(holder)) | Credentials::Cookie(holder) => Some(holder),
         Credentials::Token(Err(Rejection::Invalid(reason))) => return Err(unauthorized(&reason)),
@@ -284,20 +298,23 @@ fn permitted(
             return Err(answer::refusal(status_of(&other), &other.to_string(), None));
         }
     };
-    let is_of_one = context.is_chosen && reach != RouteScope::Fleet;
-    let holder = holder.map(|it| {
+
+    // A token can be limited to stages, so a request for one cluster is judged within that cluster's stage.
+    let is_of_one = context.is_chosen && scope != RouteScope::Fleet;
+    let holder = holder.map(|holder| {
         if is_of_one {
-            it.within(context.cluster.stage.as_deref())
+            holder.within(context.cluster.stage.as_deref())
         } else {
-            Ok(it)
+            Ok(holder)
         }
     });
+
     let tokens = &context.server_config.borrow().tokens;
     match holder
         .transpose()
-        .and_then(|holder| judge(holder.as_ref(), action, tokens).map(|()| holder))
+        .and_then(|holder| judge(holder.as_ref(), role, tokens).map(|()| holder))
     {
-        Ok(_) if reach == RouteScope::Cluster && !context.is_chosen => {
+        Ok(_) if scope == RouteScope::Cluster && !context.is_chosen => {
             let problem = Problem::usage("this daemon has several clusters, and the request names none");
             Err(answer::problem(&problem.with_hint("pass --cluster NAME, or use the routes below /api/v1/clusters/NAME/ and the pages below /clusters/NAME/")))
         }

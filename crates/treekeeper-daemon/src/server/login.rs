@@ -33,7 +33,7 @@ struct Login {
 }
 
 /// Returns the page that asks for a token.
-pub(super) async fn ask(
+pub(super) async fn show_form(
     Extension(context): Extension<Arc<RequestContext>>,
     RawQuery(query): RawQuery,
 ) -> Response {
@@ -79,6 +79,7 @@ pub(super) async fn begin(
             )
         };
     }
+
     let Some(session) = sessions::seal(token, Timestamp::now().as_second()) else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };

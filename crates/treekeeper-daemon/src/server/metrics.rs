@@ -106,6 +106,8 @@ impl MetricSources<'_> {
             self.requests.0.clone(),
         );
         let mut texts = vec![encoded(&registry)?];
+
+        // Each cluster and stage has a registry of its own, which adds its label to every metric.
         for (name, snapshot, measures) in &self.clusters {
             let label = self
                 .is_fleet
@@ -114,10 +116,11 @@ impl MetricSources<'_> {
             condition(&mut registry, snapshot);
             parts(&mut registry, &snapshot.report);
             hosts(&mut registry, &snapshot.report);
-            looks(&mut registry, snapshot);
+            reconciliations(&mut registry, snapshot);
             measures.register(&mut registry);
             texts.push(encoded(&registry)?);
         }
+
         for (name, backlog) in self.stages.1 {
             texts.push(encoded(&stage_metrics::of(self.stages.0, name, backlog))?);
         }
@@ -180,6 +183,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         states.get_or_create(&label).set(i64::from(report.state == state));
     }
     registry.register("state", "1 for the current state of the cluster", states);
+
     gauge(
         registry,
         "leader",
@@ -205,16 +209,20 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         "Whether hosts, syncs or self-healing are paused",
         i64::from(is_paused),
     );
+
     let blocked = Family::<ReasonLabel, Gauge>::default();
-    for code in report.codes.iter().filter(|_| report.state == Condition::Blocked) {
-        let reason = code.as_str();
-        blocked.get_or_create(&ReasonLabel { reason }).set(1);
+    if report.state == Condition::Blocked {
+        for code in &report.codes {
+            let reason = code.as_str();
+            blocked.get_or_create(&ReasonLabel { reason }).set(1);
+        }
     }
     registry.register(
         "blocked",
         "Reasons why the newest commit is blocked, by `treekeeper explain` code",
         blocked,
     );
+
     drift(registry, &report.drift);
     verdict(registry, report.verdict.as_ref());
     if let Some(behind) = report.behind {
@@ -231,6 +239,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         "Znodes that drift again after every heal",
         report.contested.len(),
     );
+
     let connected = snapshot.outage.is_none() && report.observed_at.is_some();
     gauge(
         registry,
@@ -254,6 +263,7 @@ fn parts(registry: &mut Registry, ClusterStatus { sync, health, .. }: &ClusterSt
         health.status.into_str(),
         health.reason.map(|it| it.into_str()),
     );
+
     for (name, what, status, reason) in [sync, health] {
         let current = Family::<StatusLabels, Gauge>::default();
         current
@@ -319,17 +329,19 @@ fn host_state(host: &treekeeper_core::report::reading::HostReport) -> &'static s
 }
 
 /// Adds the outcomes of reconciliations.
-fn looks(registry: &mut Registry, snapshot: &Snapshot) {
+fn reconciliations(registry: &mut Registry, snapshot: &Snapshot) {
     let counters = snapshot.counters;
-    let looks = Family::<OutcomeLabel, Counter<u64, AtomicU64>>::default();
+    let reconciliations = Family::<OutcomeLabel, Counter<u64, AtomicU64>>::default();
     for (outcome, count) in [
         ("succeeded", counters.succeeded),
         ("blocked", counters.blocked),
         ("failed", counters.failed),
     ] {
-        looks.get_or_create(&OutcomeLabel { outcome }).inc_by(count);
+        reconciliations
+            .get_or_create(&OutcomeLabel { outcome })
+            .inc_by(count);
     }
-    registry.register("reconcile", "Reconciliations, by outcome", looks);
+    registry.register("reconcile", "Reconciliations, by outcome", reconciliations);
     gauge(
         registry,
         "reconcile_last_completed_timestamp_seconds",

@@ -204,6 +204,7 @@ pub async fn serve(listener: TcpListener, context: Server, cancel: &Cancellation
     }
 }
 
+/// Accepts connections until `cancel` is cancelled, and serves each in a task of its own.
 async fn accept(listener: TcpListener, context: &Arc<Server>, cancel: &CancellationToken) {
     let routes = routes::routes(context);
     let connections = connections::Connections::default();
@@ -217,14 +218,15 @@ async fn accept(listener: TcpListener, context: &Arc<Server>, cancel: &Cancellat
             tokio::time::sleep(Duration::from_millis(50)).await;
             continue;
         };
+
         // Events are small writes that must be sent at once.
         let _ = stream.set_nodelay(true);
         let routes = routes.clone();
         let cancel = cancel.child_token();
-        let place = connections.admit(peer.ip(), cancel.clone());
+        let slot = connections.admit(peer.ip(), cancel.clone());
         let tls = context.server_config.borrow().tls.clone();
         tokio::spawn(async move {
-            let talking = async {
+            let serving = async {
                 match tls {
                     None => handle_connection(stream, peer, routes).await,
                     Some(tls) => {
@@ -234,8 +236,8 @@ async fn accept(listener: TcpListener, context: &Arc<Server>, cancel: &Cancellat
                     }
                 }
             };
-            cancel.run_until_cancelled(talking).await;
-            drop(place);
+            cancel.run_until_cancelled(serving).await;
+            drop(slot);
         });
     }
 }

@@ -36,6 +36,7 @@ pub(super) fn document(operations: &[Operation], error: Shape) -> Value {
         schemas.insert(name.to_owned(), shape(&mut answers).to_value());
     }
     schemas.extend(answers.take_definitions(true));
+
     for operation in operations {
         let method = if operation.role == Role::Viewer {
             "get"
@@ -47,6 +48,7 @@ pub(super) fn document(operations: &[Operation], error: Shape) -> Value {
             json!({ method: described(operation, method) }),
         );
     }
+
     json!({
         "openapi": "3.1.0",
         "info": {
@@ -64,6 +66,7 @@ pub(super) fn document(operations: &[Operation], error: Shape) -> Value {
     })
 }
 
+/// Returns the OpenAPI operation object of one route.
 fn described(operation: &Operation, method: &str) -> Value {
     let content = |name: &str| json!({ "application/json": { "schema": { "$ref": format!("#/components/schemas/{name}") } } });
     let events = json!({ "text/event-stream": { "schema": { "type": "string" } } });
@@ -75,6 +78,7 @@ fn described(operation: &Operation, method: &str) -> Value {
         ),
         _ => ("200", "The same JSON as the command prints with --json"),
     };
+
     let name = operation
         .path
         .trim_start_matches("/api/v1/")
@@ -89,12 +93,14 @@ fn described(operation: &Operation, method: &str) -> Value {
             "default": { "description": "The request was rejected", "content": content("error") },
         },
     });
+
     let request = &operation.request;
     let required = request["required"].as_array().cloned().unwrap_or_default();
     if method == "post" {
         described["requestBody"] = json!({ "required": !required.is_empty(), "content": { "application/json": { "schema": request } } });
         return described;
     }
+
     let parameter = |(name, schema): (&String, &Value)| {
         let mut schema = schema.clone();
         // A query has no null.

@@ -69,6 +69,7 @@ fn choose(server: Arc<Server>, request: &mut Request, prefix: &str) -> (RequestC
         .clusters
         .iter()
         .find(|cluster| Some(&cluster.name[..]) == name && is_fleet_name(&cluster.name));
+
     let mut pages = ClusterPath::default();
     if let Some(cluster) = named {
         let own = format!("/clusters/{}", cluster.name);
@@ -76,6 +77,8 @@ fn choose(server: Arc<Server>, request: &mut Request, prefix: &str) -> (RequestC
         pages.0 = if api.is_empty() { own } else { String::new() };
     }
     let cluster = Arc::clone(named.unwrap_or(&fleet.clusters[0]));
+
+    // Without a configured URL, use the one by which the client has reached the server.
     let url = {
         let server_config = server.server_config.borrow();
         let headers = request.headers();
@@ -85,6 +88,7 @@ fn choose(server: Arc<Server>, request: &mut Request, prefix: &str) -> (RequestC
         let seen = || format!("{}://{host}{prefix}", if is_secure { "https" } else { "http" });
         server_config.url.clone().unwrap_or_else(seen)
     };
+
     let is_chosen = named.is_some() || fleet.clusters.len() == 1;
     (
         RequestContext {
@@ -120,6 +124,7 @@ async fn relinked(response: Response, moved: impl Fn(&str) -> String) -> Respons
     {
         *location = new;
     }
+
     if parts
         .headers
         .get(header::CONTENT_TYPE)
@@ -130,6 +135,7 @@ async fn relinked(response: Response, moved: impl Fn(&str) -> String) -> Respons
     let Ok(page) = to_bytes(body, usize::MAX).await else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
+
     // Templates escape the quotes in users' text, so this finds only our own attributes.
     let relink = |page: String, name| {
         let start = format!(" {name}=\"");
@@ -147,6 +153,7 @@ async fn relinked(response: Response, moved: impl Fn(&str) -> String) -> Respons
     let page = ["href", "src", "action"]
         .into_iter()
         .fold(String::from_utf8_lossy(&page).into_owned(), relink);
+
     parts.headers.remove(header::CONTENT_LENGTH);
     Response::from_parts(parts, Body::from(page))
 }

@@ -24,7 +24,7 @@ const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; i
 /// Returns every route's path, access policy and handler.
 fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
     let forms = ACTION_FORMS.into_iter().map(|act| {
-        let methods = get(pages::orders::ask).post(pages::orders::submit);
+        let methods = get(pages::orders::show_form).post(pages::orders::submit);
         (act.address, AccessPolicy::Form(act.kind.role()), methods)
     });
     let fleet_forms = FORMS.into_iter().map(|form| {
@@ -35,6 +35,7 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
             methods.layer(Extension(form)),
         )
     });
+
     let others = vec![
         ("/livez", AccessPolicy::Everybody, get(live)),
         ("/readyz", AccessPolicy::Everybody, get(ready)),
@@ -44,7 +45,7 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
         (
             "/login",
             AccessPolicy::Anonymous,
-            get(login::ask).post(login::begin),
+            get(login::show_form).post(login::begin),
         ),
         ("/login/oidc", AccessPolicy::SigningOn, get(sign_on::begin)),
         ("/login/callback", AccessPolicy::SigningOn, get(sign_on::callback)),
@@ -73,6 +74,7 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
         ),
         ("/activity", AccessPolicy::Readers, get(pages::activity::activity)),
     ];
+
     let api = operations::entries()
         .map(|(operation, methods)| (operation.path, AccessPolicy::May(operation.role), methods));
     others
@@ -85,13 +87,13 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
 
 /// Returns all routes behind their gates.
 pub(super) fn routes(context: &Arc<Server>) -> Router {
-    let gate = |admits, reach| middleware::from_fn_with_state((admits, reach), admit);
+    let gate = |policy, scope| middleware::from_fn_with_state((policy, scope), admit);
     let mut router = Router::new();
-    for (path, admits, methods) in table() {
+    for (path, policy, methods) in table() {
         let counted = middleware::from_fn_with_state((Arc::clone(context), path), count);
         router = router.route(
             path,
-            methods.layer(gate(admits, RouteScope::of(path))).layer(counted),
+            methods.layer(gate(policy, RouteScope::of(path))).layer(counted),
         );
     }
     let router = router
@@ -165,6 +167,7 @@ async fn ready(Extension(context): Extension<Arc<RequestContext>>, RawQuery(quer
     };
     let git = snapshot.report.git_stale_since.as_ref();
     let git = git.map(|since| format!("git has been unreachable since {since}"));
+
     let status = match cluster {
         Some(_) => StatusCode::SERVICE_UNAVAILABLE,
         None => StatusCode::OK,
@@ -180,6 +183,7 @@ async fn ready(Extension(context): Extension<Arc<RequestContext>>, RawQuery(quer
     (status, text).into_response()
 }
 
+/// Returns the metrics of the clusters and stages that the caller may read.
 async fn measured(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
@@ -193,6 +197,7 @@ async fn measured(
     let facts = context.fleet.promoter.facts();
     let mut backlogs = context.fleet.promoter.backlogs();
     backlogs.retain(|stage, _| caller.sees(Some(stage)));
+
     let measured = MetricSources {
         stages: (&facts, &backlogs),
         clusters: clusters

@@ -38,10 +38,10 @@ pub(super) fn seal(token: &str, now: i64) -> Option<String> {
 pub(super) fn open(cookie: &str, tokens: &Tokens, now: i64) -> Option<Login> {
     tokens.hashes().find_map(|hash| {
         let (token, id) = decrypt(&hash.login_key(), cookie, now)?;
-        let holder = tokens
-            .holder(hash)
-            .filter(|_| TokenHash::of(&token) == *hash)?
-            .clone();
+        if TokenHash::of(&token) != *hash {
+            return None;
+        }
+        let holder = tokens.holder(hash)?.clone();
         Some(Login { holder, id })
     })
 }

@@ -47,6 +47,7 @@ pub(super) async fn begin(
     let Some(oidc) = context.oidc() else {
         return Redirect::to("/login").into_response();
     };
+
     let fields = form::fields(uri.query().unwrap_or_default());
     let next = Some(login::next(&fields))
         .filter(|next| next.len() <= NEXT_BYTES_MAX)
@@ -65,6 +66,8 @@ pub(super) async fn begin(
             prefix.0
         )
     });
+
+    // The pending sign-in is kept in an encrypted cookie, so the server stores nothing.
     let Some((pending, sealed)) = pending(&oidc, redirect_url, next) else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };
@@ -88,6 +91,8 @@ pub(super) async fn callback(
     let fields = form::fields(&query.unwrap_or_default());
     let now = Timestamp::now().as_second();
     let field = |name| form::field(&fields, name);
+
+    // The `state` must match one of this browser's cookies, so that nobody can sign it in as someone else.
     let begun = context.oidc().and_then(|oidc| {
         let texts = browser::pending(&headers)
             .filter_map(|cookie| sessions::decrypt(&oidc.key(PENDING), cookie, now));
@@ -101,6 +106,7 @@ pub(super) async fn callback(
         let wrong = "This sign-in has expired, or began in another browser or at another address. Try again.";
         return login::page(&context, StatusCode::BAD_REQUEST, wrong, "/");
     };
+
     let holder = match field("code") {
         Some(code) => oidc.redeem(code, &pending).await,
         None => {
@@ -110,6 +116,7 @@ pub(super) async fn callback(
             )))
         }
     };
+
     let used = (header::SET_COOKIE, browser::pending_cookie(&pending.state, "", 0));
     let session = match holder.map(|holder| sessions::seal_holder(&holder, &oidc, now)) {
         Ok(Some(session)) => session,
@@ -122,6 +129,7 @@ pub(super) async fn callback(
             return ([used], failed(&context, &rejection, &pending.next)).into_response();
         }
     };
+
     let cookie = browser::cookie(
         &login::identity(&context, &headers, &prefix),
         &session,

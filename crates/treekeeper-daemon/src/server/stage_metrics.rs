@@ -20,6 +20,7 @@ pub(super) fn of(facts: &Facts, name: &str, backlog: &Backlog) -> Registry {
         gauge.set(value);
         registry.register(name, help, gauge);
     };
+
     let help = "Commits that the stage could take, and one of its clusters lacks";
     gauge(
         "commits_waiting",
@@ -33,6 +34,7 @@ pub(super) fn of(facts: &Facts, name: &str, backlog: &Backlog) -> Registry {
     );
     let help = "Whether its commit has not passed within its timeout, other than by an ordinary wait";
     gauge("stuck", help, backlog.stuck.is_some().into());
+
     let verdicts = Family::<[(&str, &str); 1], Gauge>::default();
     for word in VERDICTS {
         let members = facts
@@ -53,11 +55,10 @@ pub(super) fn of(facts: &Facts, name: &str, backlog: &Backlog) -> Registry {
 }
 
 fn verdict(member: &Member) -> &'static str {
-    let latest = member
-        .health
-        .ledger
-        .latest()
-        .filter(|_| member.unavailable.is_none());
+    if member.unavailable.is_some() {
+        return "unknown";
+    }
+    let latest = member.health.ledger.latest();
     match latest.map(|it| it.state) {
         Some(VerdictState::Passed) => "passed",
         Some(VerdictState::Watching) => "watching",

@@ -64,6 +64,7 @@ impl ActionHandler {
         let _ = tokio::time::timeout(ENDED_WITHIN, rest).await;
     }
 
+    /// Runs or queues an action, records it in the audit log, and replies to its submitter.
     async fn answer(
         &self,
         PendingAction {
@@ -86,6 +87,7 @@ impl ActionHandler {
                 Err(error) => Err(error.into()),
             },
         };
+
         let (entry, problem) =
             match taken.unwrap_or_else(|problem| ActionHandling::NotDone((&problem).into(), problem)) {
                 ActionHandling::Queued => (entry, None),
@@ -95,6 +97,8 @@ impl ActionHandler {
                 }
             };
         self.journal.note_action(&entry);
+
+        // The reply waits for the audit entry, but only briefly, so that a hanging write cannot block it.
         let (recorded, is_recorded) = oneshot::channel::<()>();
         let answering = async {
             let _ = tokio::time::timeout(RECORDED_WITHIN, is_recorded).await;
@@ -108,6 +112,7 @@ impl ActionHandler {
             drop(recorded);
         };
         tokio::join!(answering, recording);
+
         if let Some(connection) = connection {
             connection.close().await;
         }
@@ -135,6 +140,7 @@ async fn take(
             .await?
             .map_or(ActionHandling::Queued, ActionHandling::Done));
     }
+
     let (updates, _) = engine::updates();
     let updates = &updates;
     let cancel = &CancellationToken::new();

@@ -90,7 +90,7 @@ impl Fleet {
             if self.sources.is_empty() || !handle.snapshot.borrow().is_leader {
                 handle.hook()
             } else {
-                handle.measures.heard()
+                handle.measures.webhook_received()
             }
         }
     }
@@ -125,6 +125,7 @@ impl Fleet {
             .map(|it| (it.name.clone(), it.handle.snapshot().report));
         let statuses: BTreeMap<_, _> = statuses.collect();
         let facts = self.promoter.facts();
+
         let failures = self
             .sources
             .iter()
@@ -135,6 +136,7 @@ impl Fleet {
                 .collect(),
             ..FleetReport::of(&facts, &statuses, Timestamp::now())
         };
+
         let backlogs = self.promoter.backlogs();
         for stage in &mut report.stages {
             stage.stuck = stage
@@ -197,17 +199,21 @@ impl Fleet {
         {
             let repository = cluster.handle.settings.borrow().repository.clone();
             let before = before(member);
-            let place = groups
-                .iter()
-                .position(|it| it.2 == before && it.1.is_shared_with(&repository));
+            let place = groups.iter().position(|(_, other_repository, other_before)| {
+                *other_before == before && other_repository.is_shared_with(&repository)
+            });
             places.push((&cluster.name[..], place.unwrap_or(groups.len())));
-            groups.extend(place.is_none().then_some((cluster, repository, before)));
+            if place.is_none() {
+                groups.push((cluster, repository, before));
+            }
         }
-        let mut asked = Vec::new();
+
+        let mut reads = Vec::new();
         for (cluster, _, before) in &groups {
-            asked.push(cluster.read(Query::Change(before.clone(), commit.clone())));
+            reads.push(cluster.read(Query::Change(before.clone(), commit.clone())));
         }
-        let answers = join_all(asked).await;
+        let answers = join_all(reads).await;
+
         places.sort_unstable();
         folded(
             places
@@ -226,16 +232,17 @@ impl Fleet {
         if preview.fetch && preview.revision.is_none() {
             self.refresh().await;
         }
+
         let facts = self.promoter.facts();
         clusters.sort_by_key(|cluster| facts.stage(cluster.stage.as_deref().unwrap_or_default()));
-        let mut asked = Vec::new();
+        let mut reads = Vec::new();
         for cluster in &clusters {
             // All stages plan the tip, so that their plans fold.
-            let tip = facts
-                .branch
-                .tip()
-                .filter(|_| cluster.stage.is_some())
-                .map(Revision::to_string);
+            let tip = if cluster.stage.is_some() {
+                facts.branch.tip().map(Revision::to_string)
+            } else {
+                None
+            };
             let revision = preview.revision.clone().or(tip);
             let fetch = preview.fetch && self.sources.is_empty();
             let query = Query::Plan(Preview::Sync(SyncPreview {
@@ -243,9 +250,10 @@ impl Fleet {
                 fetch,
                 ..preview.for_fleet()
             }));
-            asked.push(cluster.read(query));
+            reads.push(cluster.read(query));
         }
-        let answers = join_all(asked).await;
+
+        let answers = join_all(reads).await;
         folded(
             clusters
                 .iter()
@@ -276,6 +284,7 @@ impl Fleet {
             concerned.for_each(|cluster| cluster.handle.journal.note_action(&entry));
             entry
         });
+
         let entry = tokio::time::timeout(GRANT_MAX, stored)
             .await
             .ok()
@@ -293,17 +302,28 @@ impl Fleet {
         let running = Arc::clone(&action);
         let done = on_thread(async move || {
             let mut clusters: Vec<&Cluster> = fleet.clusters.iter().map(Arc::as_ref).collect();
+
+            // Reachable clusters go first, so that an outage does not delay them.
             clusters.sort_by_key(|it| it.handle.snapshot.borrow().outage.is_some());
             if running.request().action.takes_lock() {
-                let queue = async |it: &Cluster| {
-                    running.note(&it.name, it.handle.submit(running.request().clone()).await.entry)
+                let queue = async |cluster: &Cluster| {
+                    running.note(
+                        &cluster.name,
+                        cluster.handle.submit(running.request().clone()).await.entry,
+                    )
                 };
                 clusters.retain(|it| running.is_for(&it.name));
                 return stream::iter(clusters)
                     .for_each_concurrent(SESSIONS_MAX, &queue)
                     .await;
             }
-            let participant = |it: &Cluster| (it.name.clone(), Ok(it.handle.settings.borrow().service()));
+
+            let participant = |cluster: &Cluster| {
+                (
+                    cluster.name.clone(),
+                    Ok(cluster.handle.settings.borrow().service()),
+                )
+            };
             running
                 .run(
                     clusters.into_iter().map(participant).collect(),
@@ -311,11 +331,12 @@ impl Fleet {
                 )
                 .await;
             for done in &running.report().clusters {
-                fleet
-                    .cluster(&done.name)
-                    .inspect(|it| it.handle.journal.note_action(&done.action));
+                if let Some(cluster) = fleet.cluster(&done.name) {
+                    cluster.handle.journal.note_action(&done.action);
+                }
             }
         });
+
         let shown = async {
             let _ = done.await;
             if matches!(action.request().action, Action::Resume(_)) {

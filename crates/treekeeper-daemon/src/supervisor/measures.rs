@@ -50,7 +50,7 @@ struct StageLabel {
 /// The metrics since the daemon started. Clones share them.
 #[derive(Clone)]
 pub struct DaemonMetrics {
-    looks: Histogram,
+    poll_seconds: Histogram,
     syncs: Family<SyncLabels, Counter>,
     sync_seconds: Histogram,
     heals: Family<OutcomeLabel, Counter>,
@@ -67,7 +67,7 @@ pub struct DaemonMetrics {
 struct Times {
     has_connected: bool,
     /// The time of the first webhook since the last check of the branch.
-    heard: Option<Instant>,
+    webhook_at: Option<Instant>,
     /// The last commit that git reported as the newest, and when.
     found: Option<(Revision, Instant)>,
     /// The newest commit, and when the daemon learned of it, until it is deployed.
@@ -80,7 +80,7 @@ struct Times {
 impl DaemonMetrics {
     pub(super) fn new() -> DaemonMetrics {
         DaemonMetrics {
-            looks: Histogram::new(WORK_SECONDS),
+            poll_seconds: Histogram::new(WORK_SECONDS),
             syncs: Family::default(),
             sync_seconds: Histogram::new(WORK_SECONDS),
             heals: Family::default(),
@@ -105,8 +105,8 @@ impl DaemonMetrics {
     }
 
     /// Records a webhook.
-    pub(super) fn heard(&self) {
-        self.times().heard.get_or_insert_with(Instant::now);
+    pub(super) fn webhook_received(&self) {
+        self.times().webhook_at.get_or_insert_with(Instant::now);
     }
 
     /// Records that git reports this commit as the newest.
@@ -115,15 +115,17 @@ impl DaemonMetrics {
     }
 
     /// Records a check of the newest commit that started at `began`.
-    pub(super) fn looked(&self, receipt: &Receipt, began: Instant) {
-        self.looks.observe(began.elapsed().as_secs_f64());
+    pub(super) fn polled(&self, receipt: &Receipt, began: Instant) {
+        self.poll_seconds.observe(began.elapsed().as_secs_f64());
         if let Some(outcome) = outcome(receipt) {
             let kind = "deploy";
             self.syncs.get_or_create(&SyncLabels { kind, outcome }).inc();
         }
         self.asked_git(receipt);
+
+        // Propagation is measured from the webhook, or else from the start of the poll that found the commit.
         let mut times = self.times();
-        let heard = times.heard.take().unwrap_or(began);
+        let triggered_at = times.webhook_at.take().unwrap_or(began);
         if matches!(receipt.outcome, Outcome::InSync) {
             times.coming = None;
         } else if let Some(revision) = &receipt.revision
@@ -131,14 +133,15 @@ impl DaemonMetrics {
         {
             let found = times.found.take().filter(|(found, _)| found == revision);
             let found = found.map_or_else(Instant::now, |(_, at)| at);
-            self.propagated("detected", found.saturating_duration_since(heard));
-            times.coming = Some((revision.clone(), heard));
+            self.propagated("detected", found.saturating_duration_since(triggered_at));
+            times.coming = Some((revision.clone(), triggered_at));
         }
+
         if matches!(receipt.outcome, Outcome::Applied) {
             self.sync_seconds.observe(began.elapsed().as_secs_f64());
-            times.converging = times.coming.take().map(|(_, heard)| heard);
-            if let Some(heard) = times.converging {
-                self.propagated("applied", heard.elapsed());
+            times.converging = times.coming.take().map(|(_, triggered_at)| triggered_at);
+            if let Some(triggered_at) = times.converging {
+                self.propagated("applied", triggered_at.elapsed());
             }
         }
     }
@@ -171,8 +174,10 @@ impl DaemonMetrics {
         } else {
             times.behind_since = None;
             let converged = times.converging.take();
-            if let Some(heard) = converged.filter(|_| !cluster.hosts.is_empty()) {
-                self.propagated("converged", heard.elapsed());
+            if let Some(triggered_at) = converged
+                && !cluster.hosts.is_empty()
+            {
+                self.propagated("converged", triggered_at.elapsed());
             }
         }
     }
@@ -196,7 +201,7 @@ impl DaemonMetrics {
         registry.register(
             "reconcile_duration_seconds",
             "Duration of reconciliations",
-            self.looks.clone(),
+            self.poll_seconds.clone(),
         );
         registry.register("sync", "Syncs, by kind and outcome", self.syncs.clone());
         registry.register(
@@ -220,6 +225,7 @@ impl DaemonMetrics {
             "Time from a webhook or poll until the commit is detected, applied and converged",
             self.propagation.clone(),
         );
+
         let times = self.times();
         let age = times
             .behind_since
@@ -285,7 +291,7 @@ impl DaemonMetrics {
             outcome: Outcome::Applied,
             ..Receipt::default()
         };
-        measures.looked(&receipt, Instant::now());
+        measures.polled(&receipt, Instant::now());
         measures.healed(&receipt, Instant::now());
         measures.notified("team", "delivered");
         measures
@@ -350,12 +356,12 @@ mod tests {
     fn a_commit_is_followed_from_the_webhook_to_the_hosts() {
         let measures = DaemonMetrics::new();
         measures.connected();
-        measures.heard();
+        measures.webhook_received();
         let refused = look("a", Outcome::Refused(Vec::new()));
-        measures.looked(&refused, Instant::now());
-        measures.looked(&look("a", Outcome::Applied), Instant::now());
+        measures.polled(&refused, Instant::now());
+        measures.polled(&look("a", Outcome::Applied), Instant::now());
         measures.read(&cluster(true));
-        measures.looked(&look("a", Outcome::InSync), Instant::now());
+        measures.polled(&look("a", Outcome::InSync), Instant::now());
         measures.read(&cluster(false));
         measures.read(&cluster(false));
         insta::assert_snapshot!(counts(&measures), @r#"
@@ -379,9 +385,9 @@ mod tests {
             ..Receipt::default()
         };
         let outage = Failure::new("away");
-        measures.looked(&failed(outage.clone()), Instant::now());
+        measures.polled(&failed(outage.clone()), Instant::now());
         assert!(!counts(&measures).contains("git_fetch_total"));
-        measures.looked(&failed(outage.with_cause(GitError::GitMissing)), Instant::now());
+        measures.polled(&failed(outage.with_cause(GitError::GitMissing)), Instant::now());
         assert!(counts(&measures).contains("git_fetch_total{outcome=\"failed\"} 1"));
     }
 }

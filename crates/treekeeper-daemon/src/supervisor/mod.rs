@@ -48,7 +48,7 @@ const NOTICES_WAITING_MAX: usize = 256;
 /// The daemon of one cluster, with the action handler that runs beside it.
 pub struct Daemon {
     process: ThisProcess,
-    desk: ActionHandler,
+    action_handler: ActionHandler,
 }
 
 impl Daemon {
@@ -57,6 +57,7 @@ impl Daemon {
         let (published, snapshot) = watch::channel(Snapshot::default());
         let (notices, noticed) = mpsc::channel(NOTICES_WAITING_MAX);
         let (requests, asked) = mpsc::channel(ACTIONS_WAITING_MAX);
+
         let process = ThisProcess {
             published,
             notices,
@@ -69,6 +70,7 @@ impl Daemon {
                 .map(|(it, _)| Arc::clone(&it.promoter)),
             borrowers: Arc::new(Mutex::new(CacheClient::new().1)),
         };
+
         let handle = Handle {
             controls: Controls::new(settings.of_core()),
             snapshot: snapshot.clone(),
@@ -78,13 +80,21 @@ impl Daemon {
             logouts: process.logouts.clone(),
             measures: process.measures.clone(),
         };
-        let desk = ActionHandler {
+
+        let action_handler = ActionHandler {
             controls: handle.controls.clone(),
             journal: Arc::clone(&process.journal),
             snapshot,
             asked,
         };
-        (Daemon { process, desk }, handle, noticed)
+        (
+            Daemon {
+                process,
+                action_handler,
+            },
+            handle,
+            noticed,
+        )
     }
 
     /// Makes the daemon answer these requests from its watch cache whenever it has no other work.
@@ -96,8 +106,11 @@ impl Daemon {
     /// Runs until `cancel` is cancelled; then finishes the transaction in flight, releases the lock and closes the
     /// session.
     pub async fn run(self, cancel: &CancellationToken) {
-        let daemon = daemon::Daemon::new(self.process, self.desk.controls.clone());
-        tokio::join!(daemon.run(&ObserverThreads, cancel), self.desk.run(cancel));
+        let daemon = daemon::Daemon::new(self.process, self.action_handler.controls.clone());
+        tokio::join!(
+            daemon.run(&ObserverThreads, cancel),
+            self.action_handler.run(cancel)
+        );
     }
 }
 

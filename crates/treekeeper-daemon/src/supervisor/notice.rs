@@ -33,7 +33,7 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
                 ..Note::new(kind, verdict.sentence() + ".")
             })
         }
-        Notice::Polled(receipt) => looked(receipt),
+        Notice::Polled(receipt) => of_receipt(receipt),
         Notice::Compared(drift) if drift.is_found() => {
             let text = format!("The tree has drifted: {}.", drift.counted());
             Some(Note::new(ActivityKind::Drift, text))
@@ -41,7 +41,7 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
         Notice::Compared(Drift::Known(_)) => Some(Note::new(ActivityKind::Drift, "The tree is in sync.")),
         Notice::Compared(Drift::Unknown(_)) => None,
         Notice::Healed(receipt) => {
-            let mut note = looked(receipt)?;
+            let mut note = of_receipt(receipt)?;
             if let (Outcome::Applied, Some(plan)) = (&receipt.outcome, &receipt.plan) {
                 note.text = summary::applied(receipt, plan, "Healed");
             }
@@ -65,7 +65,7 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
     }
 }
 
-fn looked(receipt: &Receipt) -> Option<Note> {
+fn of_receipt(receipt: &Receipt) -> Option<Note> {
     let ending = Ending::of(receipt);
     let commit = receipt.revision.as_ref().map(|commit| format!("{commit:.12}"));
     let commit = commit.unwrap_or_else(|| "The newest commit".to_owned());

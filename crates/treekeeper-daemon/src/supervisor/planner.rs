@@ -54,6 +54,7 @@ impl Planner {
                 Err(error) => return service.unreachable(query, error.into()),
             },
         };
+
         // The operation's progress updates are discarded.
         let (updates, _) = updates();
         let answer = Box::pin(service.query(
@@ -65,6 +66,7 @@ impl Planner {
             },
         ))
         .await;
+
         kept.connection = Some(connection);
         kept.plans += 1;
         self.forget_after(kept.plans);

@@ -52,8 +52,10 @@ impl Process for ThisProcess {
     fn publish(&self, known: &Observations, drifted: Option<&Arc<[ZnodePath]>>) {
         let report = ClusterStatus::of(known);
         let changed = Topic::differing(&self.published.borrow().report, &report);
-        let summary = |it: &ClusterStatus| (it.sync.clone(), it.health.clone(), it.drift.clone());
-        let is_other = summary(&self.published.borrow().report) != summary(&report);
+        let summary =
+            |status: &ClusterStatus| (status.sync.clone(), status.health.clone(), status.drift.clone());
+        let has_changed = summary(&self.published.borrow().report) != summary(&report);
+
         self.published.send_modify(|snapshot| {
             snapshot.report = report;
             snapshot.outage.clone_from(&known.outage);
@@ -64,11 +66,11 @@ impl Process for ThisProcess {
             }
             snapshot.is_leader = !known.is_standby;
         });
+
         self.journal.changed(&changed);
-        self.promoter
-            .iter()
-            .filter(|_| is_other)
-            .for_each(|promoter| promoter.touch());
+        if has_changed && let Some(promoter) = &self.promoter {
+            promoter.touch();
+        }
     }
 
     async fn announce(&self, notice: Notice) {
@@ -86,9 +88,9 @@ impl Process for ThisProcess {
                 .send_modify(|snapshot| snapshot.beat = Instant::now()),
             Progress::Ended(work, ending) if work.is_poll() => self.count(ending),
             Progress::Connected => self.measures.connected(),
-            Progress::WebhookReceived => self.measures.heard(),
+            Progress::WebhookReceived => self.measures.webhook_received(),
             Progress::Found(revision) => self.measures.found(revision),
-            Progress::Polled(receipt, took) => self.measures.looked(receipt, began(took)),
+            Progress::Polled(receipt, took) => self.measures.polled(receipt, began(took)),
             Progress::Healed(receipt, took) => self.measures.healed(receipt, began(took)),
             Progress::Read(report) => self.measures.read(report),
             Progress::Unreadable(problem) => {

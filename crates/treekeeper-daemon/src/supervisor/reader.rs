@@ -51,7 +51,7 @@ type AnswerReceiver = watch::Receiver<Option<CachedAnswer>>;
 /// The reader that answers queries about one cluster.
 pub struct Reader {
     sources: Arc<Sources>,
-    asked: Mutex<BTreeMap<Query, AnswerReceiver>>,
+    answers: Mutex<BTreeMap<Query, AnswerReceiver>>,
 }
 
 /// The data sources for queries.
@@ -85,7 +85,7 @@ impl Reader {
                 reads: Semaphore::new(READS_MAX),
                 closed: CancellationToken::new(),
             }),
-            asked: Mutex::default(),
+            answers: Mutex::default(),
         }
     }
 
@@ -104,8 +104,8 @@ impl Reader {
             Query::Monitor => return Ok(Arc::new(Answer::Monitor(published()))),
             _ => {}
         }
-        let mut asked = self.ask(query)?;
-        let found = asked.wait_for(Option::is_some).await;
+        let mut receiver = self.subscribe(query)?;
+        let found = receiver.wait_for(Option::is_some).await;
         let found = found.ok().and_then(|found| found.clone());
         found.map_or_else(
             || Err(Problem::error("the response was lost")),
@@ -136,28 +136,33 @@ impl Reader {
         self.sources.planner.close().await;
     }
 
-    fn ask(&self, query: Query) -> Result<AnswerReceiver, Problem> {
+    /// Returns a receiver for the answer to a query. Identical queries share one computation.
+    fn subscribe(&self, query: Query) -> Result<AnswerReceiver, Problem> {
         // No thread panics while holding the lock.
-        let mut asked = self.asked.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut answers = self.answers.lock().unwrap_or_else(PoisonError::into_inner);
         let now = Instant::now();
-        asked.retain(|_, asked| match &*asked.borrow() {
+        answers.retain(|_, receiver| match &*receiver.borrow() {
             Some(found) => found.good_until > now,
             // A query whose sender is gone will never be answered.
-            None => asked.has_changed().is_ok(),
+            None => receiver.has_changed().is_ok(),
         });
-        if let Some(asked) = asked.get(&query) {
-            return Ok(asked.clone());
+
+        if let Some(receiver) = answers.get(&query) {
+            return Ok(receiver.clone());
         }
-        if asked.len() >= QUERIES_MAX {
+        if answers.len() >= QUERIES_MAX {
             return Err(Problem::busy("too many concurrent requests"));
         }
+
         let (answered, answer) = watch::channel(None);
-        asked.insert(query.clone(), answer.clone());
+        answers.insert(query.clone(), answer.clone());
         let sources = Arc::clone(&self.sources);
         let runtime = Handle::current();
         // Operations must stay on one thread; on a separate one, their computation delays no request.
         tokio::task::spawn_blocking(move || {
             let (answer, took) = runtime.block_on(sources.find(query));
+
+            // Caching an answer for as long as it took limits the load from a repeated, expensive query.
             let good_until = Instant::now() + took;
             answered.send_replace(Some(CachedAnswer { answer, good_until }));
         });
@@ -176,7 +181,7 @@ impl Sources {
         let mut took = Duration::ZERO;
         let finding = async {
             // Ask git before waiting for a turn, so that an unresponsive remote delays no other query.
-            let (newest, warning) = self.ask_git(&mut query).await?;
+            let (newest, warning) = self.resolve_revision(&mut query).await?;
             let _turn = if is_large { &self.trees } else { &self.reads }.acquire().await;
             let service = self.service.clone().with_known_tip(newest);
             let begun = Instant::now();
@@ -194,7 +199,10 @@ impl Sources {
     }
 
     /// Replaces a branch or tag in a query by its commit, or else returns the newest commit if the query is about that.
-    async fn ask_git(&self, query: &mut Query) -> Result<(Option<Revision>, Option<String>), Problem> {
+    async fn resolve_revision(
+        &self,
+        query: &mut Query,
+    ) -> Result<(Option<Revision>, Option<String>), Problem> {
         let name = match query {
             Query::Status { fetch } => return self.newest(*fetch).await,
             Query::Plan(Preview::Sync(sync)) => match &mut sync.revision {
@@ -212,10 +220,12 @@ impl Sources {
             } => revision,
             _ => return Ok((None, None)),
         };
+
         if let Some(commit) = self.cached_commit(name) {
             *name = commit.to_string();
             return Ok((self.known_newest(), None));
         }
+
         let resolved = self
             .service
             .resolve(Some(name), &self.closed)
@@ -230,16 +240,19 @@ impl Sources {
 
     /// Returns the newest commit, with a warning if it is only the last known one although a fetch was requested.
     async fn newest(&self, fetch: bool) -> Result<(Option<Revision>, Option<String>), Problem> {
-        if let Some(known) = self.known_newest().filter(|_| !fetch) {
+        if let Some(known) = self.known_newest()
+            && !fetch
+        {
             return Ok((Some(known), None));
         }
+
         let fetched = match &self.source {
             Some(source) => tokio::time::timeout(FETCH_MAX, source.refresh())
                 .await
                 .ok()
-                .map(|it| match it.failure {
+                .map(|fetched| match fetched.failure {
                     Some((_, failure)) => Err(failure.into()),
-                    None => Ok(it.branch.tip().cloned()),
+                    None => Ok(fetched.branch.tip().cloned()),
                 }),
             None => {
                 let resolved =
@@ -247,6 +260,7 @@ impl Sources {
                 resolved.ok().map(|it| it.map(Some))
             }
         };
+
         match (fetched, self.known_newest()) {
             (Some(newest), _) => Ok((newest?, None)),
             (None, None) => Err(Problem::error("git did not respond in time")),
@@ -291,7 +305,11 @@ impl Sources {
     /// Adds a warning about git to an answer, and to a status the facts that only the daemon has.
     fn completed(&self, mut answer: Answer, warning: Option<String>) -> Answer {
         match &mut answer {
-            Answer::Plan(plan, _) => warning.into_iter().for_each(|warning| plan.warn(warning)),
+            Answer::Plan(plan, _) => {
+                if let Some(warning) = warning {
+                    plan.warn(warning);
+                }
+            }
             Answer::Status(fresh) => {
                 let published = &self.snapshot.borrow().report;
                 let status = &mut fresh.status;

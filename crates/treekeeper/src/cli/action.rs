@@ -6,8 +6,8 @@ use treekeeper_core::report::exit::Exit;
 
 use super::client::perform;
 use super::global::Global;
-use super::output::print_performed;
-use super::server::ServerArgs;
+use super::output::{JsonReceipt, print_performed};
+use super::server::{ServerArgs, WaitUntil};
 use crate::app::Problem;
 use crate::app::service::check_action;
 
@@ -48,10 +48,18 @@ impl ActionArgs {
     pub fn run(&self, global: &Global, server: &ServerArgs, action: Action) -> Result<Exit, Problem> {
         check_action(&action)?;
         let reason = self.why.reason.clone();
-        let waits = self.waits(server)?;
+        let until = if self.waits(server)? {
+            WaitUntil::Finished
+        } else {
+            WaitUntil::Accepted
+        };
         match server.daemon(global)? {
-            Some(daemon) => daemon.run(action, reason, waits),
-            None => print_performed(global, &perform(global, global.service()?, action, reason)?, true),
+            Some(daemon) => daemon.run(action, reason, until),
+            None => print_performed(
+                global,
+                &perform(global, global.service()?, action, reason)?,
+                JsonReceipt::Print,
+            ),
         }
     }
 }

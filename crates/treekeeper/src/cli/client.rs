@@ -9,7 +9,7 @@ use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::plan::write_changes;
 
 use super::global::Global;
-use super::output::{print_answer, print_performed, reveal, reveal_program_output};
+use super::output::{JsonReceipt, print_answer, print_performed, reveal, reveal_program_output};
 use super::progress_line::shown;
 use super::runtime::block_on;
 use super::say;
@@ -74,6 +74,7 @@ pub fn perform(
         && (matches!(action, Action::Rollback(_)) || (matches!(action, Action::Restore(_)) && !global.quiet));
     let service = if shows_plan { service.listing(0) } else { service };
     let request = service.request(action, reason);
+
     let mut print_event = say::event_printer(global.quiet);
     let mut printed = Ok(());
     let key = random_key();
@@ -87,6 +88,7 @@ pub fn perform(
         (Event::Planned(..), _) => {}
         (event, _) => print_event(event),
     };
+
     let run = async |cancel| {
         shown(global.quiet, &mut print, async |updates| {
             service.run(&request, &updates, &cancel).await
@@ -94,9 +96,10 @@ pub fn perform(
         .await
     };
     let performed = block_on(run)?;
+
     if let Err(problem) = printed {
         // The action is done and reported, but failing to print its plan is still an error.
-        print_performed(global, &performed, false)?;
+        print_performed(global, &performed, JsonReceipt::Omit)?;
         return Err(problem);
     }
     Ok(performed)

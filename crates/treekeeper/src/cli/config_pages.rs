@@ -55,6 +55,7 @@ pub fn manual() -> String {
     page.text([roman(INTRODUCTION)]);
     page.control("PP", []);
     page.text([roman(VARIABLES)]);
+
     for section in sections() {
         let title = match section.name.as_str() {
             "" => "BEFORE THE FIRST SECTION".to_owned(),
@@ -71,6 +72,7 @@ pub fn manual() -> String {
             page.text([italic(key.variable.as_str())]);
         }
     }
+
     page.control("SH", ["FILES"]);
     page.text([roman(
         "treekeeper reads /etc/treekeeper/treekeeper.toml, and then treekeeper/treekeeper.toml \

@@ -43,7 +43,7 @@ impl DaemonLog {
     pub fn note(&mut self, notice: &Notice) {
         match notice {
             Notice::Log(event) => self.event(event),
-            Notice::Polled(receipt) => self.looked(receipt),
+            Notice::Polled(receipt) => self.polled(receipt),
             Notice::Compared(drift) => self.compared(drift),
             Notice::Healed(receipt) => self.healed(receipt),
             Notice::Judged(verdict) if verdict.is_rejected() => say::warning(&verdict.sentence()),
@@ -99,7 +99,7 @@ impl DaemonLog {
         self.held_back.drain(..).for_each(|event| print(&event));
     }
 
-    fn looked(&mut self, receipt: &Receipt) {
+    fn polled(&mut self, receipt: &Receipt) {
         let lines = ending::lines(receipt, Command::Serve);
         if !lines.is_empty() && lines != self.last_ending {
             self.print_held_back();

@@ -9,7 +9,7 @@ use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
 use super::client;
 use super::flags::LockWait;
 use super::global::Global;
-use super::output::{print_performed, print_receipt};
+use super::output::{JsonReceipt, print_performed, print_receipt};
 use super::runtime::block_on;
 use super::stdout::print_json;
 use crate::app::Problem;
@@ -74,6 +74,6 @@ pub fn edit(global: &Global, service: ClusterService, job: Job) -> Result<Exit, 
     print_performed(
         global,
         &service.listing(0).of_receipt(receipt, Command::Edit),
-        true,
+        JsonReceipt::Print,
     )
 }

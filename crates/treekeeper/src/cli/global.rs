@@ -100,6 +100,7 @@ impl Global {
         fn word(value: Option<impl serde::Serialize>) -> Option<String> {
             serde_json::to_value(value?).ok()?.as_str().map(str::to_owned)
         }
+
         reader.add(
             Scope::Machine,
             "--config",
@@ -108,6 +109,7 @@ impl Global {
         reader.add(Scope::Cluster, "--cluster", self.cluster());
         reader.add(Scope::Machine, "--zookeeper", self.zookeeper.as_ref());
         reader.add(Scope::Machine, "--lock", word(self.lock));
+
         // A URL can hold credentials.
         let is_plain = |url: &&String| {
             !(url.starts_with("http") && url.contains(['@', '?']))

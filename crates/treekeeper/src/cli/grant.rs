@@ -14,7 +14,7 @@ use super::global::Global;
 use super::reply::print_ok;
 use super::runtime::block_on;
 use super::say;
-use super::server::{Daemon, ServerArgs, print_action};
+use super::server::{Daemon, ServerArgs, WaitUntil, print_action};
 use super::stdout::print_text;
 use crate::app::Problem;
 use crate::app::actor::actor;
@@ -74,7 +74,7 @@ impl CommitArgs {
             stage: self.stage.clone(),
         });
         if let Some(daemon) = self.server.daemon(global)? {
-            return daemon.run(action, self.why.reason.clone(), true);
+            return daemon.run(action, self.why.reason.clone(), WaitUntil::Finished);
         }
         let settings = global.fleet()?;
         let (request, facts) = surveyed(&settings, &action, self.why.reason.as_deref())?;
@@ -101,10 +101,12 @@ impl GrantArgs {
         if let Some(daemon) = self.server.daemon(global)? {
             return self.remotely(&daemon, global, action, reason);
         }
+
         let settings = global.fleet()?;
         let (mut request, mut facts) = surveyed(&settings, &action, reason)?;
         let planned = SyncPreview::of_grant(request.action, &request.commit);
         let judged = ruling(&request, &facts);
+
         if self.dry_run || (judged.is_ok() && !global.json) {
             let plan = block_on(async |cancel| {
                 fleet::plan(&settings, request.stage, &planned, Some(&facts), &cancel).await
@@ -114,10 +116,12 @@ impl GrantArgs {
             }
             show(&plan, global)?;
         }
+
         if self.dry_run {
             say::warnings(&warnings(&request, &facts));
             return judged.map(|_| Exit::Done);
         }
+
         if judged.is_ok() && self.asks(global) {
             self.confirm(request.action, &warnings(&request, &facts))?;
             // The commit may have failed while the prompt was waiting for an answer.
@@ -126,6 +130,7 @@ impl GrantArgs {
         store(global, &settings, &request, &facts)
     }
 
+    /// Like [`Self::run`], through a daemon.
     fn remotely(
         &self,
         daemon: &Daemon,
@@ -135,12 +140,12 @@ impl GrantArgs {
     ) -> Result<Exit, Problem> {
         if self.dry_run || !global.json {
             let kind = requested(&action).action;
-            let asked = [
+            let parameters = [
                 ("stage", &self.stage[..]),
                 ("commit", &self.commit),
                 ("grant", kind.into_str()),
             ];
-            let mut plan: FleetPlan = daemon.report("fleet/plan", &asked)?;
+            let mut plan: FleetPlan = daemon.report("fleet/plan", &parameters)?;
             let refused = plan
                 .refusal
                 .take()
@@ -148,6 +153,7 @@ impl GrantArgs {
             if refused.is_none() || (self.dry_run && !global.json) {
                 show(&plan, global)?;
             }
+
             if self.dry_run {
                 plan.warnings
                     .iter()
@@ -156,10 +162,13 @@ impl GrantArgs {
             }
             if self.asks(global) {
                 // Stop at a refusal: a moment later, the daemon could accept the action without a confirmation.
-                refused.map_or_else(|| self.confirm(kind, &plan.warnings), Err)?;
+                if let Some(problem) = refused {
+                    return Err(problem);
+                }
+                self.confirm(kind, &plan.warnings)?;
             }
         }
-        daemon.run(action, reason.map(str::to_owned), true)
+        daemon.run(action, reason.map(str::to_owned), WaitUntil::Finished)
     }
 
     /// Returns whether to prompt for confirmation: the user has seen the plans and can answer.
@@ -211,7 +220,11 @@ fn surveyed(
         .transpose()?;
     check_stages(&settings.stages)?;
     // Every action except an approval also concerns the later stages.
-    let last = stage.filter(|_| requested.action == CommitAction::Approve);
+    let last = if requested.action == CommitAction::Approve {
+        stage
+    } else {
+        None
+    };
     let facts = block_on(async |cancel| fleet::survey(settings, last, None, &cancel).await)?;
     Ok((requested.resolved(&facts, &actor(), reason)?, facts))
 }

@@ -57,7 +57,10 @@ pub fn reveal_program_output(show_secrets: bool) {
 
 /// Shows the secrets of a plan if `--show-secrets` asks for that on a terminal.
 pub fn reveal(answer: &mut Answer, show_secrets: bool) {
-    if let (Answer::Plan(plan, _), true) = (answer, show_secrets && std::io::stdout().is_terminal()) {
+    if show_secrets
+        && std::io::stdout().is_terminal()
+        && let Answer::Plan(plan, _) = answer
+    {
         plan.reveal();
     }
 }
@@ -109,6 +112,7 @@ pub fn print_rendered(printed: &Printed, query: &Query, view: View) -> Result<Ex
         footer: safe(&printed.footer),
         ..printed.output()
     };
+
     around(&output, || match (query, view.format) {
         (Query::Plan(_) | Query::Drift(_) | Query::Deployment(_), Format::Text) => print_text(&text),
         (Query::Blame { .. }, Format::Text) => print_blame(&text),
@@ -126,23 +130,37 @@ pub fn print_rendered(printed: &Printed, query: &Query, view: View) -> Result<Ex
     })
 }
 
-/// Prints the outcome of an action, and returns the exit code; `has_json` is false if more output follows.
+/// Whether `--json` prints the receipt of an operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum JsonReceipt {
+    /// The receipt is the command's reply.
+    Print,
+    /// More output follows, which includes the reply.
+    Omit,
+}
+
+/// Prints the outcome of an action, and returns the exit code.
 ///
 /// # Errors
 /// A stream that cannot be written to.
-pub fn print_performed(global: &Global, performed: &ActionResult, has_json: bool) -> Result<Exit, Problem> {
+pub fn print_performed(
+    global: &Global,
+    performed: &ActionResult,
+    json: JsonReceipt,
+) -> Result<Exit, Problem> {
     let ended = &performed.conclusion;
     let mut notable = Vec::new();
     match &performed.detail {
         Detail::Operation(receipt, command) => {
             notable = ending::lines(receipt, *command);
-            if global.json && has_json {
+            if global.json && json == JsonReceipt::Print {
                 print_receipt(global, Receipt::clone(receipt), *command)?;
             }
         }
         Detail::Reply(reply) if global.json => print_json(reply)?,
         Detail::Reply(_) => {}
     }
+
     let is_shown = |line: &&Line| {
         ended.exit != Exit::Done
             || !global.quiet
@@ -150,7 +168,10 @@ pub fn print_performed(global: &Global, performed: &ActionResult, has_json: bool
             || notable.contains(line)
     };
     ended.lines.iter().filter(is_shown).for_each(say::line);
-    if let Some(signal) = signals::arrived().filter(|_| ended.exit == Exit::Done) {
+
+    if let Some(signal) = signals::arrived()
+        && ended.exit == Exit::Done
+    {
         let name = signal.name();
         say::say(&format!(
             "{name} arrived after the operation had finished; nothing is left for the next sync."

@@ -19,17 +19,20 @@ const CLOCK_MAX: u64 = 253_399_622_400;
 /// A system that allows too few files, or a clock in the far future.
 pub fn set() -> Result<(), Problem> {
     check_clock(SystemTime::now())?;
+
     let none = Rlimit {
         current: Some(0),
         maximum: Some(0),
     };
     // If this call is not allowed, core dumps are already disabled.
     let _ = setrlimit(Resource::Core, none);
+
     let files = getrlimit(Resource::Nofile);
     let is_enough = |limit: Option<u64>| limit.is_none_or(|limit| limit >= FILES_MIN);
     if is_enough(files.current) {
         return Ok(());
     }
+
     let raised = Rlimit {
         current: Some(FILES_MIN),
         ..files
@@ -37,6 +40,7 @@ pub fn set() -> Result<(), Problem> {
     if is_enough(files.maximum) && setrlimit(Resource::Nofile, raised).is_ok() {
         return Ok(());
     }
+
     let allowed = files.current.unwrap_or_default();
     Err(Problem::error(format!(
         "the open file limit is {allowed}, but at least {FILES_MIN} is required"

@@ -45,11 +45,14 @@ pub fn begin_daemon_log(line: &str) {
 
 /// Writes a sentence to standard error, folded to the width of the terminal.
 fn write_folded(line: &str, indent: usize) {
-    match fold::columns_of(&std::io::stderr()).filter(|_| !HAS_TIMESTAMPS.load(Ordering::Relaxed)) {
-        Some(columns) => fold::fold(line, columns, indent)
-            .iter()
-            .for_each(|line| write(line)),
-        None => write(line),
+    if let Some(columns) = fold::columns_of(&std::io::stderr())
+        && !HAS_TIMESTAMPS.load(Ordering::Relaxed)
+    {
+        for part in &fold::fold(line, columns, indent) {
+            write(part);
+        }
+    } else {
+        write(line);
     }
 }
 

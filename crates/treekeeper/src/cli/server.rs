@@ -72,6 +72,7 @@ impl ServerArgs {
         }
     }
 
+    /// Returns a client for the daemon at `url`, and adds its options to the commands in hints.
     fn at(&self, url: &str, global: &Global) -> Result<Daemon, Problem> {
         let token = match &self.token_file {
             Some(file) => Some(SecretPlace::File(file.clone()).read("--token-file")?),
@@ -94,6 +95,7 @@ impl ServerArgs {
             .settings_without_cluster()?
             .allows_plaintext(),
         })?;
+
         hints::add(|reader| {
             reader.add(Scope::Server, "--server", Some(url));
             reader.add(
@@ -107,6 +109,7 @@ impl ServerArgs {
                 self.server_ca.as_ref().map(|file| file.display()),
             );
         });
+
         Ok(Daemon {
             remote,
             is_json: global.json,
@@ -122,6 +125,15 @@ pub struct Daemon {
     is_quiet: bool,
 }
 
+/// How long a command waits for an action that it has submitted to a daemon.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum WaitUntil {
+    /// Until the daemon has accepted the action, which may still be queued.
+    Accepted,
+    /// Until the action has an outcome.
+    Finished,
+}
+
 impl Daemon {
     /// Prints the daemon's output for a query, and returns the exit code.
     ///
@@ -131,23 +143,21 @@ impl Daemon {
         print_rendered(&until_interrupted(self.remote.output(query, view))?, query, view)
     }
 
-    /// Submits an action, waits for its outcome if `waits`, and prints and exits as the local command would.
+    /// Submits an action, waits as long as `until` says, and prints and exits as the local command would.
     ///
     /// # Errors
     /// See [`Daemon::submit`].
-    pub fn run(&self, action: Action, reason: Option<String>, waits: bool) -> Result<Exit, Problem> {
+    pub fn run(&self, action: Action, reason: Option<String>, until: WaitUntil) -> Result<Exit, Problem> {
         let is_queued = action.takes_lock();
         let described = action.to_string();
-        match self.submit(action, reason, waits)? {
+        match self.submit(action, reason, until)? {
             Ok(entry) => self.print_action(&entry),
-            Err(_) if waits && is_queued => Err(too_old()),
+            Err(_) if until == WaitUntil::Finished && is_queued => Err(too_old()),
             Err(answer) if self.is_json => print_json(&answer).map(|()| Exit::Done),
             Err(_) => {
-                say::lines(
-                    (!self.is_quiet)
-                        .then(|| Line::Text(format!("Accepted: {described}.")))
-                        .as_slice(),
-                );
+                if !self.is_quiet {
+                    say::line(&Line::Text(format!("Accepted: {described}.")));
+                }
                 Ok(Exit::Done)
             }
         }
@@ -162,7 +172,7 @@ impl Daemon {
         &self,
         action: Action,
         reason: Option<String>,
-        waits: bool,
+        until: WaitUntil,
     ) -> Result<Result<AuditEntry, Value>, Problem> {
         let answer = until_interrupted(self.remote.submit(&ActionRequest {
             action,
@@ -170,7 +180,7 @@ impl Daemon {
             reason,
         }))?;
         match AuditEntry::deserialize(&answer["action"]) {
-            Ok(entry) if entry.is_pending() && waits => block_on(async |cancel| {
+            Ok(entry) if entry.is_pending() && until == WaitUntil::Finished => block_on(async |cancel| {
                 let ended = cancel.run_until_cancelled(self.remote.outcome(&entry.id)).await;
                 ended
                     .unwrap_or_else(|| Err(unknown_outcome(&entry.id, "interrupted while waiting")))

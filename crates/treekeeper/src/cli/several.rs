@@ -41,7 +41,8 @@ impl FleetSelectionArgs {
     pub fn run(
         &self,
         global: &Global,
-        (options, server): (&ActionArgs, &ServerArgs),
+        options: &ActionArgs,
+        server: &ServerArgs,
         action: Action,
     ) -> Result<Exit, Problem> {
         if !self.is_set(global)? {
@@ -56,6 +57,7 @@ impl FleetSelectionArgs {
                 }
             });
         }
+
         check_action(&action)?;
         let stage = self.stage.as_deref();
         let waits = options.waits(server)?;
@@ -64,6 +66,7 @@ impl FleetSelectionArgs {
             by: actor(),
             reason: options.why.reason.clone(),
         };
+
         let report = match server.daemon(global)? {
             Some(daemon) => block_on(async |cancel| {
                 let submitted =
@@ -96,23 +99,28 @@ impl FleetSelectionArgs {
                 Problem::usage("with --json, a dry run takes one cluster").with_hint("pass --cluster NAME")
             );
         }
+
         let names = self.names(global, server)?;
         let mut exit = Exit::Done;
         for name in &names {
             print_text(&format!("{}:\n", treekeeper_core::model::printable(name)))?;
             let one = Global {
-                cluster: Some(name.clone()).filter(|_| names.len() > 1 || self.stage.is_some()),
+                cluster: if names.len() > 1 || self.stage.is_some() {
+                    Some(name.clone())
+                } else {
+                    None
+                },
                 ..global.clone()
             };
+
+            // The hints of each answer name its cluster; the previous options are restored afterwards.
             let others = hints::reader();
             hints::add(|reader| reader.add(Scope::Cluster, "--cluster", one.cluster()));
             let shown = show(&one, server, query, global.view()).inspect_err(say::problem);
             hints::add(|reader| *reader = others);
-            exit = if exit == Exit::Done {
-                shown.unwrap_or(Exit::Error)
-            } else {
-                exit
-            };
+            if exit == Exit::Done {
+                exit = shown.unwrap_or(Exit::Error);
+            }
         }
         Ok(exit)
     }

@@ -14,10 +14,10 @@ use treekeeper_core::report::{Command, Line};
 
 use super::client::perform;
 use super::global::Global;
-use super::output::{print_performed, print_receipt};
+use super::output::{JsonReceipt, print_performed, print_receipt};
 use super::runtime::block_on;
 use super::say;
-use super::server::{Daemon, ServerArgs, too_old};
+use super::server::{Daemon, ServerArgs, WaitUntil, too_old};
 use crate::app::promotion::wait::Wait;
 use crate::app::{Problem, duration};
 
@@ -59,19 +59,34 @@ impl WaitArgs {
         reason: Option<String>,
     ) -> Result<Exit, Problem> {
         if let Some(daemon) = server.daemon(global)? {
-            let entry = daemon.submit(action, reason, true)?.map_err(|_| too_old())?;
+            let entry = daemon
+                .submit(action, reason, WaitUntil::Finished)?
+                .map_err(|_| too_old())?;
             return daemon.print_action(&self.after_action(entry, &daemon)?);
         }
+
         let service = global.service()?;
         let performed = perform(global, service.clone(), action, reason)?;
-        let synced = performed
-            .receipt()
-            .filter(|_| performed.conclusion.exit == Exit::Done);
-        let synced = synced.and_then(|receipt| Some((receipt, receipt.revision.clone()?)));
-        let exit = print_performed(global, &performed, synced.is_none())?;
+        let synced = if performed.conclusion.exit == Exit::Done
+            && let Some(receipt) = performed.receipt()
+            && let Some(commit) = &receipt.revision
+        {
+            Some((receipt, commit.clone()))
+        } else {
+            None
+        };
+
+        // There is only one JSON reply, so after a successful sync it is printed with the result of the wait.
+        let json = if synced.is_some() {
+            JsonReceipt::Omit
+        } else {
+            JsonReceipt::Print
+        };
+        let exit = print_performed(global, &performed, json)?;
         let Some((receipt, commit)) = synced else {
             return Ok(exit);
         };
+
         let ended = block_on(async |cancel| service.wait(commit, self.wait_timeout, &cancel).await)?;
         if global.json {
             print_receipt(global, with_result(receipt.clone(), &ended), Command::Sync)?;
@@ -87,15 +102,13 @@ impl WaitArgs {
     /// # Errors
     /// The system provides no threads.
     fn after_action(self, entry: AuditEntry, daemon: &Daemon) -> Result<AuditEntry, Problem> {
-        let is_done = entry.exit_code == Some(Exit::Done as u8);
-        let Some(commit) = entry
-            .commit
-            .as_deref()
-            .and_then(Revision::parse)
-            .filter(|_| is_done)
-        else {
+        if entry.exit_code != Some(Exit::Done as u8) {
+            return Ok(entry);
+        }
+        let Some(commit) = entry.commit.as_deref().and_then(Revision::parse) else {
             return Ok(entry);
         };
+
         let wait = Wait {
             commit,
             timeout: self.wait_timeout.unwrap_or(REMOTE_TIMEOUT),

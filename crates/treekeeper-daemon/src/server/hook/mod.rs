@@ -194,12 +194,13 @@ impl Hooks {
         let verdict = if !is_verified {
             self.seen().wrong()
         } else {
-            match rules.1.aim(body) {
+            match rules.1.push_target(body) {
                 PushTarget::OtherBranch => HookOutcome::OtherBranch,
                 PushTarget::OtherRepository => HookOutcome::OtherRepository,
                 PushTarget::Followed => self.seen().delivered(headers),
             }
         };
+
         let forge = FORGES.iter().find(|(header, _)| headers.contains_key(*header));
         let labels = HookLabels {
             forge: forge.map_or("other", |(_, forge)| forge),
@@ -274,11 +275,13 @@ pub(super) async fn receive(
             return answer::refusal(status, &format!("webhook rejected: {refusal}"), None);
         }
     };
+
     let verified = verifier.verify();
     match verified {
         Ok(()) => context.hooks.seen().logged.clear(),
         Err(refusal) => context.log_refusal(refusal),
     }
+
     let verdict = context.hooks.conclude(&headers, verified.is_ok(), &kept);
     if verdict == HookOutcome::Accepted {
         context.fleet.hook();

@@ -41,14 +41,14 @@ impl Followed {
 
     /// Compares a payload with the followed branches. A payload that names neither branch nor repository counts as a
     /// match.
-    pub(super) fn aim(&self, body: &[u8]) -> PushTarget {
+    pub(super) fn push_target(&self, body: &[u8]) -> PushTarget {
         // An unnecessary fetch costs little, but a missed push costs a whole poll interval.
         let Ok(push) = serde_json::from_slice::<Push>(body) else {
             return PushTarget::Followed;
         };
         let paths = push.paths();
         let branches = push.references();
-        let is_at = |it: &&Followed| paths.is_empty() || paths.iter().any(|path| it.is_at(path));
+        let is_at = |followed: &&Followed| paths.is_empty() || paths.iter().any(|path| followed.is_at(path));
         let followed: Vec<&Followed> = self.others.iter().chain([self]).filter(is_at).collect();
         if followed.is_empty() {
             return PushTarget::OtherRepository;
@@ -191,12 +191,15 @@ impl ForgeRepository {
         ];
         let addresses = addresses.into_iter().flatten();
         let addresses = addresses.chain(links.map(|link| &link.href));
-        let paths = addresses.filter_map(|address| server_path(address).map(str::to_owned));
-        let key = self.project.as_ref().map(|project| &project.key);
-        let named = key.zip(self.slug.as_ref());
+        let mut paths: Vec<String> = addresses
+            .filter_map(|address| server_path(address).map(str::to_owned))
+            .collect();
+        if let Some(project) = &self.project
+            && let Some(slug) = &self.slug
+        {
+            paths.push(format!("{}/{slug}", project.key));
+        }
         paths
-            .chain(named.map(|(key, slug)| format!("{key}/{slug}")))
-            .collect()
     }
 }
 
@@ -217,15 +220,15 @@ mod tests {
         ),
     ];
 
-    fn aim(branch: Option<&str>, address: &str, body: &str) -> PushTarget {
+    fn push_target(branch: Option<&str>, address: &str, body: &str) -> PushTarget {
         let path = server_path(address).map(str::to_owned);
-        Followed::new(branch, path).aim(body.as_bytes())
+        Followed::new(branch, path).push_target(body.as_bytes())
     }
 
     #[test]
     fn each_forge_says_what_was_pushed_in_its_way() {
         for (forge, body) in PAYLOADS {
-            let judged = |branch, address| aim(branch, address, body);
+            let judged = |branch, address| push_target(branch, address, body);
             for own in [
                 "git@git.example.com:acme/trees.git",
                 "https://git.example.com/acme/trees",
@@ -248,7 +251,11 @@ mod tests {
             let tag = body
                 .replace("refs/heads/", "refs/tags/")
                 .replace("\"branch\"", "\"tag\"");
-            assert_eq!(aim(None, "/srv/trees", &tag), PushTarget::OtherBranch, "{forge}");
+            assert_eq!(
+                push_target(None, "/srv/trees", &tag),
+                PushTarget::OtherBranch,
+                "{forge}"
+            );
         }
     }
 
@@ -256,10 +263,10 @@ mod tests {
     fn a_forge_may_be_below_a_directory() {
         let body = r#"{"repository": {"slug": "trees", "project": {"key": "ACME"}}}"#;
         let own = "https://git.example.com/scm/acme/trees.git";
-        assert_eq!(aim(None, own, body), PushTarget::Followed);
+        assert_eq!(push_target(None, own, body), PushTarget::Followed);
         let group = r#"{"project": {"git_ssh_url": "git@git.example.com:ops/acme/trees.git"}}"#;
         assert_eq!(
-            aim(None, "git@git.example.com:dev/acme/trees.git", group),
+            push_target(None, "git@git.example.com:dev/acme/trees.git", group),
             PushTarget::OtherRepository
         );
     }
@@ -279,7 +286,7 @@ mod tests {
             &deep,
         ] {
             assert_eq!(
-                aim(Some("main"), "git@git.example.com:acme/trees.git", body),
+                push_target(Some("main"), "git@git.example.com:acme/trees.git", body),
                 PushTarget::Followed
             );
         }

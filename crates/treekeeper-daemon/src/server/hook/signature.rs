@@ -93,25 +93,34 @@ impl HookSecrets {
         let is_signed = token.is_some()
             || signatures.clone().next().is_some()
             || headers.contains_key(STANDARD_SIGNATURE);
+
         let given: Vec<Vec<u8>> = signatures
             .filter_map(|value| from_hex(value.strip_prefix(b"sha256=").unwrap_or(value)))
             .collect();
-        let macs = self
-            .0
-            .iter()
-            .filter(|_| !given.is_empty())
-            .filter_map(|secret| mac(secret, b""));
+        let mut checks = Vec::new();
+        if !given.is_empty() {
+            let macs = self.0.iter().filter_map(|secret| mac(secret, b""));
+            checks.extend(macs.map(|mac| (mac, given.clone())));
+        }
         let mut verifier = Verifier {
             is_known: token.is_some_and(|token| self.knows(token.as_bytes())),
-            checks: macs.map(|mac| (mac, given.clone())).collect(),
+            checks,
             otherwise: match (self.0.is_empty(), is_signed) {
                 (true, _) => Refusal::NoSecret,
                 (_, false) => Refusal::Unsigned,
                 (_, true) => Refusal::WrongSecret,
             },
         };
-        let (Some(id), Some(timestamp), false) = (headers.get(ID), headers.get(TIMESTAMP), self.0.is_empty())
-        else {
+
+        if self.0.is_empty() {
+            return verifier;
+        }
+
+        // A Standard Webhooks signature also covers an id and a timestamp, which limits replays.
+        let Some(id) = headers.get(ID) else {
+            return verifier;
+        };
+        let Some(timestamp) = headers.get(TIMESTAMP) else {
             return verifier;
         };
         let sent = timestamp.to_str().ok().and_then(|text| text.parse::<i64>().ok());
@@ -119,6 +128,7 @@ impl HookSecrets {
             verifier.otherwise = Refusal::Old;
             return verifier;
         }
+
         let start = [id.as_bytes(), b".", timestamp.as_bytes(), b"."].concat();
         let given = headers.get_all(STANDARD_SIGNATURE).into_iter();
         let given = given.flat_map(|value| value.as_bytes().split(|byte| *byte == b' '));
@@ -140,9 +150,10 @@ impl HookSecrets {
         let is_it = |secret: &Vec<u8>| {
             let given = mac(secret, token).map(|mac| mac.finalize().into_bytes());
             let own = mac(secret, secret);
-            given
-                .zip(own)
-                .is_some_and(|(given, own)| own.verify_slice(&given).is_ok())
+            match (given, own) {
+                (Some(given), Some(own)) => own.verify_slice(&given).is_ok(),
+                _ => false,
+            }
         };
         self.0.iter().any(is_it)
     }

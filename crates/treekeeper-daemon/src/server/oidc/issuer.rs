@@ -81,12 +81,16 @@ impl Issuer {
                 .clone()
                 .filter(|known| known.keys(key_id).next().is_some())
         };
+
+        // One request fetches at a time, and the others wait for it only if they have no usable key.
         let mut attempt = match (usable(), self.attempt.try_lock()) {
             (Some(known), Err(_)) => return Ok(known),
             (Some(known), _) if known.fetched.elapsed() < KEYS_AGE_MAX => return Ok(known),
             (_, Ok(attempt)) => attempt,
             (None, Err(_)) => self.attempt.lock().await,
         };
+
+        // Anyone can send a token with an unknown key id, so fetches are rate-limited.
         if attempt
             .as_ref()
             .is_none_or(|(began, _)| began.elapsed() >= FETCH_PAUSE)
@@ -105,6 +109,7 @@ impl Issuer {
             }
             *attempt = Some((Instant::now(), fetched.err()));
         }
+
         let failure = attempt.as_ref().and_then(|(_, failure)| failure.clone());
         usable().ok_or_else(|| failure.unwrap_or_else(|| invalid("it is signed with an unknown key")))
     }
@@ -129,11 +134,13 @@ impl Issuer {
         Err(reason(&wrong))
     }
 
+    /// Fetches the provider's discovery document and its signing keys.
     async fn fetch(&self) -> Result<ProviderMetadata, Rejection> {
         #[derive(Deserialize)]
         struct KeySet {
             keys: Vec<Value>,
         }
+
         let discovery = format!(
             "{}/.well-known/openid-configuration",
             self.url.trim_end_matches('/')
@@ -146,16 +153,17 @@ impl Issuer {
                 "its issuer is {theirs:?}, but {ours:?} is configured"
             )));
         }
+
         let set: KeySet = request(Method::GET, &endpoints.jwks_uri, HeaderMap::new(), String::new()).await?;
         // A key of an unknown kind must not hide the others.
         let keys = set.keys.into_iter().filter_map(|key| {
             let key = Jwk::deserialize(key).ok()?;
-            let is_for_signing = key.common.public_key_use != Some(PublicKeyUse::Encryption);
-            Some((
-                key.common.key_id.clone(),
-                DecodingKey::from_jwk(&key).ok().filter(|_| is_for_signing)?,
-            ))
+            if key.common.public_key_use == Some(PublicKeyUse::Encryption) {
+                return None;
+            }
+            Some((key.common.key_id.clone(), DecodingKey::from_jwk(&key).ok()?))
         });
+
         Ok(ProviderMetadata {
             endpoints,
             keys: keys.collect(),
@@ -191,19 +199,23 @@ pub(super) async fn request<T: DeserializeOwned>(
     };
     let response = Client::new(Authorities::System, REQUEST_MAX).send(call).await;
     let response = response.map_err(|error| Rejection::Unavailable(error.to_string()))?;
+
     let status = response.status();
     if status.is_success() {
         let unexpected =
             |_| Rejection::Unavailable(format!("{address} did not respond with the expected JSON"));
         return serde_json::from_slice(response.body()).map_err(unexpected);
     }
+
     let body: Value = serde_json::from_slice(response.body()).unwrap_or_default();
     let mut causes = ["error_description", "error"]
         .iter()
         .filter_map(|name| body[name].as_str());
-    Err(match causes.next().filter(|_| status.is_client_error()) {
-        Some(cause) => Rejection::Invalid(format!("the provider rejected the request: {}", shown(cause))),
-        None => Rejection::Unavailable(format!("{address} responded with {status}")),
+    Err(match causes.next() {
+        Some(cause) if status.is_client_error() => {
+            Rejection::Invalid(format!("the provider rejected the request: {}", shown(cause)))
+        }
+        _ => Rejection::Unavailable(format!("{address} responded with {status}")),
     })
 }
 

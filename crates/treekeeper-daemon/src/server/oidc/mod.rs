@@ -110,6 +110,7 @@ impl Oidc {
             .as_deref()
             .unwrap_or_default();
         endpoint(url)?;
+
         let scopes = self
             .settings
             .scopes
@@ -132,6 +133,7 @@ impl Oidc {
             ),
             ("code_challenge_method", "S256"),
         ]);
+
         Ok(format!(
             "{url}{}{query}",
             if url.contains('?') { '&' } else { '?' }
@@ -163,6 +165,7 @@ impl Oidc {
         self.holder(&claims)
     }
 
+    /// Exchanges an authorization code for tokens at the provider.
     async fn granted(
         &self,
         endpoints: &Endpoints,
@@ -176,6 +179,8 @@ impl Oidc {
             ("redirect_uri", &pending.redirect_url),
             ("code_verifier", &pending.verifier),
         ];
+
+        // In OpenID Connect Discovery, a provider that lists no methods accepts HTTP Basic.
         let methods = &endpoints.token_endpoint_auth_methods_supported;
         let takes_basic = methods.is_empty() || methods.iter().any(|method| method == "client_secret_basic");
         let mut headers = HeaderMap::new();
@@ -189,6 +194,7 @@ impl Oidc {
             Some(secret) => fields.extend([("client_id", id.as_str()), ("client_secret", secret)]),
             None => fields.push(("client_id", id)),
         }
+
         headers.insert(
             CONTENT_TYPE,
             HeaderValue::from_static("application/x-www-form-urlencoded"),

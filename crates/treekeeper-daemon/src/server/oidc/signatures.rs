@@ -52,7 +52,7 @@ impl Verifier<Vec<u8>> for Key {
                     .is_ok()
             }),
         };
-        is_valid.then_some(()).ok_or_else(Error::new)
+        if is_valid { Ok(()) } else { Err(Error::new()) }
     }
 }
 

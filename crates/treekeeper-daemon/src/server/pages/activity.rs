@@ -132,6 +132,7 @@ fn label(kind: ActivityKind) -> &'static str {
     }
 }
 
+/// Returns one page of the audit log, or the reason why it cannot be read.
 async fn audit(context: &RequestContext, from: usize) -> Audit {
     let failed = |why: &str| Audit {
         fault: format!("The audit log cannot be read: {why}."),
@@ -146,6 +147,7 @@ async fn audit(context: &RequestContext, from: usize) -> Audit {
     let Answer::Audit(log) = &*answer else {
         unreachable!("the log answers a question about it");
     };
+
     let next = from.saturating_add(ROWS_MAX);
     let left_out = log.entries.len().saturating_sub(next);
     Audit {
@@ -165,10 +167,12 @@ async fn audit(context: &RequestContext, from: usize) -> Audit {
 pub(crate) async fn activity(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    Query(asked): Query<ActivityParams>,
+    Query(params): Query<ActivityParams>,
 ) -> Response {
-    let audit = audit(&context, asked.from).await;
+    let audit = audit(&context, params.from).await;
     let mut activities = context.handle.activity().activities;
+
+    // Count before filtering, so that every kind keeps its filter link.
     let mut kinds: Vec<(&'static str, usize, String, bool)> = Vec::new();
     for activity in &activities {
         let kind = activity.kind.into_str();
@@ -179,27 +183,32 @@ pub(crate) async fn activity(
                 word,
                 1,
                 address("/activity", &[("kind", kind)]),
-                kind == asked.kind,
+                kind == params.kind,
             )),
         }
     }
     kinds.sort_by_key(|(word, ..)| *word);
-    activities.retain(|activity| asked.kind.is_empty() || activity.kind.into_str() == asked.kind);
-    activities.retain(|activity| asked.before.is_none_or(|before| activity.id < before));
+
+    activities.retain(|activity| params.kind.is_empty() || activity.kind.into_str() == params.kind);
+    activities.retain(|activity| params.before.is_none_or(|before| activity.id < before));
     let shown: Vec<&Activity> = activities.iter().rev().take(ROWS_MAX).collect();
-    let last = shown.last().filter(|_| activities.len() > shown.len());
-    let older = last.map(|last| {
+    let older = if activities.len() > shown.len()
+        && let Some(last) = shown.last()
+    {
         let before = last.id.to_string();
-        address("/activity", &[("kind", &asked.kind), ("before", &before)])
-    });
+        address("/activity", &[("kind", &params.kind), ("before", &before)])
+    } else {
+        String::new()
+    };
+
     show(
         StatusCode::OK,
         &ActivityPage {
             frame: Frame::new(&context, &caller, "/activity", "Activity").live(),
             kinds,
-            is_all: asked.kind.is_empty(),
+            is_all: params.kind.is_empty(),
             rows: shown.into_iter().map(Row::new).collect(),
-            older: older.unwrap_or_default(),
+            older,
             audit,
         },
     )

@@ -90,10 +90,17 @@ impl Changes {
             let name = placed.path.names().next().unwrap_or_default();
             roots.entry(name).or_default().push(placed);
         }
+
+        // Deletions come first, so that a reviewer cannot miss them.
         let mut roots: Vec<_> = roots.into_iter().collect();
         let deletes = |changes: &[ListedChange<'_>]| changes.iter().any(|change| is_delete(change));
         roots.sort_by_key(|(_, changes)| !deletes(changes));
-        let rest = plan.rest_lines().into_iter().map(Line::new).collect();
+        let rest = plan
+            .rest_lines()
+            .into_iter()
+            .map(|(colour, text)| Line::new(colour, text))
+            .collect();
+
         if !part.root.is_empty() {
             roots.retain(|(name, _)| *name == part.root);
             let root = |(name, changes)| Root::new(name, changes, part.from, ROWS_MAX, true, plan, part);
@@ -103,6 +110,8 @@ impl Changes {
                 more: None,
             };
         }
+
+        // A large plan shows only the counts of each top-level znode, with links to its changes.
         let count = plan.count();
         let shown_max = if count <= ROWS_MAX { ROWS_MAX } else { 0 };
         let left_out = roots.len().saturating_sub(part.from + ROWS_MAX);
@@ -164,6 +173,7 @@ impl Root {
 }
 
 impl ChangeView {
+    /// Returns the view of one change, made from the lines that the command line prints for it.
     fn new(change: &ListedChange<'_>, plan: &MaskedPlan) -> ChangeView {
         let mut lines = plan.lines_of(change).into_iter();
         let path = printable(change.path.as_str()).into_owned();
@@ -173,6 +183,7 @@ impl ChangeView {
             "change" => (WAIT, "change"),
             _ => (BAD, "delete"),
         };
+
         let is_done = plan.kind() == PlanKind::Done;
         ChangeView {
             tone,
@@ -195,14 +206,14 @@ impl ChangeView {
                 Some(Origin::Drift) => "drift",
                 Some(Origin::Both) => "this commit and drift",
             },
-            lines: lines.map(Line::new).collect(),
+            lines: lines.map(|(colour, text)| Line::new(colour, text)).collect(),
             znode: change.path.clone(),
         }
     }
 }
 
 impl Line {
-    fn new((colour, text): (Colour, String)) -> Line {
+    fn new(colour: Colour, text: String) -> Line {
         let tone = match colour {
             Colour::None => PLAIN,
             Colour::Green => GOOD,

@@ -42,13 +42,20 @@ pub(super) fn highlighted(name: &str, lines: &[NumberedLine]) -> Vec<Line> {
         Some('{' | '[') => Some(Format::Json),
         _ => None,
     });
+
+    // The state is kept between lines, because XML tags and comments can span several.
     let mut state = Xml::default();
     let line = |(number, text): &NumberedLine| {
         let text = untabbed(text);
+        let format = if text.len() <= HIGHLIGHTED_BYTES_MAX {
+            format
+        } else {
+            None
+        };
         let mut tokens = Vec::new();
         let mut rest = text.as_str();
         while !rest.is_empty() {
-            let (class, length) = match format.filter(|_| text.len() <= HIGHLIGHTED_BYTES_MAX) {
+            let (class, length) = match format {
                 None => (PLAIN, rest.len()),
                 Some(Format::Xml | Format::XmlFragment) => xml(rest, &mut state),
                 Some(Format::Json) => json(rest),

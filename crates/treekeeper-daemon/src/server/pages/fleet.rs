@@ -77,6 +77,7 @@ pub(crate) async fn fleet(
         caller: &caller,
         facts: &facts,
     };
+
     let attention = report.attention();
     let clusters = report.stages.iter().flat_map(|it| &it.clusters);
     let tones: Vec<&str> = clusters.map(|it| tone(it.state)).collect();
@@ -85,6 +86,7 @@ pub(crate) async fn fleet(
         offers: offers.of_stage(report.name.as_ref().and_then(|name| facts.stage(name))),
         report,
     };
+
     let page = FleetPage {
         frame: Frame::new(&context, &caller, "/fleet", "Fleet").live(),
         tone: match &attention {

@@ -48,6 +48,7 @@ pub(crate) async fn page(
         Ok(found) => found,
         Err(problem) => return answer::problem(&problem),
     };
+
     let mut changes = Vec::new();
     for stage in (0..facts.stages.len()).filter(|it| caller.sees(Some(&facts.stages[*it].name))) {
         changes.push(
@@ -60,6 +61,7 @@ pub(crate) async fn page(
         join_all(changes),
         commit::read(&context, vec![commit.to_string()])
     );
+
     let offers = Offers {
         context: &context,
         caller: &caller,
@@ -68,9 +70,10 @@ pub(crate) async fn page(
     let mut row = Pipeline::of(&offers, std::slice::from_ref(&commit), &known)
         .rows
         .remove(0);
-    row.cells
-        .iter_mut()
-        .for_each(|cell| cell.progress.clusters.sort_by_key(|it| it.state));
+    for cell in &mut row.cells {
+        cell.progress.clusters.sort_by_key(|cluster| cluster.state);
+    }
+
     let frame = Frame::new(&context, &caller, "/fleet", format!("Commit {commit:.12}")).live();
     show(StatusCode::OK, &CommitPage { frame, row, plans })
 }

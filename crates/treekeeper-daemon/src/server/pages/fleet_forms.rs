@@ -86,6 +86,7 @@ pub(crate) async fn show_form(
     }
 }
 
+/// Builds the form of a fleet action, with its preview and the reason why it would be refused, if any.
 async fn page(
     form: Form,
     context: &RequestContext,
@@ -101,6 +102,7 @@ async fn page(
     } else {
         None
     };
+
     let facts = context.fleet.promoter.facts();
     let role = form.kind.role();
     let named = subject.stage.as_ref();
@@ -108,6 +110,8 @@ async fn page(
     if stage.is_some() {
         context.permits(caller, &facts, stage, Role::Viewer)?;
     }
+
+    // Only a stop offers a choice of scopes: those that the caller may stop.
     let scopes = [None].into_iter().chain((0..facts.stages.len()).map(Some));
     let scopes = scopes
         .filter(|it| form.kind == ActionKind::Stop && context.permits(caller, &facts, *it, role).is_ok());
@@ -117,6 +121,7 @@ async fn page(
     };
     let first = scopes.clone().next().flatten();
     let first = first.map(|it| facts.stages[it].name.clone());
+
     let mut page = FormPage {
         frame: Frame::new(context, caller, "/fleet", form.title),
         form,
@@ -130,9 +135,12 @@ async fn page(
         denial: None,
         stage: subject.stage.clone().or(first),
     };
-    let mut judged = context
-        .permits(caller, &facts, stage, role)
-        .or_else(|denial| page.scopes.first().map(drop).ok_or(denial));
+
+    // A denial does not fail the request, because a viewer may still see the preview.
+    let mut judged = context.permits(caller, &facts, stage, role);
+    if !page.scopes.is_empty() {
+        judged = Ok(());
+    }
     if let (Some(action), Some(commit)) = (form.on_commit(), &commit) {
         let stage = subject.stage.as_deref();
         let commit = commit.as_str();
@@ -143,17 +151,21 @@ async fn page(
         }
         .resolved(&facts, "", None)?;
         judged = context.permits_on_commit(caller, &facts, &request, role);
-        page.warnings = judged.iter().flat_map(|()| warnings(&request, &facts)).collect();
-        judged = judged.and_then(|()| ruling(&request, &facts).map(drop));
+        if judged.is_ok() {
+            page.warnings = warnings(&request, &facts);
+            judged = ruling(&request, &facts).map(drop);
+        }
     }
     page.denial = judged.err().map(|problem| problem.message().to_owned());
+
     if let Some(commit) = &commit {
         let offers = Offers {
             context,
             caller,
             facts: &facts,
         };
-        page.review(&offers, stage.filter(|_| needs_stage), commit).await;
+        let reviewed_stage = if needs_stage { stage } else { None };
+        page.review(&offers, reviewed_stage, commit).await;
     }
     Ok(page)
 }
@@ -162,12 +174,13 @@ impl FormPage {
     /// Adds the commit and its changes in the stage, if there is one, and the checks of a rollback.
     async fn review(&mut self, offers: &Offers<'_>, stage: Option<usize>, commit: &Revision) {
         let Offers { context, facts, .. } = *offers;
-        let mut admitted = stage
-            .filter(|_| self.form.admits())
-            .map(|it| admitted(facts, it, commit))
-            .unwrap_or_default();
+        let mut admitted: &[Revision] = match stage {
+            Some(stage) if self.form.admits() => admitted(facts, stage, commit),
+            _ => &[],
+        };
         self.unlisted = admitted.len().saturating_sub(ADMITTED_MAX);
         admitted = &admitted[..admitted.len() - self.unlisted];
+
         let plan = async {
             let Some(stage) = stage else {
                 return FleetPlan::default();
@@ -181,23 +194,27 @@ impl FormPage {
             let preview = SyncPreview::of_grant(action, commit);
             context.fleet.plan(|it| it.stage == self.stage, &preview).await
         };
+
         let ids = admitted.iter().chain([commit]).map(Revision::to_string).collect();
         let (plan, known) = tokio::join!(plan, commit::read(context, ids));
         self.plan = plan;
         self.commit = Commit::new(commit.as_str(), &known);
         self.pipeline =
             Pipeline::of(offers, admitted, &known).up_to(self.stage.as_deref().unwrap_or_default());
-        if let Some(stage) = stage.filter(|_| self.form.kind == ActionKind::Rollback) {
-            let is_held = |it: &Member| {
-                it.health.lag.is_some() || matches!(it.health.trouble, Some((ClusterBlocker::Stopped, _)))
+
+        if let Some(stage) = stage
+            && self.form.kind == ActionKind::Rollback
+        {
+            let is_held = |member: &Member| {
+                member.health.lag.is_some()
+                    || matches!(member.health.trouble, Some((ClusterBlocker::Stopped, _)))
             };
             self.needs_force = facts.members_of(stage).any(is_held);
             let refusal =
                 "the stage can only return to an earlier commit that it had, and that has failed nowhere";
-            self.denial = self
-                .denial
-                .take()
-                .or((!facts.can_roll_back(stage, commit)).then(|| refusal.to_owned()));
+            if self.denial.is_none() && !facts.can_roll_back(stage, commit) {
+                self.denial = Some(refusal.to_owned());
+            }
         }
     }
 
@@ -224,7 +241,11 @@ impl FormPage {
             (self.needs_force, " --force"),
             (self.form.needs_reason(), " --reason 'REASON'"),
         ];
-        options.into_iter().filter(|it| it.0).map(|it| it.1).collect()
+        options
+            .into_iter()
+            .filter(|(is_needed, _)| *is_needed)
+            .map(|(_, option)| option)
+            .collect()
     }
 }
 
@@ -251,6 +272,7 @@ pub(crate) async fn submit(
         Ok(body) => body,
         Err(problem) => return answer::problem(&problem),
     };
+
     if form.on_commit().is_some() {
         let response = actions::take(&context, &caller, form.kind, body).await;
         return match response.extensions().get::<ActionId>() {
@@ -258,6 +280,7 @@ pub(crate) async fn submit(
             None => response,
         };
     }
+
     if body.get("stage").is_some_and(|stage| stage == ALL) {
         body.remove("stage");
         body.insert("all".to_owned(), true.into());

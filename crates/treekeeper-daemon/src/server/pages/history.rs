@@ -68,6 +68,7 @@ impl Row {
         self.converge_ms.map(took).unwrap_or_default()
     }
 
+    /// Returns the row of a deployment; `deployed` is the cluster's current commit.
     fn new(
         known: &KnownDeployment,
         commits: &Commits,
@@ -92,9 +93,11 @@ impl Row {
             changed: known.changed,
             deleted: known.deleted,
             took: known.took(),
-            back: Some(address("/orders/rollback", &[("target", &commit.id)]))
-                .filter(|_| can_return_to(status, &known.commit))
-                .unwrap_or_default(),
+            back: if can_return_to(status, &known.commit) {
+                address("/orders/rollback", &[("target", &commit.id)])
+            } else {
+                String::new()
+            },
             is_deployed: known.is_deployment() && deployed == Some(known.commit.as_str()),
             converge_ms: known.converge_ms,
             commit,
@@ -114,6 +117,7 @@ pub(crate) async fn history(
     let Answer::History(report, commits) = &*answer else {
         unreachable!("a history answers a question about it");
     };
+
     let status = context.handle.snapshot().report;
     let mut deployed = status.commit.clone();
     let mut rows = Vec::new();
@@ -123,7 +127,9 @@ pub(crate) async fn history(
             Deployment::Known(known) => {
                 rows.push(Row::new(known, commits, &status, deployed.as_deref()));
                 // An earlier deployment of the same commit is not the current one.
-                deployed.take_if(|_| known.is_deployment());
+                if known.is_deployment() {
+                    deployed = None;
+                }
             }
             Deployment::Unreadable {
                 number,
@@ -131,6 +137,7 @@ pub(crate) async fn history(
             } => unreadable.push((*number, why.clone())),
         }
     }
+
     show(
         StatusCode::OK,
         &HistoryPage {
@@ -175,7 +182,7 @@ pub(crate) async fn deployment(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     number: Result<Path<u64>, PathRejection>,
-    Query(asked): Query<HistoryParams>,
+    Query(params): Query<HistoryParams>,
 ) -> Response {
     let Ok(Path(number)) = number else {
         return answer::refusal(StatusCode::BAD_REQUEST, "expected a deployment number", None);
@@ -188,6 +195,7 @@ pub(crate) async fn deployment(
     let Answer::Deployment(known, plan, commits) = &*answer else {
         unreachable!("a deployment answers a question about it");
     };
+
     let shown = |saved: &SavedZnode| SavedZnode {
         path: printable(&saved.path).into_owned(),
         ..*saved
@@ -196,8 +204,8 @@ pub(crate) async fn deployment(
     let part = ChangeRange {
         page: &page,
         parameters: &[],
-        root: &asked.root,
-        from: asked.from,
+        root: &params.root,
+        from: params.from,
     };
     let status = context.handle.snapshot().report;
     let row = Row::new(known, commits, &status, status.commit.as_deref());

@@ -109,6 +109,7 @@ impl Row {
             .repair_error
             .as_ref()
             .map(|why| format!("cannot repair its files: {why}"));
+
         Row {
             name: host.name.clone(),
             role: host.role.clone().unwrap_or_default(),
@@ -155,7 +156,7 @@ pub(super) fn rank(state: HostState) -> u8 {
 pub(crate) async fn hosts(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    Query(asked): Query<HostFilter>,
+    Query(filter): Query<HostFilter>,
 ) -> Response {
     let answer = match context.reader().read(ClusterQuery::Hosts).await {
         Ok(answer) => answer,
@@ -165,30 +166,35 @@ pub(crate) async fn hosts(
         unreachable!("hosts answer a question about them");
     };
     let frame = Frame::new(&context, &caller, "/hosts", "Hosts").live();
-    show(StatusCode::OK, &page(frame, report, &asked))
+    show(StatusCode::OK, &page(frame, report, &filter))
 }
 
-fn page(frame: Frame, report: &HostsReport, asked: &HostFilter) -> HostsPage {
+/// Returns one page of the hosts that match the filter; its totals count all hosts.
+fn page(frame: Frame, report: &HostsReport, filter: &HostFilter) -> HostsPage {
     let mut hosts: Vec<&HostRow> = report.hosts.iter().collect();
     hosts.sort_by_key(|host| rank(host.state));
+
     let count = |state: HostState| hosts.iter().filter(|host| host.state == state).count();
     let mut states: Vec<_> = HostState::VARIANTS
         .iter()
         .copied()
         .map(|state| (state.into_str(), count(state)))
         .filter(|(_, count)| *count > 0)
-        .map(|(word, count)| (word, count, asked.address(word, ""), word == asked.state))
+        .map(|(word, count)| (word, count, filter.address(word, ""), word == filter.state))
         .collect();
-    if states.len() < 2 && asked.state.is_empty() {
+    if states.len() < 2 && filter.state.is_empty() {
         states.clear();
     }
+
     let all = hosts.len();
     let converged = count(HostState::Converged);
     let there = all - count(HostState::Missing);
-    hosts.retain(|host| asked.admits(host));
-    let next = asked.from.saturating_add(ROWS_MAX);
+
+    hosts.retain(|host| filter.admits(host));
+    let next = filter.from.saturating_add(ROWS_MAX);
     let left_out = hosts.len().saturating_sub(next);
-    let shown = hosts.iter().skip(asked.from).take(ROWS_MAX);
+    let shown = hosts.iter().skip(filter.from).take(ROWS_MAX);
+
     HostsPage {
         frame,
         sentence: report.sentence(),
@@ -204,14 +210,14 @@ fn page(frame: Frame, report: &HostsReport, asked: &HostFilter) -> HostsPage {
             .unwrap_or_default(),
         states,
         roles: report.hosts.iter().filter_map(|host| host.role.clone()).collect(),
-        asked: asked.clone(),
-        all_states: asked.address("", ""),
-        is_all: asked.state.is_empty(),
+        asked: filter.clone(),
+        all_states: filter.address("", ""),
+        is_all: filter.state.is_empty(),
         is_empty: all == 0 && report.hosts_unknown.is_none(),
         all,
         there,
         converged,
         rows: shown.map(|host| Row::new(host)).collect(),
-        more: (left_out > 0).then(|| (left_out, asked.address(&asked.state, &next.to_string()))),
+        more: (left_out > 0).then(|| (left_out, filter.address(&filter.state, &next.to_string()))),
     }
 }

@@ -90,12 +90,14 @@ const PARTS: [(&str, &str); 6] = [
 ];
 
 impl Frame {
+    /// Returns the header and navigation of a page; `part` is the path of its navigation entry.
     fn new(context: &RequestContext, caller: &Caller, part: &'static str, title: impl Into<String>) -> Frame {
         let report = context.handle.published();
         let report = &report.borrow().report;
         let state = report.word();
         let is_stopped = report.is_stopped;
         let is_of_one = context.is_chosen && part != "/fleet";
+
         Frame {
             title: title.into(),
             part,
@@ -119,8 +121,8 @@ impl Frame {
             tags: tags(&report.sync, &report.health).into(),
             invocation: context.invocation(),
             is_stopped,
-            may_stop: caller.holder.as_ref().is_none_or(|it| {
-                it.role
+            may_stop: caller.holder.as_ref().is_none_or(|holder| {
+                holder.role
                     >= if is_stopped && is_of_one {
                         ActionKind::Resume.role()
                     } else {

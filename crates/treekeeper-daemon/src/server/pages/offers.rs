@@ -33,8 +33,15 @@ impl Offers<'_> {
     /// Returns the actions on the clusters of a stage, or on all clusters of a fleet without stages.
     pub(super) fn of_stage(&self, stage: Option<usize>) -> Vec<Offer> {
         let members = || self.facts.members.iter().filter(|it| it.stage == stage);
-        let has = |member: &Member, trouble| member.health.trouble.as_ref().is_some_and(|it| it.0 == trouble);
-        let is_stopped = |it: &Member| has(it, ClusterBlocker::Stopped) || self.facts.stop_due(it).is_some();
+        let has = |member: &Member, trouble| {
+            member
+                .health
+                .trouble
+                .as_ref()
+                .is_some_and(|(blocker, _)| *blocker == trouble)
+        };
+        let is_stopped =
+            |member: &Member| has(member, ClusterBlocker::Stopped) || self.facts.stop_due(member).is_some();
         let all = [
             (ActionKind::Resume, members().any(is_stopped)),
             (
@@ -56,17 +63,13 @@ impl Offers<'_> {
         let states = || progress.stages.iter().map(|it| it.state);
         let is_moving = states().any(|it| !matches!(it, Passed | Superseded))
             && !states().any(|it| matches!(it, Failed | Rejected | Blocked));
-        let mut scopes = [None]
-            .into_iter()
-            .chain((0..self.facts.stages.len()).map(Some))
-            .filter(|_| is_moving);
-        let stage = scopes.find(|stage| {
-            self.works(
-                (CommitAction::Reject, ActionKind::Reject),
-                *stage,
-                &progress.commit,
-            )
-        })?;
+        if !is_moving {
+            return None;
+        }
+
+        let mut scopes = [None].into_iter().chain((0..self.facts.stages.len()).map(Some));
+        let stage = scopes
+            .find(|stage| self.works(CommitAction::Reject, ActionKind::Reject, *stage, &progress.commit))?;
         Some(self.offer(ActionKind::Reject, stage, Some(&progress.commit)))
     }
 
@@ -86,27 +89,32 @@ impl Offers<'_> {
         };
         let is_held = matches!(progress.state, Waiting | Blocked)
             && progress.clusters.iter().all(|it| it.state == progress.state);
+
         let all = [
             (
-                (CommitAction::Approve, ActionKind::Approve),
+                CommitAction::Approve,
+                ActionKind::Approve,
                 progress.needs_approval,
             ),
-            ((CommitAction::Retry, ActionKind::Retry), is_rejected),
+            (CommitAction::Retry, ActionKind::Retry, is_rejected),
             (
-                (CommitAction::Promote, ActionKind::Promote),
+                CommitAction::Promote,
+                ActionKind::Promote,
                 is_held && !is_promoted(),
             ),
         ];
-        let offered = all
-            .into_iter()
-            .filter(|(action, is_useful)| *is_useful && self.works(*action, stage, commit));
-        // A manual rejection applies to every stage, and so does its retry.
-        let scope = |action: (CommitAction, _)| {
-            stage.filter(|_| action.0 != CommitAction::Retry || !self.works(action, None, commit))
-        };
-        offered
-            .map(|(action, _)| self.offer(action.1, scope(action), Some(commit)))
-            .collect()
+
+        let mut offers = Vec::new();
+        for (action, kind, is_useful) in all {
+            if !is_useful || !self.works(action, kind, stage, commit) {
+                continue;
+            }
+            // A manual rejection applies to every stage, and so does its retry.
+            let is_for_all = action == CommitAction::Retry && self.works(action, kind, None, commit);
+            let scope = if is_for_all { None } else { stage };
+            offers.push(self.offer(kind, scope, Some(commit)));
+        }
+        offers
     }
 
     /// Returns the rollback of a stage to a commit.
@@ -122,12 +130,7 @@ impl Offers<'_> {
             .is_ok()
     }
 
-    fn works(
-        &self,
-        (action, kind): (CommitAction, ActionKind),
-        stage: Option<usize>,
-        commit: &Revision,
-    ) -> bool {
+    fn works(&self, action: CommitAction, kind: ActionKind, stage: Option<usize>, commit: &Revision) -> bool {
         let request = CommitRequest {
             action,
             stage,

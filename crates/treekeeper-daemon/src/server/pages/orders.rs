@@ -47,7 +47,8 @@ pub(crate) struct ActionForm {
 }
 
 const fn act(
-    (name, address): (&'static str, &'static str),
+    name: &'static str,
+    address: &'static str,
     kind: ActionKind,
     title: &'static str,
     about: &'static str,
@@ -64,7 +65,8 @@ const fn act(
 }
 
 const fn grave(
-    name: (&'static str, &'static str),
+    name: &'static str,
+    address: &'static str,
     kind: ActionKind,
     title: &'static str,
     about: &'static str,
@@ -72,63 +74,72 @@ const fn grave(
     ActionForm {
         is_grave: true,
         needs_reason: true,
-        ..act(name, kind, title, about)
+        ..act(name, address, kind, title, about)
     }
 }
 
 /// All forms.
 pub(crate) const ACTION_FORMS: [ActionForm; 9] = [
     act(
-        ("sync", "/orders/sync"),
+        "sync",
+        "/orders/sync",
         ActionKind::Sync,
         "Sync now",
         "Deploys the newest commit, even if syncs are manual or paused.",
     ),
     grave(
-        ("stop", "/orders/stop"),
+        "stop",
+        "/orders/stop",
         ActionKind::Stop,
         "Stop everything",
         "Blocks all host deploys and syncs until you resume. Hosts keep running their current \
          version.",
     ),
     act(
-        ("resume", "/orders/resume"),
+        "resume",
+        "/orders/resume",
         ActionKind::Resume,
         "Resume",
         "Restores the version from before the stop, so that hosts deploy again.",
     ),
     act(
-        ("pause", "/orders/pause"),
+        "pause",
+        "/orders/pause",
         ActionKind::Pause,
         "Pause",
         "Suspends automatic syncs, self-healing or host deploys. The pause expires automatically.",
     ),
     act(
-        ("unpause", "/orders/unpause"),
+        "unpause",
+        "/orders/unpause",
         ActionKind::Pause,
         "End the pause",
         "Resumes automatic syncs or self-healing now.",
     ),
     grave(
-        ("rollback", "/orders/rollback"),
+        "rollback",
+        "/orders/rollback",
         ActionKind::Rollback,
         "Roll back",
         "Deploys an earlier commit, and pins the cluster there until you unpin it.",
     ),
     act(
-        ("unpin", "/orders/unpin"),
+        "unpin",
+        "/orders/unpin",
         ActionKind::Unpin,
         "Unpin",
         "Removes the pin, so that syncs follow the branch again.",
     ),
     act(
-        ("heal", "/orders/heal"),
+        "heal",
+        "/orders/heal",
         ActionKind::Heal,
         "Heal",
         "Reverts drift to the deployed commit, including znodes that self-healing skips.",
     ),
     grave(
-        ("abort", "/orders/abort"),
+        "abort",
+        "/orders/abort",
         ActionKind::Abort,
         "Abort",
         "Aborts the running operation. Changes that it has written remain, and the next sync \
@@ -146,30 +157,30 @@ impl ActionForm {
     }
 
     /// Returns the equivalent command, given the cluster's API URL and its deployed commit.
-    fn command(&self, api: &str, asked: &FormParams, deployed: &str) -> String {
+    fn command(&self, api: &str, params: &FormParams, deployed: &str) -> String {
         let call = format!("{CALL} {}", shell_word(&format!("{api}/{}", self.name)));
         match self.name {
             "stop" => "treekeeper stop --reason 'REASON'".to_owned(),
-            "pause" if asked.path.is_empty() => {
+            "pause" if params.path.is_empty() => {
                 "treekeeper pause --sync --until 2h --reason 'REASON'".to_owned()
             }
             "pause" => {
-                let path = shell_word(&asked.path);
+                let path = shell_word(&params.path);
                 format!("treekeeper pause --heal {path} --until 2h --reason 'REASON'")
             }
-            "unpause" if asked.what == "sync" => "treekeeper resume --sync".to_owned(),
-            "unpause" if asked.path.is_empty() => "treekeeper resume --heal".to_owned(),
-            "unpause" => format!("treekeeper resume --heal {}", shell_word(&asked.path)),
-            "rollback" if asked.target.is_empty() => "treekeeper rollback 1".to_owned(),
+            "unpause" if params.what == "sync" => "treekeeper resume --sync".to_owned(),
+            "unpause" if params.path.is_empty() => "treekeeper resume --heal".to_owned(),
+            "unpause" => format!("treekeeper resume --heal {}", shell_word(&params.path)),
+            "rollback" if params.target.is_empty() => "treekeeper rollback 1".to_owned(),
             "rollback" => {
                 format!(
                     "treekeeper rollback {}",
-                    shell_word(&short_version(&asked.target))
+                    shell_word(&short_version(&params.target))
                 )
             }
             // No command heals only one path.
-            "heal" if !asked.path.is_empty() => {
-                let body = serde_json::json!({ "path": asked.path }).to_string();
+            "heal" if !params.path.is_empty() => {
+                let body = serde_json::json!({ "path": params.path }).to_string();
                 format!("{call} -d {}", shell_word(&body))
             }
             "heal" if deployed.is_empty() => "treekeeper sync --repair".to_owned(),
@@ -254,24 +265,24 @@ impl ActionFormPage {
 }
 
 /// Returns the form of an action; that of a sync or a rollback includes its plan.
-pub(crate) async fn ask(
+pub(crate) async fn show_form(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
     uri: Uri,
-    Query(mut asked): Query<FormParams>,
+    Query(mut params): Query<FormParams>,
 ) -> Response {
     let Some(mut act) = ActionForm::named(uri.path().trim_start_matches("/orders/")) else {
         return answer::refusal(StatusCode::NOT_FOUND, "not found", None);
     };
-    let question = match act.name {
-        "rollback" if !asked.target.is_empty() => Some(ClusterQuery::rollback(asked.target.clone())),
+    let query = match act.name {
+        "rollback" if !params.target.is_empty() => Some(ClusterQuery::rollback(params.target.clone())),
         // The plan of a named commit would skip the gates of its stage.
         "sync" => Some(ClusterQuery::plan(None)),
         _ => None,
     };
-    let linked = asked.commit.clone();
-    let outline = match question {
-        Some(question) => match planned(&context, act, question, &mut asked).await {
+    let linked = params.commit.clone();
+    let outline = match query {
+        Some(query) => match planned(&context, act, query, &mut params).await {
             Ok(outline) => Some(outline),
             Err(problem) => return answer::problem(&problem),
         },
@@ -302,10 +313,10 @@ pub(crate) async fn ask(
         None
     };
     let id = match act.name {
-        "sync" | "heal" if !asked.commit.is_empty() => Some(&asked.commit),
+        "sync" | "heal" if !params.commit.is_empty() => Some(&params.commit),
         "sync" | "unpin" => report.target.as_ref(),
         "heal" => report.commit.as_ref(),
-        "rollback" => Some(&asked.target),
+        "rollback" => Some(&params.target),
         _ => None,
     };
     let cluster = (!context.fleet.sources.is_empty()).then(|| format!("/clusters/{}", context.cluster.name));
@@ -316,19 +327,19 @@ pub(crate) async fn ask(
         command: match review {
             Some(review) if review.overrides.overrides_anything() => review.command.clone(),
             _ => {
-                act.command(&api, &asked, report.commit.as_deref().unwrap_or_default())
-                    + if asked.force { " --force" } else { "" }
+                act.command(&api, &params, report.commit.as_deref().unwrap_or_default())
+                    + if params.force { " --force" } else { "" }
             }
         },
         failed,
-        is_replaced: !linked.is_empty() && linked != asked.commit,
-        is_rejected: act.name == "rollback" && !can_return_to(&report, &asked.target),
+        is_replaced: !linked.is_empty() && linked != params.commit,
+        is_rejected: act.name == "rollback" && !can_return_to(&report, &params.target),
         outline,
         needs,
         has_tokens: context.oidc().is_some() || !context.server_config.borrow().tokens.is_empty(),
         may_force: may(&context, &caller, Role::Admin),
         act,
-        asked,
+        asked: params,
     };
     show(StatusCode::OK, &page)
 }
@@ -338,32 +349,32 @@ pub(crate) async fn ask(
 async fn planned(
     context: &RequestContext,
     act: ActionForm,
-    question: ClusterQuery,
-    asked: &mut FormParams,
+    query: ClusterQuery,
+    params: &mut FormParams,
 ) -> Result<Outline, Problem> {
-    let answer = context.reader().read(question).await?;
+    let answer = context.reader().read(query).await?;
     let Answer::Plan(plan, places) = &*answer else {
         unreachable!("a plan answers a question about one");
     };
     if let Some(commit) = plan.ending().commit {
         if act.kind == ActionKind::Rollback {
-            asked.target = commit;
+            params.target = commit;
         } else {
-            asked.commit = commit;
+            params.commit = commit;
         }
     }
 
-    let force = if asked.force { "true" } else { "" };
+    let force = if params.force { "true" } else { "" };
     let parameters = [
-        ("target", &asked.target[..]),
-        ("commit", &asked.commit),
+        ("target", &params.target[..]),
+        ("commit", &params.commit),
         ("force", force),
     ];
     let part = ChangeRange {
         page: act.address,
         parameters: &parameters,
-        root: &asked.root,
-        from: asked.from,
+        root: &params.root,
+        from: params.from,
     };
     Ok(Outline::of(plan, places, part))
 }

@@ -135,13 +135,13 @@ impl HostView {
 pub(crate) async fn overview(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    Query(asked): Query<OverviewParams>,
+    Query(params): Query<OverviewParams>,
 ) -> Response {
     let snapshot = context.handle.snapshot();
     let activities = context.handle.activity().activities;
-    let mut action = context.handle.action(&asked.order);
-    if !asked.order.is_empty()
-        && let Ok(Ok(read)) = tokio::time::timeout(ACTION_READ_MAX, context.action(&asked.order)).await
+    let mut action = context.handle.action(&params.order);
+    if !params.order.is_empty()
+        && let Ok(Ok(read)) = tokio::time::timeout(ACTION_READ_MAX, context.action(&params.order)).await
     {
         action = Some(read);
     }
@@ -176,7 +176,11 @@ pub(crate) async fn overview(
 }
 
 async fn commits(context: &RequestContext, report: &ClusterStatus) -> Vec<(&'static str, Commit)> {
-    let newest = report.target.clone().filter(|_| report.target != report.commit);
+    let newest = if report.target == report.commit {
+        None
+    } else {
+        report.target.clone()
+    };
     let known = commit::read(context, newest.iter().chain(&report.commit).cloned().collect()).await;
     let labelled = [("newest", &newest), ("deployed", &report.commit)].into_iter();
     labelled
@@ -194,18 +198,18 @@ fn headline(report: &ClusterStatus) -> (String, String) {
         );
     }
     let first = sentence.find(". ").map_or(sentence.len(), |at| at + 1);
-    let reason = sentence[..first]
-        .split_once(": ")
-        .filter(|_| first > HEADLINE_BYTES_MAX);
-    match reason {
-        Some((state, _)) => (format!("{state}."), capitalized(&sentence[state.len() + 2..])),
-        None => (
+    match sentence[..first].split_once(": ") {
+        Some((state, _)) if first > HEADLINE_BYTES_MAX => {
+            (format!("{state}."), capitalized(&sentence[state.len() + 2..]))
+        }
+        _ => (
             sentence[..first].to_owned(),
             sentence[first..].trim_start().to_owned(),
         ),
     }
 }
 
+/// Returns the parts of the overview that need only the snapshot.
 fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
     let report = &snapshot.report;
     let missing = report.missing.iter().map(|host| HostView {
@@ -220,6 +224,7 @@ fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
     let (failed, others) = there.split_at(there.partition_point(|host| host.state == HostState::Failed));
     let hosts = failed.iter().map(|host| HostView::new(host)).chain(missing);
     let hosts = hosts.chain(others.iter().map(|host| HostView::new(host)));
+
     let some = |lines: &[String]| {
         let more = (lines.len() > LINES_MAX).then(|| format!("and {} more", lines.len() - LINES_MAX));
         lines.iter().take(LINES_MAX).cloned().chain(more).collect()
@@ -249,7 +254,7 @@ fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
         read_at: report.observed_at.clone().unwrap_or_default(),
         outage: snapshot.outage.clone().unwrap_or_default(),
         answers: Vec::new(),
-        road: road(report),
+        road: delivery_steps(report),
         blockers: some(&reasons),
         conflict_lines,
         hints: report.hints.iter().map(|hint| capitalized(hint)).collect(),
@@ -265,11 +270,10 @@ fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
         failed: None,
         holds: Vec::new(),
         problems: report.problems.clone(),
-        health: report
-            .verdict
-            .as_ref()
-            .filter(|_| report.state != Condition::Unhealthy)
-            .map(|it| it.sentence()),
+        health: match &report.verdict {
+            Some(verdict) if report.state != Condition::Unhealthy => Some(verdict.sentence()),
+            _ => None,
+        },
         busy: report.busy.clone(),
         drift_at: report.observed.drift.clone().unwrap_or_default(),
         git_at: report.observed.git.clone().unwrap_or_default(),
@@ -293,7 +297,7 @@ fn converged(report: &ClusterStatus) -> usize {
 }
 
 /// Returns the steps from git to the hosts.
-fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
+fn delivery_steps(report: &ClusterStatus) -> [DeliveryStep; 4] {
     let or_none = |commit: &Option<String>| commit.as_deref().map(short_version).unwrap_or_default();
     let at = |time: &Option<String>| time.clone().unwrap_or_default();
     let newest = report
@@ -303,6 +307,7 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
     let target = newest.unwrap_or(or_none(&report.target));
     let commit = or_none(&report.commit);
     let is_deployed = report.commit.is_some() && (target == commit || report.behind == Some(0));
+
     let planned = match report.state {
         Condition::Blocked | Condition::Stalled => (BAD, "blocked"),
         _ if target.is_empty() => (PLAIN, "no commit fetched yet"),
@@ -311,6 +316,7 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
         Condition::Stopped => (WAIT, "blocked by ALL STOP"),
         _ => (WAIT, "waiting for a sync"),
     };
+
     let applied = match (report.state, &report.commit) {
         (Condition::Applying, _) => (WAIT, "a sync is incomplete".to_owned()),
         (_, None) => (PLAIN, "never synced".to_owned()),
@@ -321,6 +327,7 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
             Some(behind) => (WAIT, format!("{} behind", counted(behind, "commit"))),
         },
     };
+
     let all = report.hosts.len();
     let converged = converged(report);
     let hosts = match (report.state, all, report.missing.len()) {
@@ -335,7 +342,8 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
             (WAIT, format!("{converged} of {there}, {missing} missing"))
         }
     };
-    let stage = |name, (tone, text): (&'static str, String), commit, at, address| DeliveryStep {
+
+    let step = |name, (tone, text): (&'static str, String), commit, at, address| DeliveryStep {
         name,
         tone,
         commit,
@@ -345,22 +353,21 @@ fn road(report: &ClusterStatus) -> [DeliveryStep; 4] {
     };
     let seen = if target.is_empty() { PLAIN } else { GOOD };
     let seen = (seen, "newest commit".to_owned());
-    let version = report
-        .version
-        .as_deref()
-        .filter(|_| converged > 0 && converged == all);
-    let version = version.map(shown_version).unwrap_or_default();
+    let version = match report.version.as_deref() {
+        Some(version) if converged > 0 && converged == all => shown_version(version),
+        _ => String::new(),
+    };
     [
-        stage("Git", seen, target.clone(), at(&report.times.seen), "/history"),
-        stage(
+        step("Git", seen, target.clone(), at(&report.times.seen), "/history"),
+        step(
             "Plan",
             (planned.0, planned.1.to_owned()),
             target,
             String::new(),
             "/plan",
         ),
-        stage("Tree", applied, commit, at(&report.times.deployed), "/drift"),
-        stage("Hosts", hosts, version, at(&report.times.converged), "/hosts"),
+        step("Tree", applied, commit, at(&report.times.deployed), "/drift"),
+        step("Hosts", hosts, version, at(&report.times.converged), "/hosts"),
     ]
 }
 

@@ -40,6 +40,7 @@ impl Pipeline {
         let facts = offers.facts;
         let mut rolled_back = BTreeSet::new();
         let views = facts.views(Timestamp::now());
+
         let mut row = |commit: &Revision| {
             let progress = offers.caller.progress(facts, &views, commit);
             let of_commit = offers.of_commit(&progress);
@@ -51,6 +52,7 @@ impl Pipeline {
                     rolled_back.insert(progress.name.clone());
                     of_cell.push(rollback);
                 }
+
                 let members = facts
                     .stage(&progress.name)
                     .into_iter()
@@ -69,6 +71,7 @@ impl Pipeline {
                 cells: progress.stages.into_iter().map(cell).collect(),
             }
         };
+
         let stages = facts.stages.iter().map(|it| it.name.clone());
         Pipeline {
             stages: stages.filter(|it| offers.caller.sees(Some(it))).collect(),

@@ -78,12 +78,15 @@ impl Outline {
         let ending = plan.ending();
         let found = plan.blockers();
         let summary = plan.summary();
+
         let reason = |reason: blockers::Reason| Reason {
             code: reason.code.as_str(),
             text: reason.text,
             details: reason.details,
         };
         let mut reasons: Vec<Reason> = blockers::reasons(found).into_iter().map(reason).collect();
+
+        // Without blockers, show why the operation ended, for example with an error.
         if reasons.is_empty() {
             let code = ending.codes.first().map_or("", |code| code.as_str());
             reasons.extend(ending.reasons.into_iter().map(|text| Reason {
@@ -92,6 +95,7 @@ impl Outline {
                 details: Vec::new(),
             }));
         }
+
         Outline {
             is_planned: summary.is_some(),
             summary: summary.unwrap_or_else(|| "There is no plan.".to_owned()),
@@ -113,35 +117,37 @@ impl Outline {
 pub(crate) async fn plan(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    Query(asked): Query<PlanPageParams>,
+    Query(params): Query<PlanPageParams>,
 ) -> Response {
-    let question = ClusterQuery::plan(None);
-    page(&context, &caller, question, &asked, false).await
+    let query = ClusterQuery::plan(None);
+    page(&context, &caller, query, &params).await
 }
 
 /// Returns the drift page.
 pub(crate) async fn drift(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    Query(asked): Query<PlanPageParams>,
+    Query(params): Query<PlanPageParams>,
 ) -> Response {
-    page(&context, &caller, ClusterQuery::Drift(None), &asked, true).await
+    page(&context, &caller, ClusterQuery::Drift(None), &params).await
 }
 
+/// Answers a plan or drift query, and renders its page.
 async fn page(
     context: &RequestContext,
     caller: &Caller,
-    question: ClusterQuery,
-    asked: &PlanPageParams,
-    is_drift: bool,
+    query: ClusterQuery,
+    params: &PlanPageParams,
 ) -> Response {
-    let answer = match context.reader().read(question).await {
+    let is_drift = matches!(query, ClusterQuery::Drift(_));
+    let answer = match context.reader().read(query).await {
         Ok(answer) => answer,
         Err(problem) => return answer::problem(&problem),
     };
     let Answer::Plan(plan, places) = &*answer else {
         unreachable!("a plan answers a question about one");
     };
+
     let (address, title) = if is_drift {
         ("/drift", "Drift")
     } else {
@@ -150,8 +156,8 @@ async fn page(
     let part = ChangeRange {
         page: address,
         parameters: &[],
-        root: &asked.root,
-        from: asked.from,
+        root: &params.root,
+        from: params.from,
     };
     let commit = Commit::read(context, &plan.ending().commit.unwrap_or_default()).await;
     let outline = Outline::of(plan, places, part);
@@ -162,7 +168,7 @@ async fn page(
         review.map(Review::sync_button)
     };
 
-    let is_part = !asked.root.is_empty() || asked.from > 0;
+    let is_part = !params.root.is_empty() || params.from > 0;
     show(
         StatusCode::OK,
         &PlanPage {

@@ -42,8 +42,8 @@ impl Recovery {
         let mut recovery = Recovery::new(failed, may(context, caller, Role::Admin));
 
         let mut checks = Vec::new();
-        for (way, step) in recovery.ways.iter_mut().zip(&failed.next_steps) {
-            checks.push(way.hide_if_refused(context, step));
+        for (recovery_step, step) in recovery.ways.iter_mut().zip(&failed.next_steps) {
+            checks.push(recovery_step.hide_if_refused(context, step));
         }
         futures_util::future::join_all(checks).await;
         Some(recovery)

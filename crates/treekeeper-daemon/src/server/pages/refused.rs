@@ -44,14 +44,18 @@ pub(crate) async fn for_people(
 ) -> Response {
     let is_person = is_of_a_person(request.uri().path(), request.headers());
     let mut response = next.run(request).await;
-    let said = response.extensions_mut().remove::<RefusalDetails>();
-    let (Some(said), true) = (said, is_person) else {
+    let details = response.extensions_mut().remove::<RefusalDetails>();
+    if !is_person {
+        return response;
+    }
+    let Some(details) = details else {
         return response;
     };
+
     let status = response.status();
     let page = Refused {
         frame: match response.extensions().get::<Caller>() {
-            Some(caller) if said.codes.contains(&Code::NOTHING_TO_COMPARE.as_str()) => {
+            Some(caller) if details.codes.contains(&Code::NOTHING_TO_COMPARE.as_str()) => {
                 Frame::new(&context, caller, "/plan", "Never synced")
             }
             Some(caller) => Frame::new(&context, caller, "", title(status)),
@@ -61,8 +65,9 @@ pub(crate) async fn for_people(
         status: status.as_u16(),
         needs_token: status == StatusCode::UNAUTHORIZED,
         is_passing: status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS,
-        said,
+        said: details,
     };
+
     let mut shown = show(status, &page);
     if let Some(after) = response.headers_mut().remove(header::RETRY_AFTER) {
         shown.headers_mut().insert(header::RETRY_AFTER, after);

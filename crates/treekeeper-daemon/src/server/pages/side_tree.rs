@@ -36,6 +36,7 @@ pub(super) async fn levels(context: &RequestContext, path: &ZnodePath) -> Vec<Le
     join_all(paths.iter().map(|path| level(context, path))).await
 }
 
+/// Returns one level of the side tree: a znode between its nearest siblings.
 async fn level(context: &RequestContext, path: &ZnodePath) -> Level {
     let parent = path.parent().unwrap_or_else(ZnodePath::root);
     let page_of = |path: &ZnodePath| address("/tree", &[("path", path.as_str())]);
@@ -44,6 +45,7 @@ async fn level(context: &RequestContext, path: &ZnodePath) -> Level {
         address: page_of(&parent.join(name)),
         has_children,
     };
+
     let listed = context
         .reader()
         .read(Query::Level(parent.clone(), String::new()))
@@ -52,6 +54,7 @@ async fn level(context: &RequestContext, path: &ZnodePath) -> Level {
         Ok(Answer::Level(level)) => (&level.children[..], level.total),
         _ => (&[][..], 1),
     };
+
     let place = siblings.partition_point(|it| it.name.as_str() < path.name());
     let links = |from: usize, count: usize| -> Vec<Link> {
         let others = siblings.iter().skip(from).filter(|it| it.name != path.name());
@@ -62,6 +65,7 @@ async fn level(context: &RequestContext, path: &ZnodePath) -> Level {
     };
     let before = links(place.saturating_sub(SIBLINGS_MAX), place.min(SIBLINGS_MAX));
     let after = links(place, SIBLINGS_MAX);
+
     Level {
         more: (
             total.saturating_sub(before.len() + after.len() + 1),

@@ -44,15 +44,19 @@ impl Collections {
             return None;
         }
 
-        let mut table = Collections::default();
         let answer = read_optional(context, Query::Collections).await;
-        let (Some(Answer::Collections(clouds)), Some(reading)) = (answer.as_deref(), &status.reading) else {
-            table
-                .faults
-                .push("The collections cannot be read from ZooKeeper now.".to_owned());
-            return Some(table);
+        let unreadable = || Collections {
+            faults: vec!["The collections cannot be read from ZooKeeper now.".to_owned()],
+            ..Collections::default()
+        };
+        let Some(Answer::Collections(clouds)) = answer.as_deref() else {
+            return Some(unreadable());
+        };
+        let Some(reading) = &status.reading else {
+            return Some(unreadable());
         };
 
+        let mut table = Collections::default();
         for (root, cloud) in clouds {
             if !cloud.unknown.is_empty() {
                 table
@@ -90,6 +94,7 @@ impl LastReload {
         }
     }
 
+    /// Returns the state of a configset's last reload, according to the stored records.
     fn of(configset: &ZnodePath, stored: &FollowUps) -> LastReload {
         if let Some(fault) = stored.faults().next() {
             return LastReload::new(BAD, "unknown", &fault.to_string());

@@ -106,25 +106,28 @@ struct Pair {
 pub(crate) async fn tree(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
-    Query(asked): Query<TreeParams>,
+    Query(params): Query<TreeParams>,
 ) -> Response {
-    if !asked.text.trim().is_empty() {
-        return search(&context, &caller, asked.text.trim()).await;
+    if !params.text.trim().is_empty() {
+        return search(&context, &caller, params.text.trim()).await;
     }
-    let path = match live_path(if asked.path.is_empty() { "/" } else { &asked.path }) {
+
+    let path = match live_path(if params.path.is_empty() { "/" } else { &params.path }) {
         Ok(path) => path,
         Err(problem) => return answer::problem(&problem),
     };
     let mut tabs = TABS.into_iter().map(|(tab, _)| tab);
-    let tab = tabs.find(|tab| *tab == asked.tab).unwrap_or(TABS[0].0);
+    let tab = tabs.find(|tab| *tab == params.tab).unwrap_or(TABS[0].0);
+
     let reader = context.reader();
-    let level = reader.read(ClusterQuery::Level(path.clone(), asked.after.clone()));
+    let level = reader.read(ClusterQuery::Level(path.clone(), params.after.clone()));
     let (level, znode) = tokio::join!(level, reader.read(ClusterQuery::Znode(path.clone())));
     let (level, znode) = match (level.as_deref(), znode.as_deref()) {
         (Ok(Answer::Level(level)), Ok(Answer::Znode(znode))) => (level, znode),
         (Err(problem), _) | (_, Err(problem)) => return answer::problem(problem),
         _ => unreachable!("a znode answers a question about one"),
     };
+
     let files = match tab {
         "files" => Some(files(&context, &path).await),
         _ => None,
@@ -152,6 +155,7 @@ pub(crate) async fn tree(
     show(StatusCode::OK, &page)
 }
 
+/// Assembles the page of a znode, without the side tree and the values of its children.
 fn page(
     frame: Frame,
     path: &ZnodePath,
@@ -167,6 +171,7 @@ fn page(
         let name = prefix.rsplit('/').next().unwrap_or_default();
         steps.push((name.to_owned(), of(&format!("/{prefix}"), "")));
     }
+
     let parameters = [
         ("path", path.as_str()),
         ("tab", tab),
@@ -257,7 +262,9 @@ impl Child {
             [child.managed, child.ephemeral, child.protected, has_drifted],
             ownership.share(&path),
         );
-        marks.extend(child.unread.then_some("unreadable"));
+        if child.unread {
+            marks.push("unreadable");
+        }
         Child {
             value: None,
             name: child.name.clone(),
@@ -287,6 +294,7 @@ fn stat(znode: &ZnodeDetails) -> Vec<(&'static str, String)> {
     ]
 }
 
+/// Returns the tab that compares a znode with git, or explains why git does not define it.
 async fn files(context: &RequestContext, path: &ZnodePath) -> Files {
     let nothing = |sentence: String| Files {
         sentence,
@@ -297,12 +305,13 @@ async fn files(context: &RequestContext, path: &ZnodePath) -> Files {
         rows: Vec::new(),
         text: Vec::new(),
     };
-    let question = ClusterQuery::Blame {
+
+    let query = ClusterQuery::Blame {
         path: path.clone(),
         key: None,
         revision: None,
     };
-    match context.reader().read(question).await.as_deref() {
+    match context.reader().read(query).await.as_deref() {
         Ok(Answer::Blame(BlameReport::Defined(found))) => defined(found),
         Ok(Answer::Blame(BlameReport::UndefinedZnode(found))) => nothing(match found.why {
             UndefinedWord::Ephemeral => {
@@ -329,6 +338,7 @@ fn owned(owner: &OwnerReport) -> String {
     format!("This znode belongs to an application: {}.", owner.text)
 }
 
+/// Compares the definition of a znode in git with its live data.
 fn defined(found: &DefinedReport) -> Files {
     let place =
         |place: &treekeeper_core::report::blame::PlaceReport| format!("{}:{}", place.file, place.line);
@@ -342,6 +352,7 @@ fn defined(found: &DefinedReport) -> Files {
             place: place(&property.place),
         }
     });
+
     let lines = |lines: &[NumberedLine]| -> Vec<NumberedLine> {
         lines
             .iter()
@@ -349,10 +360,13 @@ fn defined(found: &DefinedReport) -> Files {
             .map(|(number, text)| (*number, untabbed(text)))
             .collect()
     };
+
+    // A single value with lines of text is compared line by line, in place of the table of properties.
     let text = match &found.properties.iter().chain(&found.besides).collect::<Vec<_>>()[..] {
         [only] if let [Some(git), Some(live)] = &only.lines => side_by_side(&lines(git), &lines(live)),
         _ => Vec::new(),
     };
+
     let change = &found.last_change;
     Files {
         sentence: match found.live {
@@ -381,7 +395,7 @@ fn defined(found: &DefinedReport) -> Files {
                 deployed.at.clone(),
             )
         }),
-        rows: rows.filter(|_| text.is_empty()).collect(),
+        rows: if text.is_empty() { rows.collect() } else { Vec::new() },
         text,
     }
 }

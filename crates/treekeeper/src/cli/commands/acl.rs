@@ -56,6 +56,7 @@ pub fn run(global: &Global, options: &AclArgs) -> Result<Exit, Problem> {
     }
 }
 
+/// Compares the live ACLs with `[acl.hardening]`, and with `apply` sets them.
 fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let hardening = settings.hardening()?.ok_or_else(|| {
@@ -64,6 +65,7 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
     })?;
     let connection = settings.connection()?;
     let lock = settings.lock();
+
     let report = if apply {
         block_on(on_writing_session(&connection, async |session| {
             Hardener::new(session, hardening, lock)
@@ -76,6 +78,7 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
             Ok(Hardener::new(session, hardening, lock).await?.compare().await?)
         }))?
     };
+
     if !(global.json || global.quiet && report.is_hardened()) {
         print_folded(&report.text())?;
     }
@@ -91,6 +94,7 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
     if !global.json {
         say::lines(&lines);
     }
+
     if let Some(problem) = failure(&report) {
         return Err(problem);
     }

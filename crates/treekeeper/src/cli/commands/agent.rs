@@ -56,6 +56,7 @@ pub fn run(global: &Global, options: &AgentArgs) -> Result<Exit, Problem> {
         session_timeout: agent.session_timeout,
         ..settings.connection()?
     };
+
     if options.check {
         agent::check(&agent)?;
         return report_checked(global);
@@ -69,6 +70,7 @@ pub fn run(global: &Global, options: &AgentArgs) -> Result<Exit, Problem> {
         }
         return Ok(Exit::Done);
     }
+
     let interrupts = Interrupts::listen()?;
     let (reloaded, reloads) = mpsc::channel(1);
     let agent = Agent::new(agent, connection)?.reloading(reloads);
@@ -81,6 +83,7 @@ pub fn run(global: &Global, options: &AgentArgs) -> Result<Exit, Problem> {
             never = reload(signals, global, options, reloaded) => never,
         }
     })?;
+
     if global.json {
         reply::print_ok(Nothing {})?;
     }

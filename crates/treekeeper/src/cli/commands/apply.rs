@@ -15,7 +15,7 @@ use crate::cli::client::call;
 use crate::cli::flags::{LockWait, OnDriftArgs};
 use crate::cli::global::Global;
 use crate::cli::hints;
-use crate::cli::output::print_performed;
+use crate::cli::output::{JsonReceipt, print_performed};
 
 const EXAMPLES: &str = "Examples:
   # Save a plan for review
@@ -82,5 +82,5 @@ pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
     let performed = call(global, async |updates, cancel| {
         service.apply(saved, &overrides, reason, updates, cancel).await
     })?;
-    print_performed(global, &performed, true)
+    print_performed(global, &performed, JsonReceipt::Print)
 }

@@ -89,6 +89,8 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
     let compared = block_on(on_session(&connection, async |session| {
         status::deployed(session).await
     }))?;
+
+    // The drift is the plan that would restore the deployed commit.
     let service = ClusterService::new(&settings)?.for_reading();
     let mut changes = Vec::<Change>::new();
     let mut secret = SecretPaths::default();
@@ -99,17 +101,27 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         let job = sync::drift(service.syncer()?, &repository, &compared, within.clone());
         let receipt = client::edit(global, &service, job)?;
         if !matches!(receipt.outcome, Outcome::Planned) {
-            return output::print_performed(global, &service.of_receipt(receipt, Command::Plan), true);
+            return output::print_performed(
+                global,
+                &service.of_receipt(receipt, Command::Plan),
+                output::JsonReceipt::Print,
+            );
         }
+
         let plan = receipt.plan.unwrap_or_default();
         let owned = receipt.owned;
-        if let Some(within) =
-            within.filter(|_| plan.managed == 0 && plan.is_empty() && owned.undefined.is_empty())
+        if let Some(within) = within
+            && plan.managed == 0
+            && plan.is_empty()
+            && owned.undefined.is_empty()
         {
             return Err(status::unmanaged(&within, compared.revision.as_str()));
         }
+
         changes.extend_from_slice(&plan.changes);
         changes.extend(owned.undefined);
+
+        // A create-only znode is expected to differ, so it is captured only if it is named explicitly.
         for change in owned.differing.into_iter().filter(|it| it.path().is_within(path)) {
             if paths.contains(change.path()) {
                 changes.push(change);
@@ -126,12 +138,14 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         );
         secret.clone_from(&plan.secret);
     }
+
     let drift = block_on(on_session(&connection, async |session| {
         capture::drifted(session, &changes).await
     }))?;
     if !drift.is_empty() {
         warn_of_missing_commit(&top, compared.revision.as_str());
     }
+
     let checkout = Checkout::new(
         top,
         repository,
@@ -172,6 +186,7 @@ fn print_invalid(global: &Global, found: &[Diagnostic], secret_names: &SecretNam
     Ok(Exit::Error)
 }
 
+/// Prints the report of a capture, and returns the exit code.
 fn print(global: &Global, report: &CaptureReport) -> Result<Exit, Problem> {
     let is_complete = report.skipped.is_empty();
     match (global.json, is_complete) {
@@ -184,6 +199,7 @@ fn print(global: &Global, report: &CaptureReport) -> Result<Exit, Problem> {
         ))?,
     }
     say::lines(&report.warnings());
+
     if !is_complete {
         let message = format!(
             "the drift of {} was not captured",
@@ -196,6 +212,7 @@ fn print(global: &Global, report: &CaptureReport) -> Result<Exit, Problem> {
         );
         return Ok(Exit::Error);
     }
+
     if !report.files.is_empty() && !report.dry_run && !global.quiet {
         say::hint("review the changes with `git status` and `git diff`, then commit and push them");
     }

@@ -102,6 +102,7 @@ fn start(fleet: &FleetSettings) -> Vec<Problem> {
                 .err(),
         );
     }
+
     if fleet.clusters.iter().all(|settings| settings.has_repository()) {
         #[cfg(feature = "serve")]
         problems.extend({
@@ -137,9 +138,11 @@ fn as_text(report: &ConfigReport) -> String {
         let read = if file.read { "read" } else { "not found" };
         text.push_str(&format!("# {}: {read}\n", printable(&file.path)));
     }
+
     let lines: Vec<(String, String)> = report.values.iter().map(|row| line(row, report)).collect();
     let width = lines.iter().map(|(start, _)| start.chars().count());
     let width = width.filter(|width| *width <= VALUE_WIDTH_MAX).max().unwrap_or(0);
+
     let mut section = "";
     for (value, (start, end)) in report.values.iter().zip(lines) {
         let (of, _) = split(value.key);

@@ -73,32 +73,36 @@ pub fn run(global: &Global, options: &DemoArgs) -> Result<Exit, Problem> {
     if global.json {
         return Err(Problem::usage("the demo has no JSON output"));
     }
+
     // Must precede everything that needs cleanup.
     let interrupts = Interrupts::listen_with_hangup()?;
     let screen = Screen::new(&interrupts, options.fast);
-    let stage = DemoEnvironment::set_up(global)?;
-    let mut company = Background::default();
-    let reported = run_story(&screen, &stage, &interrupts, &mut company);
+    let environment = DemoEnvironment::set_up(global)?;
+    let mut background = Background::default();
+
+    let reported = run_story(&screen, &environment, &interrupts, &mut background);
     let reported = reported.and_then(|()| {
         if options.keep {
-            keep(&screen, &stage, &interrupts)?;
+            keep(&screen, &environment, &interrupts)?;
         } else {
             next_steps(&screen);
         }
         Ok(())
     });
-    drop(company);
-    let struck = stage.tear_down();
+
+    // Stop the daemon and the agents before their server and directory disappear.
+    drop(background);
+    let torn_down = environment.tear_down();
     match reported {
-        Ok(()) => struck.map(|()| Exit::Done),
+        Ok(()) => torn_down.map(|()| Exit::Done),
         Err(Stop::Interrupted(exit)) => {
-            struck?;
+            torn_down?;
             say::say("The demo was interrupted, and has cleaned up.");
             Ok(exit)
         }
         Err(Stop::Failed(problem)) => {
             // The first failure is the one that matters, so the caller prints it last.
-            if let Err(second) = struck {
+            if let Err(second) = torn_down {
                 say::problem(&second);
             }
             Err(problem)
@@ -118,66 +122,67 @@ struct Background {
 
 fn run_story(
     screen: &Screen,
-    stage: &DemoEnvironment,
+    environment: &DemoEnvironment,
     interrupts: &Interrupts,
-    company: &mut Background,
+    background: &mut Background,
 ) -> Result<(), Stop> {
     screen.sentence("treekeeper keeps a ZooKeeper tree in sync with files in git.");
-    screen.sentence(&format!("This demo runs on {}.", stage.place()));
+    screen.sentence(&format!("This demo runs on {}.", environment.place()));
     screen.sentence("It uses a temporary git repository, and cleans up at the end.");
     let chapters = STORY.iter().filter(|chapter| chapter.is_possible());
     for (index, chapter) in chapters.enumerate() {
         screen.chapter(index + 1, chapter.title, chapter.why)?;
-        for act in chapter.acts {
-            perform(screen, stage, interrupts, chapter, act, company)?;
+        for step in chapter.acts {
+            perform(screen, environment, interrupts, chapter, step, background)?;
         }
-        company.daemon = None;
-        company.fleet = None;
+        background.daemon = None;
+        background.fleet = None;
     }
     Ok(())
 }
 
+/// Performs one step of the demo's story.
 fn perform(
     screen: &Screen,
-    stage: &DemoEnvironment,
+    environment: &DemoEnvironment,
     interrupts: &Interrupts,
     chapter: &Chapter,
-    act: &StoryStep,
-    company: &mut Background,
+    step: &StoryStep,
+    background: &mut Background,
 ) -> Result<(), Stop> {
-    match act {
+    match step {
         StoryStep::Serve(arguments) => {
             screen.command(&format!("treekeeper {arguments} &"));
-            company.daemon = Some(stage.follow(arguments)?);
+            background.daemon = Some(environment.follow(arguments)?);
         }
         StoryStep::AwaitLine(words) => {
-            let said = match &company.daemon {
+            let found = match &background.daemon {
                 Some(daemon) => daemon.line_with(words, interrupts)?,
                 None => None,
             };
-            let Some(line) = said else {
+            let Some(line) = found else {
                 let text = format!("the demo's daemon never printed {words:?}");
                 return Err(Stop::Failed(Problem::error(text)));
             };
             screen.output(&line, Show::All, 0)?;
         }
-        StoryStep::Edit(old, new) => stage.edit(old, new)?,
+        StoryStep::Edit(old, new) => environment.edit(old, new)?,
         StoryStep::Multiply(remark) => {
-            company.fleet = Some(Fleet::set_up(stage)?);
+            background.fleet = Some(Fleet::set_up(environment)?);
             screen.remark(remark);
         }
-        StoryStep::Start => company.hosts = Some(stage.start_hosts()?),
-        StoryStep::Slow(host) => stage.slow_down(host)?,
-        StoryStep::See(sight, remark) => {
-            if *sight == HostsCondition::Converged {
-                stage.hurry();
+        StoryStep::Start => background.hosts = Some(environment.start_hosts()?),
+        StoryStep::Slow(host) => environment.slow_down(host)?,
+        StoryStep::See(condition, remark) => {
+            if *condition == HostsCondition::Converged {
+                environment.hurry();
             }
-            wait_for(*sight, stage, interrupts)?;
+            wait_for(*condition, environment, interrupts)?;
             screen.remark(remark);
         }
         StoryStep::Run(command, show, exit) => {
             screen.command(command);
-            let CommandOutput { code, output } = stage.run(command, screen.color())?;
+            let CommandOutput { code, output } = environment.run(command, screen.color())?;
             let expected = *exit as i32;
             if code != Some(expected) {
                 // Ctrl-C reaches the command too, possibly first.
@@ -196,9 +201,13 @@ fn perform(
 }
 
 /// Waits until the hosts reach a state.
-fn wait_for(sight: HostsCondition, stage: &DemoEnvironment, interrupts: &Interrupts) -> Result<(), Stop> {
+fn wait_for(
+    condition: HostsCondition,
+    environment: &DemoEnvironment,
+    interrupts: &Interrupts,
+) -> Result<(), Stop> {
     let begun = Instant::now();
-    while !sight.is_in(&stage.cluster()?) {
+    while !condition.is_in(&environment.cluster()?) {
         if begun.elapsed() > HOSTS_TIME_MAX {
             let text = "the demo's hosts did not reach the expected state";
             return Err(Stop::Failed(Problem::error(text)));
@@ -233,12 +242,15 @@ fn next_steps(screen: &Screen) {
     screen.sentence("See README.md for installation and the manual.");
 }
 
-fn keep(screen: &Screen, stage: &DemoEnvironment, interrupts: &Interrupts) -> Result<(), Stop> {
+fn keep(screen: &Screen, environment: &DemoEnvironment, interrupts: &Interrupts) -> Result<(), Stop> {
     #[cfg(feature = "serve")]
-    let _dashboard = open(screen, stage)?;
+    let _dashboard = open(screen, environment)?;
     screen.sentence("\nThe server and the repository remain until Ctrl-C. In another terminal:");
-    screen.sentence(&format!("  cd {}", stage.repository().display()));
-    screen.sentence(&format!("  alias treekeeper={}", shell_word(&stage.command())));
+    screen.sentence(&format!("  cd {}", environment.repository().display()));
+    screen.sentence(&format!(
+        "  alias treekeeper={}",
+        shell_word(&environment.command())
+    ));
     screen.sentence(&format!(
         "Then edit {TREE_FILE}, commit, `treekeeper plan`, `treekeeper sync --force`."
     ));
@@ -249,8 +261,8 @@ fn keep(screen: &Screen, stage: &DemoEnvironment, interrupts: &Interrupts) -> Re
 
 /// Starts the dashboard, and prints how to reach it.
 #[cfg(feature = "serve")]
-fn open(screen: &Screen, stage: &DemoEnvironment) -> Result<Dashboard, Problem> {
-    let dashboard = Dashboard::open(stage)?;
+fn open(screen: &Screen, environment: &DemoEnvironment) -> Result<Dashboard, Problem> {
+    let dashboard = Dashboard::open(environment)?;
     screen.sentence(&format!("\nThe dashboard: {}", dashboard.address));
     screen.sentence(&format!("Sign in with the token {}", dashboard.token));
     screen.sentence("It shows a host in every state, some drift, and a commit that is waiting for hosts.");

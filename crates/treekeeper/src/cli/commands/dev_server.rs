@@ -84,7 +84,7 @@ impl DialectArg {
 struct Seed {
     database: Database,
     /// A message that summarizes the import.
-    said: Option<String>,
+    summary: Option<String>,
 }
 
 /// The reply that announces that the server accepts connections.
@@ -114,7 +114,7 @@ pub fn run(global: &Global, options: &DevServerArgs) -> Result<Exit, Problem> {
         },
         None => Seed {
             database: Database::new(options.dialect.options()),
-            said: None,
+            summary: None,
         },
     };
     serve(listen, seed, global)
@@ -131,21 +131,26 @@ fn read(
     let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
     let found = &verdict.diagnostics;
     let secrets = settings.secret_names();
-    let (Some(tree), []) = (&verdict.desired, &found[..]) else {
-        say::lines(&diagnostics::lines(found, secrets, "; no server was started"));
-        if global.json {
-            reply::print_invalid(found, secrets)?;
+    let tree = match &verdict.desired {
+        Some(tree) if found.is_empty() => tree,
+        _ => {
+            say::lines(&diagnostics::lines(found, secrets, "; no server was started"));
+            if global.json {
+                reply::print_invalid(found, secrets)?;
+            }
+            return Ok(None);
         }
-        return Ok(None);
     };
+
     let mut database = Database::new(dialect.options());
     import(&mut database, tree, now())?;
     Ok(Some(Seed {
         database,
-        said: Some(format!("Imported {}.", verdict.report(secrets).contents())),
+        summary: Some(format!("Imported {}.", verdict.report(secrets).contents())),
     }))
 }
 
+/// Serves the seeded database until a signal arrives.
 fn serve(listen: SocketAddr, seed: Seed, global: &Global) -> Result<Exit, Problem> {
     // Listen first: a script that waits for the line below may send a signal at once.
     let interrupts = Interrupts::listen()?;
@@ -160,8 +165,11 @@ fn serve(listen: SocketAddr, seed: Seed, global: &Global) -> Result<Exit, Proble
         Problem::error(format!("cannot listen on {listen}: {error}"))
             .with_hint("`--listen 127.0.0.1:0` picks a free port and prints it")
     })?;
-    if let Some(said) = seed.said.filter(|_| !global.quiet) {
-        say::say(&said);
+
+    if let Some(summary) = seed.summary
+        && !global.quiet
+    {
+        say::say(&summary);
     }
     let address = server.address().to_string();
     if global.json {
@@ -171,6 +179,7 @@ fn serve(listen: SocketAddr, seed: Seed, global: &Global) -> Result<Exit, Proble
             format!("memkeeper serves at {address} (development and tests only: everything is in memory)\n");
         print_bytes(line.as_bytes())?;
     }
+
     interrupts.wait();
     server.stop();
     Ok(Exit::Done)
@@ -207,6 +216,7 @@ fn import(database: &mut Database, tree: &DesiredTree, now: Millis) -> Result<()
     else {
         unreachable!("a new session is neither expired nor ahead")
     };
+
     for node in tree.tree.walk() {
         let path = tree.tree.path(node).to_string();
         let create = Request::Create(Create {
@@ -221,6 +231,7 @@ fn import(database: &mut Database, tree: &DesiredTree, now: Millis) -> Result<()
             .result
             .map_err(|code| Problem::error(format!("cannot create {}: {code:?}", printable(&path))))?;
     }
+
     database.call(connection, Request::CloseSession, now);
     Ok(())
 }

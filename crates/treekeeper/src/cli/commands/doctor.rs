@@ -28,6 +28,7 @@ pub fn run(global: &Global, _: &DoctorArgs) -> Result<Exit, Problem> {
     let connection = settings.connection()?;
     let configured = settings.has_repository().then(|| settings.repository());
     let (mut findings, roots) = repository(configured, &settings.rules());
+
     let subject = DoctorOptions {
         connection: &connection,
         lock: settings.lock(),
@@ -39,9 +40,10 @@ pub fn run(global: &Global, _: &DoctorArgs) -> Result<Exit, Problem> {
         hardening: settings.hardening()?,
     };
     findings.extend(block_on(async |cancel| {
-        let looked = cancel.run_until_cancelled(zookeeper(&subject)).await;
-        looked.ok_or_else(|| Failure::interrupted().into())
+        let checked = cancel.run_until_cancelled(zookeeper(&subject)).await;
+        checked.ok_or_else(|| Failure::interrupted().into())
     })?);
+
     let report = FindingsReport::of(findings);
     if global.json {
         let outcome = if report.well {
@@ -73,6 +75,8 @@ fn as_text(report: &FindingsReport, columns: Option<usize>) -> String {
             finding.subject, finding.text
         );
         let fix = finding.fix.as_ref().map(|fix| format!("         fix: {fix}"));
+
+        // Continuation lines are indented to the column where the text begins.
         let lines = [(Some(line), 11 + width), (fix, 14)];
         for (line, indent) in lines {
             let Some(line) = line else { continue };
@@ -80,6 +84,7 @@ fn as_text(report: &FindingsReport, columns: Option<usize>) -> String {
             text.push_str(&format!("{}\n", folded.join("\n")));
         }
     }
+
     text.push_str(&format!("{}\n", report.sum()));
     text
 }

@@ -120,6 +120,7 @@ fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> 
     let rules = block_on(on_session(&global.settings()?.connection()?, async |session| {
         Subtree::read(session, &path).await?.acl_rules(session).await
     }))?;
+
     let is_complete = rules.left_out.is_empty();
     if (is_complete || !options.strict) && !(global.json && options.output.is_none()) {
         write(options.output.as_deref(), &rules.text())?;
@@ -131,6 +132,7 @@ fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> 
             "no rule describes {named}: the ACL cannot be read, or the name has a *"
         ));
     }
+
     if global.json {
         let (outcome, codes) = if is_complete {
             (OutcomeWord::Ok, Vec::new())
@@ -186,16 +188,20 @@ fn export_files(
     } else {
         None
     };
+
     let subtree = read(&connection, &path)?;
     let (exported, mut secret_files) = in_layout(&subtree, &path, layout, directory, &settings.rules());
     let is_complete = exported.left_out.is_empty();
     let is_written = !exported.files.is_empty() && (is_complete || !options.strict);
     if is_written {
         files::write(&exported.files, directory)?;
-        mount.iter().try_for_each(files::declare)?;
+        if let Some(mount) = &mount {
+            files::declare(mount)?;
+        }
     } else {
         secret_files.clear();
     }
+
     report(global, &path, None, &exported.left_out, &secret_files)?;
     if is_written && !global.quiet {
         let shown = directory.to_string_lossy();
@@ -239,6 +245,7 @@ fn in_layout(
     (exported, Vec::from_iter(has_secrets.then(|| place.to_owned())))
 }
 
+/// Prints or writes the subtree as a tree file, and warns about the parts that are unsafe to sync.
 fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let connection = settings.connection()?;
@@ -258,23 +265,25 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
         values,
         left_out,
     } = &exported;
+
     let is_written = !options.strict || left_out.is_empty();
-    if let Some(directory) = options
-        .values
-        .as_ref()
-        .filter(|_| is_written && !values.is_empty())
+    if let Some(directory) = &options.values
+        && is_written
+        && !values.is_empty()
     {
         files::write(values, directory)?;
     }
     if is_written && !(global.json && options.output.is_none()) {
         write(options.output.as_deref(), text)?;
     }
+
     let beside = print_options.values.as_deref().unwrap_or_default();
-    let output = options.output.as_ref().filter(|_| is_written);
+    let output = if is_written { options.output.as_ref() } else { None };
     let secret_files =
         output.map(|file| export_secrets::of_tree_file(&exported, &path, file, beside, &rules));
     let shown = (is_written && output.is_none()).then_some(text);
     report(global, &path, shown, left_out, &secret_files.unwrap_or_default())?;
+
     let reserved = reserved(text);
     if !reserved.is_empty() && !global.quiet {
         say::hint(&format!(
@@ -283,6 +292,7 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
             reserved.join(", ")
         ));
     }
+
     let used: Vec<_> = subtree
         .used()
         .iter()
@@ -300,9 +310,13 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
 
 /// Returns the `--values` directory, relative to the directory of `--output`.
 fn values_directory(options: &ExportArgs) -> Result<Option<String>, Problem> {
-    let (Some(directory), Some(output)) = (&options.values, &options.output) else {
+    let Some(directory) = &options.values else {
         return Ok(None);
     };
+    let Some(output) = &options.output else {
+        return Ok(None);
+    };
+
     let beside = output.parent().unwrap_or(Path::new(""));
     match files::path_below(directory, beside) {
         Some(path) => Ok(Some(path)),
@@ -383,6 +397,7 @@ fn report(
     if !global.json {
         return Ok(());
     }
+
     let (outcome, codes) = match left_out {
         [] => (OutcomeWord::Ok, Vec::new()),
         _ => (OutcomeWord::Failed, vec![Code::EXPORT_INCOMPLETE]),
@@ -452,22 +467,25 @@ fn export_snapshot(global: &Global, options: &ExportArgs, file: &Path) -> Result
                 .with_hint("write to a file: `treekeeper export --json --snapshot FILE`"),
         );
     }
+
     let settings = global.settings()?;
     let connection = settings.connection()?;
     let besides = znode_path(&options.path)?;
-    let taker = SnapshotOptions {
+    let snapshot_options = SnapshotOptions {
         actor: &actor(),
         now: Timestamp::now(),
         secret_names: settings.secret_names(),
     };
     let snapshot = block_on(on_session(&connection, async |session| {
-        snapshot::take(session, &besides, &taker).await
+        snapshot::take(session, &besides, &snapshot_options).await
     }))?;
+
     if file == Path::new("-") {
         print_bytes(snapshot.to_text().as_bytes())?
     } else {
         snapshot::write(file, &snapshot)?
     }
+
     if global.json {
         reply::print_ok(SnapshotReply {
             znodes: snapshot.live.len(),

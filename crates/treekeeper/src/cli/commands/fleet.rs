@@ -56,6 +56,7 @@ pub fn run(global: &Global, options: &FleetArgs) -> Result<Exit, Problem> {
     if let Some(revision) = &options.commit {
         return follow(global, options, revision);
     }
+
     let report: FleetReport = match options.server.daemon(global)? {
         Some(daemon) => daemon.report("fleet", &[])?,
         None => {
@@ -63,6 +64,7 @@ pub fn run(global: &Global, options: &FleetArgs) -> Result<Exit, Problem> {
             block_on(async |cancel| fleet::report(&settings, &cancel).await)?
         }
     };
+
     report
         .problems
         .iter()
@@ -85,7 +87,7 @@ fn follow(global: &Global, options: &FleetArgs, revision: &str) -> Result<Exit, 
         Some(daemon) => Ok(daemon),
         None => Err(global.fleet()?),
     };
-    let look = async |revision: &str, cancel: &CancellationToken| match &source {
+    let read_progress = async |revision: &str, cancel: &CancellationToken| match &source {
         Ok(daemon) => {
             let parameters = [("revision", revision)];
             let answer = cancel.run_until_cancelled(daemon.remote().read_with("fleet/commit", &parameters));
@@ -93,8 +95,9 @@ fn follow(global: &Global, options: &FleetArgs, revision: &str) -> Result<Exit, 
         }
         Err(settings) => fleet::progress(settings, revision, cancel).await,
     };
+
     let (progress, ended) = block_on(async |cancel| {
-        let first = look(revision, &cancel).await?;
+        let first = read_progress(revision, &cancel).await?;
         let Some(stage) = &options.wait else {
             return Ok((first, None));
         };
@@ -103,24 +106,29 @@ fn follow(global: &Global, options: &FleetArgs, revision: &str) -> Result<Exit, 
             let hint = format!("the stages are {}", printable(&listed(&names, 10)));
             return Err(Problem::usage(format!("there is no stage {}", quoted(stage))).with_hint(hint));
         }
-        let again = async |commit: &Revision| look(commit.as_str(), &cancel).await;
+
+        // Follow the resolved commit, because a branch can move during the wait.
+        let poll = async |commit: &Revision| read_progress(commit.as_str(), &cancel).await;
         let (last, ended) = for_stage(
             (first, stage),
             options.wait_timeout.unwrap_or(WAIT_TIMEOUT),
-            again,
+            poll,
             &cancel,
         )
         .await;
         Ok((last, Some(ended)))
     })?;
+
     let exit = ended.as_ref().map_or(Exit::Done, |it| it.exit);
     if global.json {
         print_json(&progress.reply(ended.as_ref()))?;
     } else {
         print_folded(&progress.text())?;
     }
-    ended
-        .filter(|_| exit != Exit::Done || !global.quiet)
-        .inspect(|it| say::lines(&it.lines));
+    if let Some(ended) = ended
+        && (exit != Exit::Done || !global.quiet)
+    {
+        say::lines(&ended.lines);
+    }
     Ok(exit)
 }

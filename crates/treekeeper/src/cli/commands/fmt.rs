@@ -59,9 +59,11 @@ pub fn run(global: &Global, options: &FmtArgs) -> Result<Exit, Problem> {
             "- prints the formatted text, and cannot be combined with --json",
         ));
     }
+
     if !options.check {
         files.iter().try_for_each(write)?;
     }
+
     let outcome = outcome(&files, options.check);
     if global.json {
         let found = files.iter().flat_map(CheckedFile::diagnostics);
@@ -73,8 +75,9 @@ pub fn run(global: &Global, options: &FmtArgs) -> Result<Exit, Problem> {
         print_bytes(reported.as_bytes())?;
     }
     if !global.json {
-        report(&files, global.quiet || to_stdout, options.check, secrets);
+        report(&files, options, global.quiet || to_stdout, secrets);
     }
+
     Ok(match outcome {
         OutcomeWord::Invalid => Exit::Error,
         OutcomeWord::Differs => Exit::Differences,
@@ -101,7 +104,7 @@ fn difference(file: &CheckedFile, secrets: &SecretNames) -> String {
 }
 
 /// Reports the files that were formatted or need formatting, and any errors, on standard error.
-fn report(files: &[CheckedFile], quiet: bool, check: bool, secrets: &SecretNames) {
+fn report(files: &[CheckedFile], options: &FmtArgs, quiet: bool, secrets: &SecretNames) {
     let differ: Vec<&CheckedFile> = files
         .iter()
         .filter(|file| matches!(file.verdict, FormatResult::Differs(_)))
@@ -109,12 +112,12 @@ fn report(files: &[CheckedFile], quiet: bool, check: bool, secrets: &SecretNames
     let wrong: Vec<Diagnostic> = files.iter().flat_map(CheckedFile::diagnostics).cloned().collect();
     let some = differ.len();
     let all = counted(files.len(), "file");
-    if !check && !quiet {
+    if !options.check && !quiet {
         for file in &differ {
             say::say(&format!("formatted {}", printable(&file.source.name)));
         }
         say::say(&format!("Formatted {some} of {all}."));
-    } else if check && some > 0 {
+    } else if options.check && some > 0 {
         say::line(&Line::error(format!("{some} of {all} not in canonical form")));
         say::hint("run the same command without `--check` to format them");
     }

@@ -42,6 +42,7 @@ pub(crate) struct GetTarget<'a> {
 pub fn run(global: &Global, options: &GetArgs) -> Result<Exit, Problem> {
     let connection = global.settings()?.connection()?;
     let path = absolute(&options.path)?;
+
     if options.raw {
         if global.json {
             return Err(Problem::usage("--raw cannot be combined with --json"));
@@ -50,13 +51,15 @@ pub fn run(global: &Global, options: &GetArgs) -> Result<Exit, Problem> {
         print_bytes(&data)?;
         return Ok(Exit::Done);
     }
+
     let value = block_on(on_session(&connection, async |session| {
         properties(session, path, options.key.as_deref()).await
     }))?;
+
     let mut json = Vec::new();
     write_json(&value, &mut json);
     if global.json {
-        let asked = GetTarget {
+        let target = GetTarget {
             path: &options.path,
             key: options.key.as_deref(),
         };
@@ -65,7 +68,7 @@ pub fn run(global: &Global, options: &GetArgs) -> Result<Exit, Problem> {
         } else {
             "properties"
         };
-        reply::print_with(&Reply::ok(asked), field, &String::from_utf8_lossy(&json))?;
+        reply::print_with(&Reply::ok(target), field, &String::from_utf8_lossy(&json))?;
     } else {
         json.push(b'\n');
         print_bytes(&json)?;

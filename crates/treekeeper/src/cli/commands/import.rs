@@ -43,6 +43,7 @@ pub fn run(global: &Global, options: &ImportArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let service = ClusterService::new(&settings)?.waiting(options.lock_wait.duration());
     let base = import_place(&options.at)?;
+
     let source = source_file(&options.file, std::io::stdin().lock(), &settings.read_limits())?;
     let rules = rules_for(&source, settings.rules(), &settings.read_limits())?;
     let graft = match graft(source, &base, &rules) {
@@ -56,6 +57,7 @@ pub fn run(global: &Global, options: &ImportArgs) -> Result<Exit, Problem> {
             return Ok(Exit::Error);
         }
     };
+
     let request = ImportRequest {
         base,
         trim: options.trim,

@@ -103,6 +103,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         let inspect = async |updates| init::inspect(session, &connection, &rules, &updates).await;
         shown(global.quiet, &mut |_| {}, inspect).await
     }))?;
+
     if !options.yes && stdin().is_terminal() && std::io::stderr().is_terminal() {
         found.roots = chosen(found.roots, &mut found.skipped)?;
     } else if !options.yes && !global.quiet && !global.json {
@@ -114,6 +115,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
             say::say("No configuration to adopt; writing an example.");
         }
     }
+
     let mut warnings = Vec::new();
     if found.roots.iter().any(|root| root.system == System::Solr) {
         let existing = init::existing_configsets(&options.directory, &settings.read_limits());
@@ -131,6 +133,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         })
         .await
     })?;
+
     let report = InitReply::new(global, &settings, &options.directory, &found, places);
     if found.tops.iter().any(|name| name == "treekeeper") {
         say::warning(
@@ -190,6 +193,7 @@ fn chosen(roots: Vec<AdoptedSubtree>, skipped: &mut Vec<Skipped>) -> Result<Vec<
             "Manage {path} ({})? [Y]es, [n]o, [a]ll, [q]uit",
             counted(root.znodes, "znode")
         );
+
         let is_wanted = loop {
             if takes_all || root.files.is_empty() {
                 break true;
@@ -208,6 +212,7 @@ fn chosen(roots: Vec<AdoptedSubtree>, skipped: &mut Vec<Skipped>) -> Result<Vec<
                 _ => say::say("Answer y, n, a or q."),
             }
         };
+
         if is_wanted {
             kept.push(root)
         } else {
@@ -226,6 +231,7 @@ fn next_commands(global: &Global, settings: &Settings, directory: &Path) -> Vec<
     } else {
         format!("git -C {}", word(directory))
     };
+
     let mut sync = command(global, "sync");
     // The configured repository is this one only if it is among the remotes.
     let is_pushed = global.url.is_none()
@@ -235,6 +241,7 @@ fn next_commands(global: &Global, settings: &Settings, directory: &Path) -> Vec<
     if !is_pushed {
         sync.push_str(&format!(" --url {}", word(top)));
     }
+
     let below = absolute.strip_prefix(top).unwrap_or(Path::new(""));
     if Path::new(".").join(below) != Path::new(".").join(settings.meaning().path) {
         sync.push_str(&format!(
@@ -242,8 +249,11 @@ fn next_commands(global: &Global, settings: &Settings, directory: &Path) -> Vec<
             word(if top == absolute { Path::new(".") } else { below })
         ));
     }
+
     let mut commands = vec![format!("{git} commit -m 'Adopt the cluster'")];
-    commands.extend(is_pushed.then(|| format!("{git} push origin HEAD")));
+    if is_pushed {
+        commands.push(format!("{git} push origin HEAD"));
+    }
     commands.push(sync);
     commands
 }
@@ -273,9 +283,9 @@ fn command(global: &Global, name: &str) -> String {
 
 /// Returns the command that adds a subtree to the new repository.
 fn export_command(global: &Global, directory: &Path, path: &str) -> String {
-    let plain = |it: char| {
-        if it.is_ascii_alphanumeric() || "._,".contains(it) {
-            it
+    let plain = |character: char| {
+        if character.is_ascii_alphanumeric() || "._,".contains(character) {
+            character
         } else {
             '-'
         }
@@ -307,6 +317,7 @@ fn word(text: &Path) -> String {
 }
 
 impl InitReply {
+    /// Summarizes which subtrees were adopted and which were left out, with the commands to run next.
     fn new(
         global: &Global,
         settings: &Settings,
@@ -329,25 +340,27 @@ impl InitReply {
             is_ignored,
             command: export_command(global, directory, path),
         };
-        let secret = |it: &Secret| match &it.line {
+        let secret = |secret: &Secret| match &secret.line {
             Some((line, text)) => overridable(
-                it.path.as_str(),
+                secret.path.as_str(),
                 format!("line {line}: {text}"),
                 Some(*line),
                 true,
             ),
             None => overridable(
-                it.path.as_str(),
+                secret.path.as_str(),
                 "its name or its place marks it as a secret".to_owned(),
                 None,
                 true,
             ),
         };
+
         let secrets = roots.iter().flat_map(|root| &root.secrets);
         let ignored = roots.iter().flat_map(|root| &root.ignored).map(|it| (it, true));
         let skipped = found.skipped.iter().map(|it| (it, false)).chain(ignored);
         let suspected = skipped.clone().filter(|(it, _)| it.is_guess);
         let has_solr = roots.iter().any(|root| root.system == System::Solr);
+
         InitReply {
             directory: directory.to_string_lossy().into_owned(),
             roots: roots
@@ -381,6 +394,7 @@ impl InitReply {
         ]
     }
 
+    /// Renders the reply as titled lists of at most `rows_max` rows each.
     fn text(&self, rows_max: usize) -> String {
         let root = |root: &RootReply| {
             (
@@ -395,15 +409,16 @@ impl InitReply {
         };
         let skipped = |skipped: &Skipped| (skipped.path.clone(), skipped.reason.clone());
         let alone = |text: &String| (text.clone(), String::new());
-        let secret = |it: &Overridable| (it.path.clone(), it.reason.clone());
-        let command = |it: &Overridable| {
-            let first = if it.is_ignored {
+        let secret = |secret: &Overridable| (secret.path.clone(), secret.reason.clone());
+        let command = |excluded: &Overridable| {
+            let first = if excluded.is_ignored {
                 "  # and delete its line from [ownership] in treekeeper.toml"
             } else {
                 ""
             };
-            alone(&format!("{}{first}", it.command))
+            alone(&format!("{}{first}", excluded.command))
         };
+
         let solr = self.solr.iter().flat_map(|section| section.lines());
         let lists: [(&str, Vec<_>); 8] = [
             ("Managed:", self.roots.iter().map(root).collect()),
@@ -433,6 +448,7 @@ impl InitReply {
                 self.next.iter().map(alone).collect(),
             ),
         ];
+
         let lists = lists.iter().filter(|(_, rows)| !rows.is_empty());
         lists
             .map(|(title, rows)| list(title, rows, rows_max))

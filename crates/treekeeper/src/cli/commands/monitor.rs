@@ -58,6 +58,7 @@ pub fn run(global: &Global, options: &MonitorArgs) -> Result<Exit, Problem> {
     } else {
         global.view().format
     };
+
     let found = if options.cluster.is_some() && !options.this_host {
         match show(
             global,
@@ -77,6 +78,7 @@ pub fn run(global: &Global, options: &MonitorArgs) -> Result<Exit, Problem> {
     } else {
         this_host(global, options)?
     };
+
     match format {
         Format::Json => print_json(&MonitorReport::reply(&found, None))?,
         Format::Nagios => print_text(&format!("{}\n", found.to_nagios()))?,
@@ -112,23 +114,27 @@ fn this_host(global: &Global, options: &MonitorArgs) -> Result<Finding, Problem>
         Ok(cluster) => cluster,
         Err(problem) => return Ok(Finding::unknown(problem.message())),
     };
+
     let agent = settings.host(options.original.file())?;
     let record = fs::read_to_string(agent.run_directory.join("status"));
     let status = record
         .map_err(|error| format!("cannot read the status: {error}"))
         .and_then(|text| Status::parse(&text));
-    let patience = DeployThresholds {
+    let thresholds = DeployThresholds {
         warning: options.warning.as_secs_f64(),
         critical: options.critical.as_secs_f64(),
     };
     let is_idle = status.as_ref().is_ok_and(|status| status.status == "done");
-    let found = monitor::host(&cluster, &agent.host, status, patience, Timestamp::now());
+    let found = monitor::host(&cluster, &agent.host, status, thresholds, Timestamp::now());
+
     // A monitor needs no more of [agent] than the host and its run directory.
-    let whole = settings.agent(options.original.file()).ok().filter(|_| is_idle);
-    Ok(match whole.as_ref().and_then(wrong_file) {
-        Some(why) => found.with_problem(Level::Warning, &why),
-        None => found,
-    })
+    if let Ok(agent_settings) = settings.agent(options.original.file())
+        && is_idle
+        && let Some(why) = wrong_file(&agent_settings)
+    {
+        return Ok(found.with_problem(Level::Warning, &why));
+    }
+    Ok(found)
 }
 
 /// A build without the agent renders no files.

@@ -72,7 +72,8 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
     };
     options.clusters.run(
         global,
-        (&options.action, &options.server),
+        &options.action,
+        &options.server,
         Action::Pause(PauseBody(hold)),
     )
 }

@@ -100,6 +100,7 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
         fetch: true,
         ..SyncPreview::default()
     };
+
     if options.fleet {
         return plan_fleet(global, options, &preview, view);
     }
@@ -112,6 +113,7 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
             options.show_secrets,
         );
     }
+
     let (mut answer, is_saved) = with_local_files(global, options, preview)?;
     output::reveal(&mut answer, options.show_secrets);
     let exit = output::print_answer(&answer, view)?;
@@ -134,6 +136,7 @@ fn with_local_files(
     let worktree = worktree
         .map(|directory| Worktree::replace_repository(&mut settings, directory))
         .transpose()?;
+
     let mut answer;
     let mut is_saved = false;
     if let Some(file) = &options.against {
@@ -159,6 +162,7 @@ fn with_local_files(
             is_saved = service.save(&answer, &preview, file)?;
         }
     }
+
     if let (Some(worktree), Answer::Plan(plan, _)) = (worktree, &mut answer) {
         plan.name_directory(worktree.directory.to_string_lossy().into_owned());
     }
@@ -175,10 +179,13 @@ fn plan_fleet(
     if global.cluster().is_some() {
         return Err(Problem::usage("--fleet and --cluster cannot be combined"));
     }
+
     let mut plan: FleetPlan = match options.server.daemon(global)? {
         Some(daemon) => {
-            let asked = serde_json::to_string(preview).unwrap_or_else(|_| unreachable!("it is plain JSON"));
-            let plan: FleetPlan = daemon.report("fleet/plan", &[("options", &asked)])?;
+            let encoded = serde_json::to_string(preview).unwrap_or_else(|_| unreachable!("it is plain JSON"));
+            let plan: FleetPlan = daemon.report("fleet/plan", &[("options", &encoded)])?;
+
+            // A daemon echoes the options that it has used; an older one ignores them silently.
             if plan.options.is_none()
                 && (preview.revision.is_some() || preview.overrides != Overrides::default())
             {
@@ -194,6 +201,7 @@ fn plan_fleet(
         }
     };
     plan.options = None;
+
     match view.format {
         Format::Json => print_ok(&plan)?,
         Format::Markdown => print_bytes(plan.markdown().as_bytes())?,

@@ -55,6 +55,7 @@ pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
         .iter()
         .map(|path| live_path(path))
         .collect::<Result<_, _>>()?;
+
     if options.dry_run {
         return show(
             global,
@@ -63,6 +64,7 @@ pub fn run(global: &Global, options: &RestoreArgs) -> Result<Exit, Problem> {
             global.view(),
         );
     }
+
     options.action.run(
         global,
         &options.server,

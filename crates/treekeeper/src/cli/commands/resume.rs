@@ -52,5 +52,5 @@ pub fn run(global: &Global, options: &ResumeArgs) -> Result<Exit, Problem> {
     };
     options
         .clusters
-        .run(global, (&options.action, &options.server), action)
+        .run(global, &options.action, &options.server, action)
 }

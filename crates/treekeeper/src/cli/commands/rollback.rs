@@ -73,6 +73,7 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
             options.action.why.reason.as_ref(),
         )
     });
+
     let rollback = RollbackBody {
         target: options.target.clone(),
         commit: None,
@@ -83,6 +84,7 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
         on_drift: options.on_drift.asked,
         lock_wait_ms: options.lock_wait.milliseconds(),
     };
+
     if options.dry_run {
         let preview = Preview::Rollback {
             overrides: rollback.overrides(),
@@ -92,9 +94,11 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
             .clusters
             .show(global, &options.server, &Query::Plan(preview));
     }
+
     options.clusters.run(
         global,
-        (&options.action, &options.server),
+        &options.action,
+        &options.server,
         Action::Rollback(rollback),
     )
 }

@@ -189,7 +189,9 @@ impl Log for Output<'_> {
     }
 
     fn reloaded(&self, problem: Option<&Problem>, text: &str) {
-        problem.into_iter().for_each(say::problem);
+        if let Some(problem) = problem {
+            say::problem(problem);
+        }
         say::say(text);
     }
 }

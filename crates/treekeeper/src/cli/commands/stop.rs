@@ -30,5 +30,5 @@ pub struct StopArgs {
 pub fn run(global: &Global, options: &StopArgs) -> Result<Exit, Problem> {
     options
         .clusters
-        .run(global, (&options.action, &options.server), Action::Stop)
+        .run(global, &options.action, &options.server, Action::Stop)
 }

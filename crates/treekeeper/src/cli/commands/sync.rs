@@ -101,6 +101,7 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
         );
         options.wait.add_to(reader);
     });
+
     if options.dry_run {
         let preview = SyncPreview {
             revision,
@@ -119,10 +120,12 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
             options.show_secrets,
         );
     }
+
     if options.show_secrets && server.is_set() {
         return Err(no_secrets_from_a_daemon());
     }
     output::reveal_program_output(options.show_secrets);
+
     let action = Action::Sync(SyncBody {
         commit: None,
         revision,

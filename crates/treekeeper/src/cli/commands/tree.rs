@@ -59,6 +59,7 @@ pub fn run(global: &Global, options: &TreeArgs) -> Result<Exit, Problem> {
     if options.mask {
         subtree.mask(settings.secret_names());
     }
+
     let unread = subtree.unread();
     if global.json {
         let body = TreeReply {
@@ -79,6 +80,7 @@ pub fn run(global: &Global, options: &TreeArgs) -> Result<Exit, Problem> {
         };
         print_bytes(subtree.to_text(&print_options).as_bytes())?;
     }
+
     if unread == 0 {
         return Ok(Exit::Done);
     }

@@ -25,5 +25,5 @@ pub struct UnpinArgs {
 pub fn run(global: &Global, options: &UnpinArgs) -> Result<Exit, Problem> {
     options
         .clusters
-        .run(global, (&options.action, &options.server), Action::Unpin)
+        .run(global, &options.action, &options.server, Action::Unpin)
 }

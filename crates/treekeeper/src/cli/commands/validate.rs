@@ -57,6 +57,7 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
         }
         (Some(format), false) => format,
     };
+
     let settings = global.settings_without_cluster()?;
     let paths = if options.paths.is_empty() {
         vec![default_directory()]
@@ -67,6 +68,7 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
     let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
     let found = &verdict.diagnostics;
     let secrets = settings.secret_names();
+
     if let Some(unmounted) = &verdict.unmounted {
         say::warning(unmounted);
     }
@@ -105,6 +107,7 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
             }
         }
     }
+
     Ok(if found.is_empty() { Exit::Done } else { Exit::Error })
 }
 

@@ -48,30 +48,33 @@ impl Dashboard {
     ///
     /// # Errors
     /// A command that fails; a daemon that does not listen.
-    pub fn open(stage: &DemoEnvironment) -> Result<Dashboard, Problem> {
+    pub fn open(environment: &DemoEnvironment) -> Result<Dashboard, Problem> {
         // db-1 has no agent. The other hosts deploy each version, but web-2 never finishes.
-        stage.converge("db-1")?;
-        stage.slow_down("web-2")?;
-        run(stage, SCENE[0])?;
+        environment.converge("db-1")?;
+        environment.slow_down("web-2")?;
+        run(environment, SCENE[0])?;
         fail(
-            stage,
+            environment,
             "db-1",
             "the deploy exited with code 1: no space left on device",
         )?;
-        miss(stage, "web-3")?;
-        run(stage, SCENE[1])?;
-        let said = run(stage, TOKEN)?;
-        let token = said.split_whitespace().find(|word| word.starts_with("tk_"));
+        miss(environment, "web-3")?;
+        run(environment, SCENE[1])?;
+
+        let output = run(environment, TOKEN)?;
+        let token = output.split_whitespace().find(|word| word.starts_with("tk_"));
         let token = token
             .ok_or_else(|| Problem::error("no token was created"))?
             .to_owned();
-        let mut command = stage.shell_of(SERVE, "never");
+
+        let mut command = environment.shell_of(SERVE, "never");
         let mut daemon = command
             .stdin(Stdio::piped())
             .stdout(Stdio::null())
             .stderr(Stdio::piped())
             .spawn()
             .map_err(|error| Problem::error(format!("cannot run a shell: {error}")))?;
+
         let messages = daemon.stderr.take().map(BufReader::new);
         let mut lines = messages
             .into_iter()
@@ -81,6 +84,7 @@ impl Dashboard {
             lines.find_map(|line| line.split_once("treekeeper serves ").map(|(_, it)| it.to_owned()));
         // Drain the output, or the daemon would block on a full pipe.
         std::thread::spawn(move || lines.for_each(drop));
+
         let dashboard = Dashboard {
             daemon,
             address: address.unwrap_or_default(),
@@ -95,25 +99,25 @@ impl Dashboard {
 }
 
 /// Makes a host report an error.
-fn fail(stage: &DemoEnvironment, host: &str, error: &str) -> Result<(), Problem> {
+fn fail(environment: &DemoEnvironment, host: &str, error: &str) -> Result<(), Problem> {
     let path = ZnodePath::fixed(HOSTS_PATH).join(host);
     let changes = [(Text::from("error"), Value::String(Text::from(error)))];
-    block_on_to_the_end(on_session(&stage.inner, async |session| {
+    block_on_to_the_end(on_session(&environment.inner, async |session| {
         Ok(zk::change_host_property(session, &path, &changes).await?)
     }))
 }
 
 /// Adds a host to the roster only, so that it is listed as missing.
-fn miss(stage: &DemoEnvironment, host: &str) -> Result<(), Problem> {
+fn miss(environment: &DemoEnvironment, host: &str) -> Result<(), Problem> {
     let known = RosterEntry::default().renewed(Some("web"), COMMIT_TIME);
-    block_on_to_the_end(on_session(&stage.inner, async |session| {
+    block_on_to_the_end(on_session(&environment.inner, async |session| {
         remember_host(session, host, |_, _| Some(known.clone())).await?;
         Ok(())
     }))
 }
 
-fn run(stage: &DemoEnvironment, command: &str) -> Result<String, Problem> {
-    let ended = stage.run(command, "never")?;
+fn run(environment: &DemoEnvironment, command: &str) -> Result<String, Problem> {
+    let ended = environment.run(command, "never")?;
     if ended.code == Some(Exit::Done as i32) {
         Ok(ended.output)
     } else {

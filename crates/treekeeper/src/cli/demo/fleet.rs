@@ -34,18 +34,20 @@ impl Fleet {
     ///
     /// # Errors
     /// A server that is gone, a file that cannot be written.
-    pub fn set_up(stage: &DemoEnvironment) -> Result<Fleet, Problem> {
-        let file = stage.configuration();
+    pub fn set_up(environment: &DemoEnvironment) -> Result<Fleet, Problem> {
+        let file = environment.configuration();
         let single = config::read_text(&file)?;
         let mut text = single.clone() + STAGES;
-        for (name, of) in CLUSTERS {
-            block_on_to_the_end(on_session(&stage.inner, async |session| {
+
+        // Each cluster is a chroot on the demo's one server.
+        for (name, stage) in CLUSTERS {
+            block_on_to_the_end(on_session(&environment.inner, async |session| {
                 Ok(session
                     .create(&format!("/{name}"), b"", Kind::Own(Mode::Persistent))
                     .await?)
             }))?;
-            let connect = format!("{}/{name}", stage.inner.connect);
-            stage.run(
+            let connect = format!("{}/{name}", environment.inner.connect);
+            environment.run(
                 &format!(
                     "treekeeper sync --zookeeper {}",
                     treekeeper_core::model::shell_word(&connect)
@@ -53,10 +55,11 @@ impl Fleet {
                 "never",
             )?;
             text += &format!(
-                "[clusters.{name}]\nstage = '{of}'\nzookeeper = {}\n",
+                "[clusters.{name}]\nstage = '{stage}'\nzookeeper = {}\n",
                 toml::Value::from(connect)
             );
         }
+
         write(&file, &text)?;
         Ok(Fleet { file, single })
     }

@@ -36,10 +36,12 @@ impl DemoDaemon {
             .stderr(Stdio::piped())
             .spawn()
             .map_err(cannot)?;
-        let stderr = child.stderr.take().into_iter();
+        let stderr = child.stderr.take();
         let (sender, lines) = mpsc::channel();
         std::thread::spawn(move || {
-            stderr.for_each(|stderr| pass_on(stderr, &sender));
+            if let Some(stderr) = stderr {
+                pass_on(stderr, &sender);
+            }
         });
         Ok(DemoDaemon { child, lines })
     }

@@ -49,7 +49,7 @@ enum DemoServer {
 /// The demo's environment: its server, its directory and the settings of its hosts.
 pub struct DemoEnvironment {
     directory: Directory,
-    ground: DemoServer,
+    server: DemoServer,
     connect: String,
     program: PathBuf,
     /// The connection to the server itself.
@@ -78,6 +78,7 @@ impl DemoEnvironment {
             .map_err(|error| Problem::error(format!("cannot find this program: {error}")))?;
         let directory = Directory::make()?;
         directory.make_repository()?;
+
         // The user's file is about a real server and does not apply to the embedded one.
         let (server, auth) = match &global.zookeeper {
             Some(_) => (
@@ -91,6 +92,7 @@ impl DemoEnvironment {
             (None, Some(connect)) => connect.clone(),
             (None, None) => unreachable!("a server is embedded where none is named"),
         };
+
         let connection_to = |connect: &str| {
             directory.write_configuration(connect, auth.clone())?;
             let settings = Settings::read(&Overrides {
@@ -107,6 +109,7 @@ impl DemoEnvironment {
             None => below(&outer_connect, directory.name())?,
         };
         let inner = connection_to(&connect)?;
+
         let host = |name: &&str| {
             let settings = Settings::read(&Overrides {
                 config: Some(directory.write_host(name)?),
@@ -116,8 +119,9 @@ impl DemoEnvironment {
             settings?.agent(None)
         };
         let hosts = hosts::NAMES.iter().map(host).collect::<Result<_, _>>()?;
+
         // Must be last: from here on there is a znode on the user's server.
-        let ground = match server {
+        let server = match server {
             Some(server) => DemoServer::Embedded(server),
             None => DemoServer::Borrowed(block_on_to_the_end(on_session(&outer, async |session| {
                 Ok(Playground::make(session, directory.name()).await?)
@@ -125,7 +129,7 @@ impl DemoEnvironment {
         };
         Ok(DemoEnvironment {
             directory,
-            ground,
+            server,
             connect,
             program,
             outer,
@@ -136,7 +140,7 @@ impl DemoEnvironment {
 
     /// Returns a description of the server that the demo runs on.
     pub fn place(&self) -> String {
-        match &self.ground {
+        match &self.server {
             DemoServer::Embedded(_) => format!("an in-memory ZooKeeper at {}", self.connect),
             DemoServer::Borrowed(_) => format!("ZooKeeper at {}", printable(&self.connect)),
         }
@@ -261,7 +265,7 @@ impl DemoEnvironment {
     /// # Errors
     /// A server that is unreachable or refuses the cleanup; the message names the znode that remains.
     pub fn tear_down(self) -> Result<(), Problem> {
-        let playground = match self.ground {
+        let playground = match self.server {
             DemoServer::Borrowed(playground) => playground,
             DemoServer::Embedded(mut server) => {
                 server.stop();

@@ -248,7 +248,7 @@ impl Notifier {
             };
             state.is_busy = true;
 
-            // The forge would refuse this change of status, so it counts as delivered and the last status stays.
+            // The forge would refuse this change, so it counts as delivered and the last status stays.
             if let Channel::Forge(forge) = &state.recipient.way
                 && let Some(last) = &state.status
                 && let Content::Status(next) = &message.content

@@ -248,6 +248,7 @@ fn withheld(
     evidence: &Evidence,
 ) -> Option<Withheld> {
     let wait = wait.as_ref()?;
+
     // Trying a promotion copies the facts, which is too slow for the polls of a large fleet.
     let is_skippable =
         || !trigger.is_poll() && target::promoted(commit, evidence).is_some_and(|after| after.wait.is_none());
@@ -263,6 +264,7 @@ fn withheld(
         }
         _ => remedy(wait),
     };
+
     Some(Withheld {
         commit: commit.clone(),
         why: wait.to_string(),

@@ -18,7 +18,7 @@ pub fn sync_request(
     if overrides.repair
         && overrides
             .on_drift
-            .is_some_and(|asked| asked != OnDrift::Overwrite)
+            .is_some_and(|requested| requested != OnDrift::Overwrite)
     {
         return Err(Problem::repair_must_overwrite());
     }

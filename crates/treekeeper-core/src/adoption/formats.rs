@@ -50,6 +50,7 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
         System::Patroni => vec![(path.to_owned(), Format::Json, "json")],
         _ => Vec::from_iter(by_name),
     };
+
     let mut rules = Vec::new();
     let mut unchecked = Vec::new();
     for (glob, format, name) in candidates {
@@ -58,10 +59,12 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
         found.retain(|id| !is_directory(id));
         let fails = |id: &&NodeId| Document::new(&tree.content(**id).data, format).check().is_err();
         let failed: Vec<ZnodePath> = found.iter().filter(fails).map(|id| tree.path(*id)).collect();
+
         let exclude: Vec<String> = failed.iter().map(|it| it.as_str().to_owned()).collect();
         let is_expressible =
             exclude.len() <= EXCLUDED_MAX && exclude.iter().all(|it| Glob::parse(it).is_ok());
         let has_rule = failed.len() < found.len() && is_expressible;
+
         let consequence = if has_rule {
             "the rule excludes it".to_owned()
         } else {
@@ -72,11 +75,13 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
                 .iter()
                 .map(|it| Skipped::new(it, &format!("it is not {format}; {consequence}"))),
         );
-        rules.extend(has_rule.then_some(FormatRule {
-            glob,
-            format: name,
-            exclude,
-        }));
+        if has_rule {
+            rules.push(FormatRule {
+                glob,
+                format: name,
+                exclude,
+            });
+        }
     }
     (rules, unchecked)
 }

@@ -97,12 +97,13 @@ fn place(root: &AdoptedSubtree, directory: Option<&str>, taken: &mut BTreeSet<St
         _ if character.is_ascii_alphanumeric() || "_-,".contains(character) => character,
         _ => '_',
     };
+
     // Each of Patroni's clusters has one `config`.
-    let cluster = root
-        .path
-        .names()
-        .nth_back(1)
-        .filter(|_| root.system == System::Patroni);
+    let cluster = if root.system == System::Patroni {
+        root.path.names().nth_back(1)
+    } else {
+        None
+    };
     let name: String = cluster
         .unwrap_or(root.path.name())
         .chars()
@@ -110,6 +111,7 @@ fn place(root: &AdoptedSubtree, directory: Option<&str>, taken: &mut BTreeSet<St
         .enumerate()
         .map(plain)
         .collect();
+
     let above = directory
         .map(|directory| format!("{directory}/"))
         .unwrap_or_default();
@@ -119,6 +121,7 @@ fn place(root: &AdoptedSubtree, directory: Option<&str>, taken: &mut BTreeSet<St
         Form::Mount(Layout::Files) if root.system == System::Patroni => ".json",
         Form::Mount(Layout::Files) => "",
     };
+
     let mut place = format!("{above}{name}{ending}");
     let mut number = 1;
     while !taken.insert(place.to_lowercase()) {
@@ -133,13 +136,15 @@ fn quoted(text: &str) -> String {
     serde_json::Value::from(text).to_string()
 }
 
-// Writing to a String cannot fail.
+/// Returns the text of the repository file. `places` has the repository path of each root.
 fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
+    // Writing to a String cannot fail.
     let mut text = "# The repository file: which files become which znodes, and the rules for them.\n\
                     # Servers and credentials belong in the machine configuration.\n\n\
                     # A sync keeps the changes of other clients, and is refused if a commit conflicts with them.\n\
                     on_drift = \"never-overwrite\"\n"
         .to_owned();
+
     for (root, place) in roots.iter().zip(places).filter(|(_, place)| !place.is_empty()) {
         if let Form::Mount(layout) = root.form {
             let at = quoted(root.path.as_str());
@@ -149,6 +154,7 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
             text += &mount_options(root);
         }
     }
+
     let mut ignore = String::new();
     for root in roots {
         for ignored in &root.ignored {
@@ -169,6 +175,7 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
             "\n[ownership]\n# Never read, written or deleted.\nignore = [\n{ignore}]\n"
         );
     }
+
     for rule in roots.iter().flat_map(|root| &root.validate) {
         let glob = quoted(&rule.glob);
         let format = rule.format;

@@ -87,21 +87,23 @@ impl Adopter<'_> {
         let top = tree
             .find(&path)
             .ok_or_else(|| Skipped::new(&path, "it was deleted during the scan"))?;
+
         let mut adopted = AdoptedSubtree::new(path, system);
         adopted.ignored = foreign;
         adopted.ignore_application_writes();
         adopted.detach_ignored(tree, top);
+
         if let Some(reason) =
             reason_to_skip(tree, top, system).or((self.is_decrypted)(&adopted.path).then_some(DECRYPTED))
         {
             return Err(Skipped::new(&adopted.path, reason));
         }
-        if let Some(evidence) = (system == System::Other)
-            .then(|| unknown::evidence(tree, top))
-            .flatten()
+        if system == System::Other
+            && let Some(evidence) = unknown::evidence(tree, top)
         {
             return Err(Skipped::guess(&adopted.path, &evidence));
         }
+
         for id in adopted.sort_out(tree, top, self) {
             if id == top {
                 return Ok(adopted);
@@ -109,6 +111,7 @@ impl Adopter<'_> {
             tree.detach(id);
         }
         adopted.detach_ignored(tree, top);
+
         adopted.write(tree, top, self.rules)?;
         adopted.znodes = tree.walk_from(top).count();
         if adopted.form == Form::Mount(Layout::Files) {
@@ -197,6 +200,7 @@ impl AdoptedSubtree {
         let mut waiting = vec![top];
         let names = &adopter.rules.secret_names;
         let is_unknown = self.system == System::Other && !unknown::is_of_zc_zk(tree, top);
+
         while let Some(id) = waiting.pop() {
             let node = tree.content(id);
             let path = tree.path(id);
@@ -205,9 +209,12 @@ impl AdoptedSubtree {
                 has_secrets(&path, &node.data, names)
                     || Neighbors::of(&path, data_at).make_secret(&[&node.data], names)
             };
+
             if node.ephemeral_owner.is_some() {
                 // No sync deletes this znode, so it needs no rule.
-            } else if let Some(prefix) = sequence_prefix(tree.name(id)).filter(|_| id != top) {
+            } else if id != top
+                && let Some(prefix) = sequence_prefix(tree.name(id))
+            {
                 sequences.insert(tree.path(tree.parent(id)).join(&format!("{prefix}0*")));
             } else if node.is_unread() {
                 self.ignored
@@ -220,7 +227,7 @@ impl AdoptedSubtree {
             {
                 let line = first_secret(&path, &node.data, names);
                 self.secrets.push(Secret { path, line });
-            } else if let Some(count) = unknown::rewrites(tree, id).filter(|_| is_unknown) {
+            } else if is_unknown && let Some(count) = unknown::rewrites(tree, id) {
                 self.ignored
                     .push(Skipped::guess(&path, &format!("it was rewritten {count} times")));
             } else {
@@ -229,6 +236,7 @@ impl AdoptedSubtree {
             }
             left_out.push(id);
         }
+
         self.ignored.extend(
             sequences
                 .iter()
@@ -248,6 +256,7 @@ impl AdoptedSubtree {
                 return Ok(());
             }
         }
+
         // A tree file would own the ancestors of a nested subtree.
         let is_top_level = tree.parent(top) == tree.root();
         if self.system == System::Other
@@ -261,15 +270,16 @@ impl AdoptedSubtree {
                 return Ok(());
             }
         }
+
         let exported = export_files(tree, top, &rules.layer_limits);
         for left_out in exported.left_out {
             let skipped = Skipped::new(&left_out.path, &left_out.reason);
             if left_out.path == self.path {
                 return Err(skipped);
             }
-            tree.find(&left_out.path)
-                .into_iter()
-                .for_each(|id| tree.detach(id));
+            if let Some(id) = tree.find(&left_out.path) {
+                tree.detach(id);
+            }
             self.ignored.push(skipped);
         }
         self.files = exported.files;

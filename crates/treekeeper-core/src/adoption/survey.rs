@@ -67,26 +67,34 @@ impl Survey {
             .iter()
             .filter_map(|(path, all)| Some((tree.find(path)?, all.clone())))
             .collect();
+
         // Each znode is paired with the ClickHouse application, if the znode is in a ClickHouse home.
         let mut waiting: Vec<(NodeId, Option<&Application>)> = vec![(tree.root(), None)];
         while let Some((id, mut clickhouse)) = waiting.pop() {
             if roles.is_settled(id) {
                 continue;
             }
+
             let found = at_home(tree, id).chain(known.get(&id).into_iter().flatten().copied());
             let mut applications: Vec<&Application> = Vec::new();
             for application in found {
-                applications.extend(
-                    (!applications.iter().any(|it| std::ptr::eq(*it, application))).then_some(application),
-                );
+                if !applications.iter().any(|it| std::ptr::eq(*it, application)) {
+                    applications.push(application);
+                }
             }
+
             if !applications.is_empty() {
                 roles.add_home(id, &applications);
                 let own = applications.iter().find(|it| it.system == System::ClickHouse);
-                clickhouse = own.copied().filter(|_| id != tree.root()).or(clickhouse);
+                if id != tree.root() {
+                    clickhouse = own.copied().or(clickhouse);
+                }
                 self.homes.insert(tree.path(id), applications);
             }
-            if let Some(clickhouse) = clickhouse.filter(|_| !roles.is_settled(id)) {
+
+            if let Some(clickhouse) = clickhouse
+                && !roles.is_settled(id)
+            {
                 roles.add_to_clickhouse(id, clickhouse);
             }
             if !roles.is_settled(id) {
@@ -147,17 +155,20 @@ impl Roles<'_> {
         }
     }
 
+    /// Marks the state and the configuration of the applications that were recognized at `home`.
     fn add_home(&mut self, home: NodeId, applications: &[&'static Application]) {
         let tree = self.tree;
         let is_root = home == self.tree.root();
         let has = |system| applications.iter().any(|it| it.system == system);
         let is_managed = applications.iter().any(|it| std::ptr::eq(*it, &TREEKEEPER));
+
         if !is_root && (is_managed || applications.iter().all(|it| it.system == System::Other)) {
             return self.set(home, Role::State(applications[0].reason));
         }
         if has(System::Spring) && !(1..=MOUNTS_MAX).contains(&tree.children(home).len()) {
             return self.set(home, Role::Configuration(System::Spring));
         }
+
         self.homes.insert(home);
         let at = |paths: &'static str| {
             paths
@@ -175,6 +186,7 @@ impl Roles<'_> {
             at(application.configuration)
                 .for_each(|id| self.set(id, Role::Configuration(application.system)));
         }
+
         if !is_root && !has(System::ClickHouse) {
             tree.children(home)
                 .for_each(|id| self.set(id, Role::State(applications[0].reason)));
@@ -189,6 +201,7 @@ impl Roles<'_> {
             !is_of_another && tree.name(id) != "task_queue" && tree.content(id).ephemeral_owner.is_none()
         };
         let has_fragment = || tree.walk_from(id).any(|id| is_fragment(tree, id));
+
         if is_listed(FRAGMENT_DIRECTORIES, tree.name(id)) {
             // Its data may not be known yet, and its children may have any name.
             let is_directory = has_fragment() && tree.walk_from(id).all(is_plain);
@@ -202,9 +215,11 @@ impl Roles<'_> {
                 },
             );
         }
+
         if is_fragment(tree, id) && tree.children(id).is_empty() {
             return self.set(id, Role::Configuration(System::ClickHouse));
         }
+
         self.set(id, Role::Mixed(Some(clickhouse.reason)));
         let state = tree
             .children(id)
@@ -212,6 +227,7 @@ impl Roles<'_> {
         state.for_each(|child| self.set(child, Role::State(clickhouse.reason)));
     }
 
+    /// Adds a subtree to the candidates for adoption or to the skipped ones, or divides it further.
     fn divide_at(&self, id: NodeId, division: &mut SurveyResult) {
         let tree = self.tree;
         let path = self.tree.path(id);
@@ -230,6 +246,7 @@ impl Roles<'_> {
             Some(Role::Configuration(system)) => *system,
             _ => System::Other,
         };
+
         let foreign = |below: NodeId| match self.roles.get(&below)? {
             Role::State(reason) => Some(Skipped::new(&tree.path(below), reason)),
             _ => (self.homes.contains(&below) && below != id)
@@ -251,10 +268,15 @@ impl Roles<'_> {
         let skipped = division.skipped.len();
         tree.children(id)
             .for_each(|child| self.divide_at(child, division));
+
+        // Children that are skipped for the same reason share one row.
         let rows = &division.skipped[skipped..];
         let first = rows.first().map(|it| it.reason.clone());
         let is_one_reason = rows.iter().all(|it| Some(&it.reason) == first.as_ref());
-        let Some(reason) = first.or(reason.map(str::to_owned)).filter(|_| is_one_reason) else {
+        if !is_one_reason {
+            return;
+        }
+        let Some(reason) = first.or(reason.map(str::to_owned)) else {
             return;
         };
         if division.candidates.len() == candidates {

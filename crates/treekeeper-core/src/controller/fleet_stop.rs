@@ -22,7 +22,7 @@ const LOOKED_AT_MAX: usize = 8;
 const ANSWER_MAX: Duration = Duration::from_secs(3);
 
 /// Reads the stops of the other clusters on new sessions, starting with the clusters marked as unreachable.
-pub(super) async fn look<S: Service>(service: &S, Membership { name, promoter, .. }: &Membership) {
+pub(super) async fn read_stops<S: Service>(service: &S, Membership { name, promoter, .. }: &Membership) {
     let mut others = promoter.facts().members;
     others.retain(|it| it.name != *name);
     others.sort_by_key(|it| it.unavailable.is_none());
@@ -53,6 +53,7 @@ pub(super) async fn apply<S: Service>(
     if !stop.is_after(stored.stops.iter().find(|it| it.names(cluster))) {
         return Ok(StopResult::Obsolete);
     }
+
     let request = ActionRequest {
         action: Action::Stop,
         by: stop.by.clone(),
@@ -72,6 +73,8 @@ pub(super) async fn apply<S: Service>(
             "cannot apply the stop of several clusters: {why}"
         )));
     }
+
+    // The record keeps the same stop from being applied again after a resume.
     let applied = FleetStop {
         clusters: vec![cluster.to_owned()],
         ..stop.clone()

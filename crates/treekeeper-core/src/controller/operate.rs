@@ -73,7 +73,9 @@ fn has_follow_up<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) -
 /// # Errors
 /// Fails if the ledger cannot be read or written.
 async fn forgive(session: &impl ClusterClient, receipt: &Receipt) -> Result<(), Problem> {
-    if let Some(commit) = receipt.revision.as_ref().filter(|_| receipt.outcome.is_success()) {
+    if let Some(commit) = &receipt.revision
+        && receipt.outcome.is_success()
+    {
         ledger::update(session, |ledger, _| ledger.forgive(commit, session.time())).await?;
     }
     Ok(())

@@ -115,10 +115,10 @@ impl Promoter {
         self.backlogs.get().clone()
     }
 
-    /// Calls `ask` with the facts and one cluster, without copying the facts.
-    pub(super) fn about<T>(&self, name: &str, ask: impl FnOnce(&Facts, &Member) -> T) -> Option<T> {
+    /// Calls `query` with the facts and one cluster, without copying the facts.
+    pub(super) fn about<T>(&self, name: &str, query: impl FnOnce(&Facts, &Member) -> T) -> Option<T> {
         let facts = &self.state.get().facts;
-        Some(ask(facts, facts.member(name)?))
+        Some(query(facts, facts.member(name)?))
     }
 
     /// Records tree digests for a cluster.
@@ -169,9 +169,13 @@ impl Promoter {
         self.state.modify_if(|state| {
             let newest = state.stops_read.entry(name.to_owned()).or_insert(began);
             let member = state.facts.members.iter_mut().find(|it| it.name == name);
-            let Some(member) = member.filter(|_| *newest <= began) else {
+            let Some(member) = member else {
                 return false;
             };
+            if *newest > began {
+                return false;
+            }
+
             *newest = began;
             let before = member.stops.clone();
             member.note_stops(&read.pauses);
@@ -231,6 +235,8 @@ impl Promoter {
             )
         };
         let backlogs: BTreeMap<String, Backlog> = views.iter().map(after).collect();
+
+        // These are the same for many clusters, so they are computed once.
         let rejections: Vec<_> = (0..facts.stages.len())
             .map(|stage| facts.current_rejections(stage))
             .collect();
@@ -238,6 +244,7 @@ impl Promoter {
             .members
             .iter()
             .any(|member| !member.known_stops().is_empty());
+
         let outlook = |member: &Member| {
             let view = member.stage.and_then(|stage| views.get(stage));
             let outlook = ClusterDecision {
@@ -259,6 +266,7 @@ impl Promoter {
             (member.name.clone(), outlook)
         };
         let targets = facts.members.iter().map(outlook).collect();
+
         let expiries = views
             .iter()
             .map(|it| it.decision.expires_at)
@@ -282,6 +290,8 @@ impl Promoter {
                     state.configurations,
                 )
             };
+
+            // Decisions are withheld until every cluster has been read, but only for a limited time.
             starting_since = is_starting.then(|| starting_since.unwrap_or(runtime.now()));
             let starting_for =
                 starting_since.map(|since| FIRST_READING_MAX.saturating_sub(runtime.since(since)));
@@ -289,6 +299,7 @@ impl Promoter {
                 self.state.modify(|state| state.unread.clear());
                 continue;
             }
+
             let now = runtime.time();
             let (targets, expires_at) = self.decide(&facts, now);
             let expiry = expires_at.and_then(|at| at.duration_since(now).try_into().ok());

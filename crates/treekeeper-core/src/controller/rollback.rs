@@ -118,6 +118,7 @@ async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<E
                 .with_code(Code::NO_WAY_BACK),
         );
     };
+
     let entries: Vec<_> = recorded
         .iter()
         .filter_map(|recorded| recorded.entry.as_ref().ok())
@@ -135,6 +136,8 @@ async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<E
         commit: commit.to_owned(),
         passed_over: passed_over.collect(),
     };
+
+    // If the history is too short, the error says how far it reaches.
     found(steps).map(earlier).ok_or_else(|| {
         let reach = (0..steps)
             .rev()

@@ -88,10 +88,12 @@ impl Source {
             if runtime.is_cancelled(cancel) {
                 return;
             }
+
             let before = next.failure.take();
             match result {
                 Ok(branch) => {
-                    (next.branch, next.at) = (branch.map_or(next.branch, Arc::new), Some(utc(runtime.time())))
+                    next.branch = branch.map_or(next.branch, Arc::new);
+                    next.at = Some(utc(runtime.time()));
                 }
                 Err(failure) => {
                     if before
@@ -106,6 +108,7 @@ impl Source {
                     ));
                 }
             }
+
             retry = if next.failure.is_some() {
                 (retry * 2).min(self.poll)
             } else {
@@ -114,8 +117,11 @@ impl Source {
             let pause = if next.failure.is_some() { retry } else { self.poll };
             promoter.follow(&next.branch);
             self.fetched.set(next);
+
             let waiting = async {
                 runtime.within(pause, requests.changed()).await;
+
+                // A burst of requests must not cause a burst of fetches.
                 runtime
                     .sleep(FETCH_PAUSE.saturating_sub(runtime.since(began)))
                     .await;

@@ -30,18 +30,23 @@ pub async fn claim<S: Service>(
         commit: commit.clone(),
         cluster: member.name.clone(),
     };
+
     let witnesses: Vec<Member> = facts.witnesses(&member).into_iter().cloned().collect();
     // With two witnesses one is enough: requiring both would tolerate no outage.
     let needed = witnesses.len().div_ceil(2);
+
+    // Witnesses that seem to be down are tried only if the others are too few.
     let (reachable, others): (Vec<_>, Vec<_>) = witnesses.iter().partition(|it| it.unavailable.is_none());
-    let mut links = Vec::new();
+    let mut connections = Vec::new();
     for group in [reachable, others] {
-        if links.len() < needed {
+        if connections.len() < needed {
             let store = |witness| update(service, witness, |ledger| facts.claim(ledger, &turn));
-            links.extend(join_all(group.into_iter().map(store)).await.into_iter().flatten());
+            connections.extend(join_all(group.into_iter().map(store)).await.into_iter().flatten());
         }
     }
-    let read = join_all(links.into_iter().map(async |(name, connection)| {
+
+    // Reading after all writes shows the claims that other clusters have made at the same time.
+    let read = join_all(connections.into_iter().map(async |(name, connection)| {
         let stored = records::read(connection.session()).await;
         connection.close().await;
         Some((name, stored.ok()?.ledger.known().ok()?.as_ref()?.turns.clone()))
@@ -71,27 +76,31 @@ pub async fn release<S: Service>(
     session: &Session<S>,
 ) -> Option<()> {
     let member = facts.member(cluster)?;
-    let is_unused = |own: &Ledger, it: &Turn| it.cluster == cluster && own.verdict(&it.commit).is_none();
+    let is_unused =
+        |own: &Ledger, turn: &Turn| turn.cluster == cluster && own.verdict(&turn.commit).is_none();
     let mut witnesses = facts.witnesses(member);
-    witnesses.retain(|it| {
-        let mut turns = it.health.ledger.turns.iter();
+    witnesses.retain(|witness| {
+        let mut turns = witness.health.ledger.turns.iter();
         turns.any(|turn| is_unused(&member.health.ledger, turn))
     });
     if witnesses.is_empty() || !session.contenders(service.rules().lock).await.ok()?.is_empty() {
         return None;
     }
+
+    // The facts may be stale, so the cluster's own ledger decides which claims are unused.
     let (own, _) = ledger::read(session)
         .await
         .ok()
         .filter(|(_, it)| !it.state.is_applying())?;
+
     let remove = |witness| {
         update(service, witness, |ledger| {
-            ledger.turns.retain(|it| !is_unused(&own, it))
+            ledger.turns.retain(|turn| !is_unused(&own, turn))
         })
     };
-    let links = join_all(witnesses.into_iter().map(remove)).await;
+    let connections = join_all(witnesses.into_iter().map(remove)).await;
     join_all(
-        links
+        connections
             .into_iter()
             .flatten()
             .map(|(_, connection)| connection.close()),

@@ -25,7 +25,13 @@ impl Written {
     pub fn between(commit: Revision, before: Option<DesiredTree>, after: &DesiredTree) -> Written {
         let plan = between(before, after, SecretPaths::default());
         let are_few = plan.changes.len() <= READS_MAX;
-        let data = |change: &Change| change.data().filter(|_| are_few).map(<[u8]>::to_vec);
+        let data = |change: &Change| {
+            if are_few {
+                change.data().map(<[u8]>::to_vec)
+            } else {
+                None
+            }
+        };
         let written = |change: &Change| (change.path().clone(), data(change));
         let paths = plan.changes.iter().map(written).collect();
         let has_decrypted = plan

@@ -82,6 +82,7 @@ pub fn similar_to(wanted: &str) -> Vec<Entry> {
     const CUTOFF: f32 = 0.6;
     let wanted = normal(wanted);
     let all = entries();
+
     let codes: Vec<String> = all
         .iter()
         .map(|entry| entry.code.as_str().to_lowercase())
@@ -98,6 +99,7 @@ pub fn similar_to(wanted: &str) -> Vec<Entry> {
             .filter_map(|(_, word)| find(word))
             .collect();
     }
+
     let named = |entry: &Entry| {
         let mut parts = wanted.split('-').filter(|part| part.len() > 3);
         parts.any(|part| entry.name.contains(part) || entry.title.to_lowercase().contains(part))

@@ -43,6 +43,7 @@ fn entry(section: &'static str) -> Option<Entry> {
         samples: Vec::new(),
         fix: String::new(),
     };
+
     let mut in_fix = false;
     for line in body.lines() {
         if let Some((kind, label)) = heading_of_sample(line) {
@@ -51,7 +52,9 @@ fn entry(section: &'static str) -> Option<Entry> {
                 label,
                 text: String::new(),
             });
-        } else if let (Some(sample), false) = (entry.samples.last_mut(), in_fix || line.starts_with("Fix: "))
+        } else if !in_fix
+            && !line.starts_with("Fix: ")
+            && let Some(sample) = entry.samples.last_mut()
         {
             if let Some(line) = line.strip_prefix(INDENT) {
                 sample.text.push_str(line);

@@ -67,8 +67,12 @@ impl DeliveryAttempts {
     /// Returns whether the last attempt was the first failure of the sink or the message. Only the first failure is
     /// logged.
     pub fn has_begun_to_fail(&self, id: &str) -> bool {
-        let own = self.messages.get(id).filter(|_| self.sink.failures == 0);
-        own.unwrap_or(&self.sink).failures == 1
+        if self.sink.failures == 0
+            && let Some(own) = self.messages.get(id)
+        {
+            return own.failures == 1;
+        }
+        self.sink.failures == 1
     }
 
     /// Forgets the messages that are no longer queued.

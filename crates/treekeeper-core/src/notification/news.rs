@@ -73,19 +73,21 @@ impl NotifiedState {
         if report.observed_at.is_none() {
             return Vec::new();
         }
+
         let mut news = Vec::new();
-        let mut say = |event, text: &str, commit: &Option<String>| {
+        let mut add = |event, text: &str, commit: &Option<String>| {
             news.push(News {
                 event,
                 text: shown(text, TEXT_MAX),
                 commit: commit.clone(),
             });
         };
+
         for (event, holds, text) in lasting(report, now) {
             match holds {
-                Some(true) if self.lasting.insert(event) => say(event, &text, &report.commit),
+                Some(true) if self.lasting.insert(event) => add(event, &text, &report.commit),
                 Some(false) if self.lasting.remove(&event) && event == Event::Stopped => {
-                    say(
+                    add(
                         Event::Resumed,
                         "The cluster is no longer stopped.",
                         &report.commit,
@@ -94,34 +96,39 @@ impl NotifiedState {
                 _ => {}
             }
         }
+
         for (event, text, commit) in self.of_promotion(report) {
-            say(event, &text, &Some(commit.to_string()));
+            add(event, &text, &Some(commit.to_string()));
         }
+
         if report.commit.is_some() && self.commit != report.commit {
             self.commit.clone_from(&report.commit);
             self.refused = None;
             let text = format!("Deployed {}.", short(report.commit.as_deref()));
-            say(Event::Synced, &text, &report.commit);
+            add(Event::Synced, &text, &report.commit);
         }
         for text in self.of_steps(report) {
-            say(Event::AfterSyncFailed, &text, &report.commit);
+            add(Event::AfterSyncFailed, &text, &report.commit);
         }
+
         if let Some(refused) = refusal(report)
             && self.refused.as_ref() != Some(&refused)
         {
             self.refused = Some(refused);
-            say(Event::Refused, &report.sentence, &report.target);
+            add(Event::Refused, &report.sentence, &report.target);
         }
+
         if report.has_converged() && self.converged != report.commit {
             self.converged.clone_from(&report.commit);
             let text = match report.hosts.len() {
                 1 => format!("The host is at {}.", short(report.commit.as_deref())),
                 hosts => format!("All {hosts} hosts are at {}.", short(report.commit.as_deref())),
             };
-            say(Event::Converged, &text, &report.commit);
+            add(Event::Converged, &text, &report.commit);
         }
+
         if let Some(text) = self.failing(report) {
-            say(Event::HostFailed, &text, &report.commit);
+            add(Event::HostFailed, &text, &report.commit);
         }
         news
     }
@@ -130,40 +137,55 @@ impl NotifiedState {
     fn of_promotion<'a>(&mut self, report: &'a ClusterStatus) -> Vec<(Event, String, &'a Revision)> {
         let mut news = Vec::new();
         if let Some(events) = verdicts::events(report) {
-            let told = self
+            let notified = self
                 .verdicts
                 .replace(events.iter().map(|it| it.key.clone()).collect());
             let latest = report.verdict.as_ref().map(|it| it.since);
             let failed = self.failed;
             // Without a record of earlier notifications, older failures are not reported.
-            let is_new = |it: &VerdictEvent| match (&told, failed) {
-                (Some(told), _) => !told.contains(&it.key),
-                (None, Some((since, is_back))) if since == it.since => {
-                    it.event == Event::RolledBack && !is_back
+            let is_new = |derived: &VerdictEvent| match (&notified, failed) {
+                (Some(notified), _) => !notified.contains(&derived.key),
+                (None, Some((since, is_back))) if since == derived.since => {
+                    derived.event == Event::RolledBack && !is_back
                 }
-                (None, _) => Some(it.since) >= latest,
+                (None, _) => Some(derived.since) >= latest,
             };
-            for it in events.into_iter().filter(is_new) {
-                if it.event != Event::VerdictOverdue {
-                    self.failed = self.failed.max(Some((it.since, it.event == Event::RolledBack)));
+            for derived in events.into_iter().filter(is_new) {
+                if derived.event != Event::VerdictOverdue {
+                    self.failed = self
+                        .failed
+                        .max(Some((derived.since, derived.event == Event::RolledBack)));
                 }
-                news.push((it.event, it.text, it.commit));
+                news.push((derived.event, derived.text, derived.commit));
             }
         }
+
         // Every cluster records the stage's events, so that no other cluster repeats them while the sender is down.
         if let Some(stage) = &report.stage_news {
-            let unapproved = stage
-                .unapproved
-                .as_ref()
-                .filter(|_| self.unapproved != stage.unapproved);
+            let unapproved = if self.unapproved == stage.unapproved {
+                None
+            } else {
+                stage.unapproved.as_ref()
+            };
             self.unapproved = stage.unapproved.clone().or(self.unapproved.take());
             let was_stuck = std::mem::replace(&mut self.is_stuck, stage.stuck.is_some());
-            let stuck = stage.stuck.as_ref().filter(|_| !was_stuck);
-            let events = [
-                unapproved.map(|it| (Event::ApprovalRequired, approval_required(&stage.stage, it), it)),
-                stuck.map(|(it, cluster)| (Event::StageStuck, stage_stuck(&stage.stage, it, cluster), it)),
-            ];
-            news.extend(events.into_iter().flatten().filter(|_| stage.is_sender));
+
+            if stage.is_sender {
+                if let Some(commit) = unapproved {
+                    news.push((
+                        Event::ApprovalRequired,
+                        approval_required(&stage.stage, commit),
+                        commit,
+                    ));
+                }
+                if !was_stuck && let Some((commit, cluster)) = &stage.stuck {
+                    news.push((
+                        Event::StageStuck,
+                        stage_stuck(&stage.stage, commit, cluster),
+                        commit,
+                    ));
+                }
+            }
         }
         news
     }
@@ -176,9 +198,9 @@ impl NotifiedState {
             .as_ref()
             .filter(|it| it.state == VerdictState::Failed);
         // A refused deployment has an event of its own.
-        let is_new = |it: &&StepFailure| {
-            Some(it.at) > self.step_failed
-                && !(it.is_refusal && it.commit.as_ref() == failed.map(|it| &it.commit))
+        let is_new = |failure: &&StepFailure| {
+            Some(failure.at) > self.step_failed
+                && !(failure.is_refusal && failure.commit.as_ref() == failed.map(|verdict| &verdict.commit))
         };
         let mut news: Vec<String> = steps
             .failures
@@ -186,15 +208,18 @@ impl NotifiedState {
             .filter(is_new)
             .map(ToString::to_string)
             .collect();
+
         self.step_failed = steps
             .failures
             .iter()
             .map(|it| it.at)
             .chain(self.step_failed)
             .max();
+
         if !std::mem::replace(&mut self.is_delayed, steps.is_delayed) && steps.is_delayed {
             news.extend(steps.owed.clone());
         }
+
         let commit = short(report.commit.as_deref());
         news.iter().map(|why| format!("At {commit}, {why}.")).collect()
     }
@@ -222,10 +247,12 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Str
         Some(true) => format!("The tree has drifted: {}.", report.drift.counted()),
         _ => String::new(),
     };
+
     let contested = format!(
         "Another client keeps changing {} after every heal.",
         listed(&report.contested, NAMED_MAX)
     );
+
     let stalled = match report.state {
         Condition::Stopped
         | Condition::Paused
@@ -235,19 +262,21 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Str
         Condition::Unknown => Some(report.is_stalled),
         state => Some(state == Condition::Stalled),
     };
+
     // Losing ZooKeeper does not end a stop.
     let is_stopped = report.state == Condition::Stopped || report.is_stopped;
     let since = report.git_stale_since.as_deref().unwrap_or_default();
     let is_git_stale = since
         .parse::<Timestamp>()
         .is_ok_and(|since| now.duration_since(since) >= GIT_STALE_AFTER);
-    let git_away = format!("Git has been unreachable since {since}.");
+    let git_stale = format!("Git has been unreachable since {since}.");
+
     [
         (Event::Stopped, Some(is_stopped), report.sentence.clone()),
         (Event::Drift, drift, drifted),
         (Event::Contested, Some(!report.contested.is_empty()), contested),
         (Event::Stalled, stalled, report.sentence.clone()),
-        (Event::GitStale, Some(is_git_stale), git_away),
+        (Event::GitStale, Some(is_git_stale), git_stale),
     ]
 }
 
@@ -257,7 +286,11 @@ fn refusal(report: &ClusterStatus) -> Option<(String, Vec<String>)> {
     let is_refused = report.state == Condition::Blocked
         && !report.waits_for_hosts
         && report.codes != [Code::FAILED_COMMIT];
-    let target = report.target.clone().filter(|_| is_refused)?;
+    if !is_refused {
+        return None;
+    }
+
+    let target = report.target.clone()?;
     let codes = report.codes.iter().map(|code| code.as_str().to_owned());
     Some((target, codes.collect()))
 }

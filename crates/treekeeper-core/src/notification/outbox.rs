@@ -105,6 +105,7 @@ impl Outbox {
         if before == (self.said.clone(), self.status.clone()) {
             return Observed::Nothing;
         }
+
         self.number += 1;
         let at = utc(now);
         for sink in sinks {
@@ -122,6 +123,7 @@ impl Outbox {
                 }
             }
         }
+
         let dropped = self.messages.len().saturating_sub(MESSAGES_MAX);
         self.messages.drain(..dropped);
         Observed::News { dropped }

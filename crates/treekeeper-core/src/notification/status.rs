@@ -68,6 +68,7 @@ pub(super) fn statuses(
     let Some(status) = status(report, until).filter(|status| !is_known(status)) else {
         return Vec::new();
     };
+
     let before = last.replace(status.clone());
     // Send a final status, since this commit will get no further updates.
     let overtaken = before
@@ -89,6 +90,7 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
     let reason = report.blockers.first().unwrap_or(&report.sentence);
     let verdict = report.verdict.as_ref().filter(|it| it.commit.as_str() == commit);
     let (state, verdict) = verdict.map(|it| (it.state, it.sentence())).unzip();
+
     let (progress, text) = match is_deployed {
         _ if state == Some(VerdictState::Failed) => {
             (Progress::Failure, verdict.as_deref().unwrap_or_default())
@@ -112,6 +114,7 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
         }
         false => (Progress::Pending, "Waiting to be deployed."),
     };
+
     Some(CommitStatus {
         commit,
         progress,

@@ -26,7 +26,7 @@ pub(super) fn events(report: &ClusterStatus) -> Option<Vec<VerdictEvent<'_>>> {
     let invalid = ledger.rejections.iter().filter_map(|it| match &it.cause {
         Cause::Invalid { reason, at } if Some(&it.cluster) == own => {
             let text = format!("{:.12} failed: {reason}.", it.commit);
-            Some(event(("invalid", Event::DeploymentFailed), text, &it.commit, *at))
+            Some(event("invalid", Event::DeploymentFailed, text, &it.commit, *at))
         }
         _ => None,
     });
@@ -42,32 +42,32 @@ pub(super) fn events(report: &ClusterStatus) -> Option<Vec<VerdictEvent<'_>>> {
 
 fn of_verdict(verdict: &Verdict) -> Vec<VerdictEvent<'_>> {
     let commit = &verdict.commit;
-    let sentence = || verdict.sentence() + ".";
+    let mut events = Vec::new();
+    let mut add = |key: &str, kind: Event, text: String| {
+        events.push(event(key, kind, text, commit, verdict.since));
+    };
+
     // The outcome to report is not known until the response has finished.
-    let has_failed = verdict.state == VerdictState::Failed && !verdict.is_responding();
-    let back = verdict.rolled_back_to.as_ref().filter(|_| has_failed);
-    let unhealthy = back.zip(verdict.still_unhealthy.as_ref());
-    let all = [
-        (("failed", Event::DeploymentFailed), has_failed.then(sentence)),
-        (
-            ("back", Event::RolledBack),
-            back.map(|to| format!("Rolled back from {commit:.12} to {to:.12}.")),
-        ),
-        (
-            ("unhealthy", Event::DeploymentFailed),
-            unhealthy.map(|(to, why)| {
-                format!("The cluster is still unhealthy after the rollback to {to:.12}: {why}.")
-            }),
-        ),
-        (("overdue", Event::VerdictOverdue), verdict.overdue.then(sentence)),
-    ];
-    all.into_iter()
-        .filter_map(|(kind, text)| Some(event(kind, text?, commit, verdict.since)))
-        .collect()
+    if verdict.state == VerdictState::Failed && !verdict.is_responding() {
+        add("failed", Event::DeploymentFailed, verdict.sentence() + ".");
+        if let Some(to) = &verdict.rolled_back_to {
+            let text = format!("Rolled back from {commit:.12} to {to:.12}.");
+            add("back", Event::RolledBack, text);
+            if let Some(why) = &verdict.still_unhealthy {
+                let text = format!("The cluster is still unhealthy after the rollback to {to:.12}: {why}.");
+                add("unhealthy", Event::DeploymentFailed, text);
+            }
+        }
+    }
+    if verdict.overdue {
+        add("overdue", Event::VerdictOverdue, verdict.sentence() + ".");
+    }
+    events
 }
 
 fn event<'a>(
-    (kind, event): (&str, Event),
+    kind: &str,
+    event: Event,
     text: String,
     commit: &'a Revision,
     since: Timestamp,

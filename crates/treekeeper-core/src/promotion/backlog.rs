@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use jiff::Timestamp;
 
+use super::decide::ApprovalState;
 use super::facts::{Facts, Member};
 use super::ledger::VerdictState;
 use super::view::StageView;
@@ -42,13 +43,19 @@ impl Backlog {
             .members_of(view.index)
             .filter_map(|it| branch.age(it.current()?));
         let behind = ages.max();
+
         let is_waiting = |commit: &Revision| {
             branch
                 .age(commit)
                 .is_some_and(|age| behind.is_none_or(|behind| age < behind))
-                && view.judge.earlier_gate(commit, false).is_none()
+                && view
+                    .judge
+                    .earlier_gate(commit, ApprovalState::Unapproved)
+                    .is_none()
                 && view.rejection(commit).is_none()
         };
+
+        // A commit that was already waiting keeps the time at which it became available.
         let mut available = self.available.clone();
         available.retain(|commit, _| is_waiting(commit));
         for commit in view.judge.candidates().into_iter().filter(|it| is_waiting(it)) {
@@ -59,6 +66,7 @@ impl Backlog {
         }
         let newest = available.keys().filter_map(|it| branch.age(it)).min();
 
+        // A cluster's timeout starts again whenever another commit passes there.
         let since = |member: &Member| {
             let verdicts = &member.health.ledger.verdicts;
             let passed = verdicts
@@ -78,6 +86,7 @@ impl Backlog {
             .members_of(view.index)
             .filter(|it| owes_verdict(facts, view, it));
         let open: BTreeMap<_, _> = owing.map(since).collect();
+
         // A timeout that is shorter than the soak starts after it.
         let limit = if stage.timeout > stage.soak {
             stage.timeout
@@ -88,7 +97,7 @@ impl Backlog {
             .iter()
             .filter_map(|(name, (_, since))| Some((since.checked_add(limit).ok()?, name)));
         let (end, cluster) = ends.min().unzip();
-        let cluster = cluster.filter(|_| end <= Some(now)).cloned();
+        let cluster = if end <= Some(now) { cluster.cloned() } else { None };
         Backlog {
             waiting: newest.map_or(0, |newest| behind.map_or(1, |behind| behind - newest)),
             stuck: view.decision.commit.clone().zip(cluster),
@@ -112,6 +121,7 @@ fn owes_verdict(facts: &Facts, view: &StageView, member: &Member) -> bool {
     let Some(commit) = &view.decision.commit else {
         return false;
     };
+
     let target = view
         .decision
         .targets
@@ -127,12 +137,14 @@ fn owes_verdict(facts: &Facts, view: &StageView, member: &Member) -> bool {
     let is_ordinary = target
         .and_then(|target| target.wait.as_ref())
         .is_some_and(|wait| wait.is_ordinary() && !is_missed(wait));
+
     let is_past = member
         .current()
         .is_some_and(|it| facts.branch.is_newer(it, Some(commit)));
     // A cluster that went down after the commit had passed there only holds up later stages that lack the commit.
     let is_awaited = || {
-        let lacks_it = |it: &Member| it.stage > member.stage && facts.branch.is_newer(commit, it.current());
+        let lacks_it =
+            |other: &Member| other.stage > member.stage && facts.branch.is_newer(commit, other.current());
         member
             .verdict(commit)
             .is_none_or(|it| it.state != VerdictState::Passed)

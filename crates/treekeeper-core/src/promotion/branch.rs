@@ -62,6 +62,10 @@ impl Branch {
             .ages
             .keys()
             .filter(|commit| commit.as_str().starts_with(digits));
-        found.next().filter(|_| found.next().is_none())
+        let first = found.next()?;
+        if found.next().is_some() {
+            return None;
+        }
+        Some(first)
     }
 }

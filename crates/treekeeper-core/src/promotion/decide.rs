@@ -49,7 +49,14 @@ pub(super) struct StageEvaluator<'a> {
     has_unread_stops: bool,
     /// A cache, by commit and approval: each entry takes a pass over the fleet, and every cluster of the stage needs
     /// it.
-    gates: RefCell<BTreeMap<(Revision, bool), StageGates>>,
+    gates: RefCell<BTreeMap<(Revision, ApprovalState), StageGates>>,
+}
+
+/// Whether a commit is evaluated with or without an operator's approval.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) enum ApprovalState {
+    Unapproved,
+    Approved,
 }
 
 /// The gates of one commit that are the same for all clusters of a stage.
@@ -102,25 +109,26 @@ impl Facts {
         StageEvaluator::new(self, stage, now).decide(None)
     }
 
-    /// Returns the commit that a manual sync of a cluster deploys, or why it may not. Without `asked`, this is the
-    /// commit that the stage has chosen. The cluster goes first among the clusters that wait for their turn.
+    /// Returns the commit that a manual sync of a cluster deploys, or why it may not. Without `requested`,
+    /// this is the commit that the stage has chosen. The cluster goes first among the clusters that wait for
+    /// their turn.
     pub fn sync_target(
         &self,
         member: &Member,
-        asked: Option<&Revision>,
+        requested: Option<&Revision>,
         now: Timestamp,
     ) -> Option<SyncTarget> {
-        let judge = StageEvaluator::new(self, member.stage?, now);
-        let mut decision = judge.decide(Some(&member.name));
+        let evaluator = StageEvaluator::new(self, member.stage?, now);
+        let mut decision = evaluator.decide(Some(&member.name));
         let target = decision.targets.remove(&member.name);
-        let commit = asked
+        let commit = requested
             .or(target.as_ref().map(|target| &target.commit))
             .or(self.branch.tip())?
             .clone();
         let wait = match target.filter(|target| target.commit == commit) {
             Some(target) => target.wait,
             None if member.current() == Some(&commit) => None,
-            None => Some(judge.refusal(member, &commit, decision.commit.as_ref())),
+            None => Some(evaluator.refusal(member, &commit, decision.commit.as_ref())),
         };
         Some(SyncTarget { commit, wait })
     }
@@ -156,7 +164,9 @@ impl<'a> StageEvaluator<'a> {
         self.facts.members_of(self.index)
     }
 
+    /// Chooses the stage's commit and each cluster's target. The cluster `first` is preferred for a turn.
     pub(super) fn decide(&self, first: Option<&str>) -> Decision {
+        // The stage holds the newest unrejected commit that any of its clusters has or is applying.
         let branch = &self.facts.branch;
         let owned = self
             .members()
@@ -168,6 +178,8 @@ impl<'a> StageEvaluator<'a> {
                 .filter(|it| self.facts.rejection(self.index, it).is_none()),
         );
         let kept_until = held.and_then(|held| self.kept_until(held));
+
+        // While the held commit awaits its verdict, only a promoted commit may replace it.
         let mut candidates = self.candidates();
         candidates.retain(|commit| branch.is_newer(commit, held));
         let is_granted = |commit, grant| self.members().any(|member| self.has_grant(member, commit, grant));
@@ -176,27 +188,30 @@ impl<'a> StageEvaluator<'a> {
             (kept_until.is_none() || is_granted(*commit, Grant::Promote)) && is_open(*commit)
         });
         let commit = ready.next().or(held);
-        let lacks_approval = |it: &&Revision| {
-            let lacks = |member: &Member| matches!(self.gate(member, it), Some(Wait::Approval { .. }));
+
+        let lacks_approval = |candidate: &&Revision| {
+            let lacks = |member: &Member| matches!(self.gate(member, candidate), Some(Wait::Approval { .. }));
             self.stage.needs_approval
                 && self
                     .members()
-                    .any(|member| self.needs(member, it) && lacks(member))
+                    .any(|member| self.needs(member, candidate) && lacks(member))
         };
         let newer = candidates
             .iter()
             .copied()
             .filter(|it| branch.is_newer(it, commit));
         let unapproved = newer.chain(commit).find(lacks_approval);
+
         let mut targets = BTreeMap::new();
         for member in self.members() {
-            targets.extend(
-                self.aim(member, commit, unapproved)
-                    .map(|target| (member.name.clone(), target)),
-            );
+            if let Some(target) = self.target_of(member, commit, unapproved) {
+                targets.insert(member.name.clone(), target);
+            }
         }
         let turn_at = commit.and_then(|commit| self.take_turns(commit, first, &mut targets));
         let opens_at = Some(self.stage.calendar.opens_at(self.now)).filter(|at| *at > self.now);
+
+        // The status explains why a cluster does not get the tip of the branch.
         let held_back = self.members().filter_map(|member| {
             let next = targets.get(&member.name).map(|target| &target.commit);
             let tip = branch
@@ -211,6 +226,7 @@ impl<'a> StageEvaluator<'a> {
                 }],
             ))
         });
+
         Decision {
             held_back: held_back.collect(),
             commit: commit.cloned(),
@@ -245,10 +261,11 @@ impl<'a> StageEvaluator<'a> {
             branch.age(commit).is_none() && self.members().any(|member| member.current() == Some(commit))
         };
         let removed = verdicts.iter().rposition(|it| is_removed(&it.commit));
-        let passed = verdicts.iter().enumerate().filter(|(place, it)| {
-            it.state == VerdictState::Passed && (Some(*place) > removed || branch.tip() == Some(&it.commit))
+        let passed = verdicts.iter().enumerate().filter(|(place, verdict)| {
+            verdict.state == VerdictState::Passed
+                && (Some(*place) > removed || branch.tip() == Some(&verdict.commit))
         });
-        passed.map(|(_, it)| &it.commit).collect()
+        passed.map(|(_, verdict)| &verdict.commit).collect()
     }
 
     /// Returns until when the stage keeps its commit; `None` if the commit has passed, cannot pass, or has timed out.
@@ -271,6 +288,8 @@ impl<'a> StageEvaluator<'a> {
         {
             return None;
         }
+
+        // The timeout counts from the last deployment in the stage.
         let deployed = self
             .members()
             .filter(is_new)
@@ -287,7 +306,8 @@ impl<'a> StageEvaluator<'a> {
         self.facts.branch.is_newer(commit, member.current())
     }
 
-    fn aim(
+    /// Returns a cluster's next commit and its wait, before turns are assigned. `commit` is the stage's.
+    fn target_of(
         &self,
         member: &Member,
         commit: Option<&Revision>,
@@ -302,6 +322,7 @@ impl<'a> StageEvaluator<'a> {
                 wait: self.unread_stops(member),
             });
         }
+
         // A cluster keeps polling a commit with invalid files, to show the errors and to notice if its configuration
         // caused them.
         let invalid = self.facts.branch.newest(member.invalid());
@@ -310,9 +331,13 @@ impl<'a> StageEvaluator<'a> {
             .chain(unapproved)
             .chain(invalid)
             .find(|commit| self.needs(member, commit))?;
+
         let closed = || {
-            self.closed()
-                .filter(|_| !self.has_grant(member, commit, Grant::Promote))
+            if self.has_grant(member, commit, Grant::Promote) {
+                None
+            } else {
+                self.closed()
+            }
         };
         let is_unapproved = Some(commit) == unapproved && !self.has_grant(member, commit, Grant::Approve);
         let approval = is_unapproved.then(|| Wait::Approval {
@@ -343,51 +368,67 @@ impl<'a> StageEvaluator<'a> {
 
     /// Returns why a cluster may not deploy a commit, regardless of the time.
     pub(super) fn gate(&self, member: &Member, commit: &Revision) -> Option<Wait> {
-        let gates = self.stage_gates(commit, self.has_grant(member, commit, Grant::Approve));
-        let stopped = gates.stopped.filter(|_| member.current() != Some(commit));
-        let skippable = gates
-            .skippable
-            .filter(|_| !self.has_grant(member, commit, Grant::Promote));
-        gates.rejected.or(stopped).or(skippable)
+        let state = if self.has_grant(member, commit, Grant::Approve) {
+            ApprovalState::Approved
+        } else {
+            ApprovalState::Unapproved
+        };
+        let gates = self.stage_gates(commit, state);
+
+        if gates.rejected.is_some() {
+            return gates.rejected;
+        }
+        if gates.stopped.is_some() && member.current() != Some(commit) {
+            return gates.stopped;
+        }
+        let wait = gates.skippable?;
+        if self.has_grant(member, commit, Grant::Promote) {
+            return None;
+        }
+        Some(wait)
     }
 
-    fn stage_gates(&self, commit: &Revision, is_approved: bool) -> StageGates {
-        let judge = || {
+    fn stage_gates(&self, commit: &Revision, state: ApprovalState) -> StageGates {
+        let is_approved = state == ApprovalState::Approved;
+        let evaluate = || {
             let approval = || Wait::Approval {
                 stage: self.stage.name.clone(),
             };
             StageGates {
                 rejected: self.facts.rejection(self.index, commit).map(Wait::Rejected),
                 stopped: self.facts.stop_in(self.index, commit),
-                skippable: (self.earlier_gate(commit, is_approved))
+                skippable: (self.earlier_gate(commit, state))
                     .or_else(|| self.facts.comparison_in(self.index, commit))
                     .or_else(|| (self.stage.needs_approval && !is_approved).then(approval)),
             }
         };
+
         let mut known = self.gates.borrow_mut();
         known
-            .entry((commit.clone(), is_approved))
-            .or_insert_with(judge)
+            .entry((commit.clone(), state))
+            .or_insert_with(evaluate)
             .clone()
     }
 
     /// Returns why the stage has rejected a commit, if it has.
     pub(super) fn rejection(&self, commit: &Revision) -> Option<Rejection> {
-        match self.stage_gates(commit, false).rejected {
+        match self.stage_gates(commit, ApprovalState::Unapproved).rejected {
             Some(Wait::Rejected(rejection)) => Some(rejection),
             _ => None,
         }
     }
 
     /// Returns why the earlier stages keep a commit from this stage.
-    pub(super) fn earlier_gate(&self, commit: &Revision, is_approved: bool) -> Option<Wait> {
+    pub(super) fn earlier_gate(&self, commit: &Revision, state: ApprovalState) -> Option<Wait> {
         if self.facts.branch.age(commit).is_none() {
             return Some(Wait::OffBranch);
         }
         if let Some(rejection) = (0..self.index).find_map(|stage| self.facts.rejection(stage, commit)) {
             return Some(Wait::Rejected(rejection));
         }
+
         // The commit had passed when it was approved, but a full ledger may have dropped that verdict since.
+        let is_approved = state == ApprovalState::Approved;
         let has_dropped_it = |member: &Member| {
             let is_full = member.health.ledger.verdicts.len() >= VERDICTS_MAX;
             is_approved && is_full && member.unavailable.is_none() && member.verdict(commit).is_none()
@@ -437,6 +478,7 @@ impl<'a> StageEvaluator<'a> {
         // A cluster without a verdict keeps its turn, however long that takes and even if it cannot be reached.
         let (busy, others): (Vec<&Member>, Vec<_>) =
             self.members().partition(|it| self.facts.holds_turn(it, commit));
+
         // An approval reaches the clusters one by one, and the clusters that get it later keep their places.
         let approvals = self.members().flat_map(|it| &it.health.ledger.approvals);
         let approved_at = approvals.filter(|it| it.commit == *commit).map(|it| it.at).max();
@@ -448,6 +490,8 @@ impl<'a> StageEvaluator<'a> {
                 .get(&member.name)
                 .is_some_and(|target| target.wait.is_none() || is_next(target))
         };
+
+        // Incomplete syncs go first, and troubled clusters last, so that they hold up no healthy one.
         let mut queue: Vec<&Member> = others.into_iter().filter(is_ready).collect();
         queue.sort_by_key(|member| {
             let is_hindered = member.unavailable.is_some() || member.health.trouble.is_some();
@@ -457,13 +501,14 @@ impl<'a> StageEvaluator<'a> {
                 is_hindered,
             )
         });
+
         for member in queue.into_iter().skip(limit.saturating_sub(busy.len())) {
-            let target = targets
-                .get_mut(&member.name)
-                .filter(|target| target.wait.is_none() && member.health.applying.is_none());
-            target
-                .into_iter()
-                .for_each(|target| target.wait = Some(Wait::Turn { limit }));
+            if let Some(target) = targets.get_mut(&member.name)
+                && target.wait.is_none()
+                && member.health.applying.is_none()
+            {
+                target.wait = Some(Wait::Turn { limit });
+            }
         }
         spreads_until
     }

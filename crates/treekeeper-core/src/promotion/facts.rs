@@ -107,12 +107,14 @@ impl ClusterHealth {
         let stop = gate::stopped(cluster, &gate::Policy::default(), None);
         let is_deployed = applying.is_none() && ledger.current.is_some();
         let is_paused = cluster.version() == Ok(ClusterVersion::Paused);
+
         let lag = match cluster.host_fault_summary() {
             _ if !is_deployed => None,
             Some(why) => Some((ClusterBlocker::Unknown, why)),
             None if is_paused || gate::has_converged(cluster, rules, now) => None,
             None => Some((ClusterBlocker::Converging, "hosts have not converged".to_owned())),
         };
+
         let trouble = match (stop, cluster.pin()) {
             (Some(stop), _) => Some((ClusterBlocker::Stopped, stop.to_string())),
             (_, Some(pin)) => Some((
@@ -124,6 +126,7 @@ impl ClusterHealth {
             }
             _ => lag.clone(),
         };
+
         ClusterHealth {
             ledger,
             applying,

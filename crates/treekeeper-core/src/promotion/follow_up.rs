@@ -41,13 +41,13 @@ impl Ledger {
     ///
     /// `on_failure` is the configured response, if there is one.
     pub fn refuse(&mut self, commit: &Revision, reason: &str, on_failure: Option<OnFailure>) {
-        let is_it = self.is_on_trial() && self.current.as_ref() == Some(commit);
-        if let Some(verdict) = self.watched().filter(|_| is_it) {
-            let on_failure = verdict
-                .watch
-                .only_reports
-                .then_some(OnFailure::Report)
-                .or(on_failure);
+        let is_on_trial = self.is_on_trial() && self.current.as_ref() == Some(commit);
+        if is_on_trial && let Some(verdict) = self.watched() {
+            let on_failure = if verdict.watch.only_reports {
+                Some(OnFailure::Report)
+            } else {
+                on_failure
+            };
             verdict.state = VerdictState::Failed;
             verdict.reason = Some(shortened(reason));
             verdict.owed = None;

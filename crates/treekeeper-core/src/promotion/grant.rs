@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use serde::Deserialize;
 
-use super::decide::StageEvaluator;
+use super::decide::{ApprovalState, StageEvaluator};
 use super::facts::{Facts, Member};
 use super::ledger::{Approval, Grant, Ledger};
 use super::records::{Cause, Rejection};
@@ -72,12 +72,11 @@ impl Ledger {
             LedgerChange::Withdrawal(commit, cause) => {
                 self.rejections
                     .retain(|it| it.commit != *commit || !it.is_withdrawal());
-                let own = |it: &Rejection| it.cluster == cluster;
-                if self.rejections.iter().filter(|it| own(it)).count() >= REJECTIONS_MAX {
-                    self.rejections
-                        .iter()
-                        .position(own)
-                        .map(|oldest| self.rejections.remove(oldest));
+                let own = |rejection: &Rejection| rejection.cluster == cluster;
+                if self.rejections.iter().filter(|it| own(it)).count() >= REJECTIONS_MAX
+                    && let Some(oldest) = self.rejections.iter().position(own)
+                {
+                    self.rejections.remove(oldest);
                 }
                 self.rejections.push(Rejection {
                     commit: commit.clone(),
@@ -118,24 +117,25 @@ impl Facts {
             self.approval(first, grant, commit, &request.by, now)
                 .map(LedgerChange::Approval)
         };
+
         match request.action {
             _ if self.branch.age(commit).is_none() => Err(CommitActionError::Gate(Wait::OffBranch)),
             CommitAction::Approve => approval(Grant::Approve),
             CommitAction::Promote => approval(Grant::Promote),
             CommitAction::Retry => self.retried(&stages, commit).map(LedgerChange::Retry),
             CommitAction::Reject => {
-                let lacks_it =
-                    |it: &Member| it.stage >= Some(first) && self.branch.is_newer(commit, it.current());
+                let lacks_it = |member: &Member| {
+                    member.stage >= Some(first) && self.branch.is_newer(commit, member.current())
+                };
+                if !self.members.iter().any(lacks_it) {
+                    return Err(CommitActionError::Everywhere);
+                }
+
                 let cause = Cause::Withdrawn {
                     by: request.by.clone(),
                     reason: request.reason.as_deref().map(shortened),
                 };
-                let ruling = self
-                    .members
-                    .iter()
-                    .any(lacks_it)
-                    .then(|| LedgerChange::Withdrawal(commit.clone(), cause));
-                ruling.ok_or(CommitActionError::Everywhere)
+                Ok(LedgerChange::Withdrawal(commit.clone(), cause))
             }
         }
     }
@@ -148,27 +148,36 @@ impl Facts {
             let Some(rejection) = self.rejection(stage, commit) else {
                 continue;
             };
+
             match &rejection.cause {
                 Cause::Invalid { .. } | Cause::Reverted { .. } => {
                     return Err(CommitActionError::Final(rejection));
                 }
+                // An inherited rejection ends only with that of the commit that caused it.
                 Cause::SameTree { failed: cause } | Cause::SameAsWithdrawn { withdrawn: cause } => {
                     commits.push(cause.clone());
                 }
                 Cause::Failed | Cause::RolledBack | Cause::Withdrawn { .. } => {}
             }
+
             if let Some(newer) = self
                 .rejected(stage)
                 .find(|it| self.branch.age(it).is_some() && self.branch.is_newer(it, Some(commit)))
             {
                 return Err(CommitActionError::Replaced(newer.clone()));
             }
+
+            // The retry is accepted if it comes in time for at least one stage.
             let is_needed = self
                 .members
                 .iter()
                 .any(|it| self.branch.is_newer(commit, it.current()));
             let is_late = self.is_overtaken(stage, commit) && !(rejection.is_withdrawal() && is_needed);
-            fault = fault.and(is_late.then_some(CommitActionError::NotNewer));
+            if !is_late {
+                fault = None;
+            } else if fault.is_some() {
+                fault = Some(CommitActionError::NotNewer);
+            }
         }
         fault.map_or(Ok(commits), Err)
     }
@@ -210,21 +219,22 @@ impl Facts {
             Grant::Approve if !self.stages[stage].needs_approval => {
                 return Err(CommitActionError::NotRequired);
             }
-            Grant::Approve => rejection
-                .clone()
-                .map(Wait::Rejected)
-                .or_else(|| StageEvaluator::new(self, stage, now).earlier_gate(commit, false)),
+            Grant::Approve => rejection.clone().map(Wait::Rejected).or_else(|| {
+                StageEvaluator::new(self, stage, now).earlier_gate(commit, ApprovalState::Unapproved)
+            }),
             Grant::Promote => None,
         };
         if let Some(wait) = fault {
             return Err(CommitActionError::Gate(wait));
         }
+
         let is_needed = self
             .members_of(stage)
             .any(|member| self.branch.is_newer(commit, member.current()));
         if self.is_overtaken(stage, commit) || !(is_needed || rejection.is_some()) {
             return Err(CommitActionError::NotNewer);
         }
+
         Ok(Approval {
             commit: commit.clone(),
             grant,

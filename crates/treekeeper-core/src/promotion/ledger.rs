@@ -354,21 +354,30 @@ impl Ledger {
         let Some(commit) = self.unrecorded(cluster) else {
             return;
         };
-        let state = cluster.state.state().filter(|_| !cluster.state.is_applying());
+
+        let state = if cluster.state.is_applying() {
+            None
+        } else {
+            cluster.state.state()
+        };
         let tree = state.and_then(|state| state.tree_sha256.as_deref());
         let mut new = Verdict::new(commit.clone(), tree.map(short_digest), now);
         let orphans = state.iter().flat_map(|state| &state.orphans).take(ORPHANS_MAX);
         new.watch.orphans = orphans
             .map(|root| printable(&format!("/{root}")).into_owned())
             .collect();
+
         let left = self
             .current
             .replace(commit.clone())
             .and_then(|left| self.place(&left));
         let place = self.place(&commit);
+
+        // A rollback returns to an earlier verdict, or pins a commit that has none.
         if place.map_or(cluster.pin().is_some(), |place| Some(place) < left) {
             return self.go_back(place, new);
         }
+
         new.watch.only_reports = self.verdicts.is_empty() && self.baseline.as_ref() == Some(&commit);
         new.outside_stages =
             self.stage.is_some() && cluster.pin().is_none() && !self.admitted.contains(&commit);
@@ -381,6 +390,7 @@ impl Ledger {
                 previous.state = VerdictState::Superseded;
             }
         }
+
         self.verdicts.retain(|verdict| verdict.commit != commit);
         self.verdicts.push(new);
         self.trim();
@@ -435,8 +445,11 @@ impl Ledger {
     fn go_back(&mut self, place: Option<usize>, mut new: Verdict) {
         let is_unwatched = place.is_some_and(|place| self.verdicts[place].state == VerdictState::Passed);
         let undone = &mut self.verdicts[place.map_or(0, |place| place + 1)..];
+
+        // A root that only became an orphan now was left behind by the rollback.
         let mut left = std::mem::take(&mut new.watch.orphans);
         left.retain(|root| undone.iter().all(|it| !it.watch.orphans.contains(root)));
+
         for undone in undone.iter_mut() {
             undone.rolled_back_to = Some(new.commit.clone());
             undone.end_watch();
@@ -447,16 +460,21 @@ impl Ledger {
                 undone.reason = None;
             }
         }
+
         if let Some(last) = undone.last_mut() {
-            (last.left, last.watch.is_rechecking) =
-                (left, is_unwatched && last.state == VerdictState::Failed);
+            last.left = left;
+            last.watch.is_rechecking = is_unwatched && last.state == VerdictState::Failed;
         }
+
+        // A failure of the rollback's target must not cause another rollback.
         new.watch.only_reports = true;
         match place.map(|place| &mut self.verdicts[place]) {
             Some(old) if old.state == VerdictState::Superseded => *old = new,
             Some(old) => {
                 old.watch.tree = new.watch.tree;
-                old.rolled_back_to.take_if(|_| old.state == VerdictState::Failed);
+                if old.state == VerdictState::Failed {
+                    old.rolled_back_to = None;
+                }
             }
             None => self.verdicts.insert(0, new),
         }
@@ -470,9 +488,12 @@ impl Ledger {
             .verdicts
             .iter()
             .position(|it| !needed.contains(&Some(&it.commit)));
-        if let Some(oldest) = oldest.filter(|_| self.verdicts.len() > VERDICTS_MAX) {
+        if self.verdicts.len() > VERDICTS_MAX
+            && let Some(oldest) = oldest
+        {
             self.verdicts.remove(oldest);
         }
+
         for old in self.verdicts.iter_mut().rev().skip(CHECKED_VERDICTS_MAX) {
             old.checks.clear();
         }

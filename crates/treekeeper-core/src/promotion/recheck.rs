@@ -48,7 +48,8 @@ impl Ledger {
             (HostsState::Converging | HostsState::Unknown(_), _) => {}
             (HostsState::Failed(reason), _) => verdict.still_unhealthy = Some(shortened(reason)),
             (HostsState::Converged, Ok(())) => {
-                (verdict.watch.is_rechecking, verdict.still_unhealthy) = (false, None)
+                verdict.watch.is_rechecking = false;
+                verdict.still_unhealthy = None;
             }
             (HostsState::Converged, Err(reason)) => {
                 verdict.watch.failed_checks = verdict.watch.failed_checks.saturating_add(1);

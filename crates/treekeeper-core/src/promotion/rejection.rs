@@ -77,22 +77,23 @@ impl Member {
 impl Facts {
     /// Returns why a stage has rejected a commit, if it has.
     pub fn rejection(&self, stage: usize, commit: &Revision) -> Option<Rejection> {
-        let is_it = |it: &&Rejection| it.commit == *commit;
+        let is_of_commit = |rejection: &&Rejection| rejection.commit == *commit;
         let own = |member: &Member| {
             let verdict = member.verdict(commit).and_then(|it| Rejection::of(member, it));
-            let stored = verdict.or_else(|| member.own_rejections().find(is_it).cloned());
+            let stored = verdict.or_else(|| member.own_rejections().find(is_of_commit).cloned());
             stored.or_else(|| self.revert_in(member).filter(|it| it.commit == *commit))
         };
         let copy = || {
             self.copies(stage)
-                .filter(is_it)
-                .find(|it| self.is_away(&it.cluster))
+                .filter(is_of_commit)
+                .find(|it| self.is_unavailable(&it.cluster))
                 .cloned()
         };
         let inherited = || {
             self.members_of(stage)
                 .find_map(|member| self.inherited(member, commit))
         };
+
         (self.members_of(stage).filter_map(own))
             .min_by_key(|it| !it.is_failure())
             .or_else(copy)
@@ -119,7 +120,7 @@ impl Facts {
             .members_of(stage)
             .flat_map(|member| &member.health.ledger.verdicts);
         let own = self.members_of(stage).flat_map(Member::own_rejections);
-        let copies = self.copies(stage).filter(|it| self.is_away(&it.cluster));
+        let copies = self.copies(stage).filter(|it| self.is_unavailable(&it.cluster));
         let stored = own
             .chain(copies)
             .filter(|it| !it.is_withdrawal())
@@ -137,7 +138,7 @@ impl Facts {
     }
 
     /// Returns whether a cluster is unreachable or unknown, so that its rejections are known only from copies.
-    fn is_away(&self, cluster: &str) -> bool {
+    fn is_unavailable(&self, cluster: &str) -> bool {
         self.member(cluster).is_none_or(|it| it.unavailable.is_some())
     }
 
@@ -184,7 +185,7 @@ impl Facts {
             .filter(|rejection| rejection.cluster != member.name)
             .cloned();
         let kept = member.health.ledger.rejections.iter();
-        let kept = kept.filter(|it| it.cluster != member.name && self.is_away(&it.cluster));
+        let kept = kept.filter(|it| it.cluster != member.name && self.is_unavailable(&it.cluster));
         let mut all: Vec<Rejection> = kept.cloned().chain(current).collect();
         all.sort_by_cached_key(|it| {
             (

@@ -27,7 +27,8 @@ impl Ledger {
     pub fn failed_trees(&self) -> impl Iterator<Item = (&Revision, Option<&str>)> {
         let is_open = |(place, failed): &(usize, &Verdict)| {
             let mut later = self.verdicts[place + 1..].iter().chain(self.current_verdict());
-            let is_same = |it: &Verdict| it.watch.tree.is_some() && it.watch.tree == failed.watch.tree;
+            let is_same =
+                |other: &Verdict| other.watch.tree.is_some() && other.watch.tree == failed.watch.tree;
             failed.state == VerdictState::Failed && !later.any(|it| is_same(it) && !it.is_rejected())
         };
         self.verdicts
@@ -39,8 +40,9 @@ impl Ledger {
 }
 
 impl Member {
-    fn tree<'a>(&'a self, (commit, stored): Stored<'a>) -> Option<&'a str> {
-        stored.or_else(|| self.trees.get(commit)?.as_deref())
+    fn tree<'a>(&'a self, stored: Stored<'a>) -> Option<&'a str> {
+        let (commit, digest) = stored;
+        digest.or_else(|| self.trees.get(commit)?.as_deref())
     }
 
     pub(super) fn has_same_tree(&self, commit: &Revision, other: Stored) -> bool {
@@ -48,8 +50,9 @@ impl Member {
             .is_some_and(|tree| Some(tree) == self.tree(other))
     }
 
-    pub(super) fn lacks(&self, (commit, stored): Stored) -> bool {
-        stored.is_none() && !self.trees.contains_key(commit)
+    pub(super) fn lacks(&self, stored: Stored) -> bool {
+        let (commit, digest) = stored;
+        digest.is_none() && !self.trees.contains_key(commit)
     }
 
     /// Returns the verdict of a new deployment that is still watched.
@@ -60,21 +63,23 @@ impl Member {
 
     /// Returns the verdict whose watch a stop has interrupted.
     fn stopped(&self) -> Option<&Verdict> {
-        self.soaking()
-            .filter(|_| matches!(self.health.trouble, Some((ClusterBlocker::Stopped, _))))
+        match self.health.trouble {
+            Some((ClusterBlocker::Stopped, _)) => self.soaking(),
+            _ => None,
+        }
     }
 
     /// Returns the last unrejected commit before the watched commit that had a different tree.
     fn previous(&self) -> Option<Stored<'_>> {
         let soaking = self.soaking()?;
+        if soaking.watch.is_proven {
+            return None;
+        }
+
         let ledger = &self.health.ledger;
         let earlier = ledger.verdicts[..ledger.place(&soaking.commit)?].iter().rev();
         let mut earlier = earlier.filter(|it| !it.is_rejected()).map(Verdict::stored);
-        let tree = soaking
-            .watch
-            .tree
-            .as_deref()
-            .filter(|_| !soaking.watch.is_proven)?;
+        let tree = soaking.watch.tree.as_deref()?;
         earlier.find(|it| self.tree(*it) != Some(tree))
     }
 }
@@ -85,30 +90,39 @@ impl Facts {
         let Some(stage) = member.stage else {
             return Vec::new();
         };
+
+        // The next commits are compared with the trees that could hold them back, or that hold a turn.
         let mut wanted = self.suspects(member);
         let is_compared = !wanted.is_empty();
         let unjudged = self.unjudged(member);
         if is_compared || !unjudged.is_empty() {
             let candidates = StageEvaluator::new(self, stage, jiff::Timestamp::MIN).candidates();
             let newest = candidates.into_iter().take(COMPARED_MAX).chain(self.branch.tip());
-            let deployed = self
-                .members_of(stage)
-                .filter_map(Member::current)
-                .filter(|_| !unjudged.is_empty());
-            let is_other = |commit: &Revision| unjudged.iter().any(|it| it.0 != commit);
+            let mut deployed = Vec::new();
+            if !unjudged.is_empty() {
+                deployed.extend(self.members_of(stage).filter_map(Member::current));
+            }
+            let is_other = |commit: &Revision| unjudged.iter().any(|(other, _)| *other != commit);
             let next = newest.chain(deployed).filter(|it| self.branch.age(it).is_some());
             let next = next.filter(|it| member.verdict(it).is_none() && (is_compared || is_other(it)));
             let next: Vec<Stored> = next.map(|it| (it, None)).collect();
-            wanted.extend(unjudged.iter().filter(|_| !next.is_empty()).chain(&next));
+            if !next.is_empty() {
+                wanted.extend(unjudged.iter().chain(&next));
+            }
         }
+
+        // A newer commit reverts the watched one if it has the tree from before it.
         let newer: Vec<Stored> = self.possible_reverts(member).map(|it| (it, None)).collect();
-        if let Some(previous) = member.previous().filter(|_| !newer.is_empty()) {
+        if !newer.is_empty()
+            && let Some(previous) = member.previous()
+        {
             wanted.extend(newer.into_iter().chain([previous]));
         }
+
         let mut missing: Vec<Revision> = wanted
             .into_iter()
             .filter(|it| member.lacks(*it))
-            .map(|it| it.0.clone())
+            .map(|(commit, _)| commit.clone())
             .collect();
         missing.sort();
         missing.dedup();
@@ -120,7 +134,7 @@ impl Facts {
         if !member.trees.contains_key(commit) || self.is_judged_alone(member, commit) {
             return None;
         }
-        let is_same = |it: &Stored| member.has_same_tree(commit, *it);
+        let is_same = |other: &Stored| member.has_same_tree(commit, *other);
         let cause = match self.failed_in(member).find(is_same) {
             Some((failed, _)) => Cause::SameTree {
                 failed: failed.clone(),
@@ -147,12 +161,12 @@ impl Facts {
     /// tree.
     pub(super) fn stop_in(&self, stage: usize, commit: &Revision) -> Option<Wait> {
         let holds = |member: &&Member| {
-            let has_its_tree = |it: &Verdict| {
-                member.has_same_tree(commit, it.stored()) && !self.is_judged_alone(member, commit)
+            let has_its_tree = |verdict: &Verdict| {
+                member.has_same_tree(commit, verdict.stored()) && !self.is_judged_alone(member, commit)
             };
             member
                 .stopped()
-                .is_some_and(|it| it.commit == *commit || has_its_tree(it))
+                .is_some_and(|verdict| verdict.commit == *commit || has_its_tree(verdict))
         };
         let cluster = self.members_of(stage).find(holds)?.name.clone();
         Some(Wait::Stopped { cluster })
@@ -180,8 +194,13 @@ impl Facts {
     }
 
     fn failed_in<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = Stored<'a>> {
-        let copies = member.stage.filter(|_| member.unavailable.is_some());
-        let copies = copies.into_iter().flat_map(|stage| self.copies(stage));
+        // The other clusters keep copies of the failures of a cluster that cannot be read.
+        let stage = if member.unavailable.is_some() {
+            member.stage
+        } else {
+            None
+        };
+        let copies = stage.into_iter().flat_map(|stage| self.copies(stage));
         let copies = copies.filter(|it| it.cluster == member.name && it.cause == Cause::Failed);
         let all = member
             .health

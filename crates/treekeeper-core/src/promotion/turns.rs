@@ -48,21 +48,24 @@ impl Facts {
 
     /// Adds a claim to the ledger of a witness, and drops obsolete claims.
     pub fn claim(&self, witness: &mut Ledger, turn: &Turn) {
-        let is_open = |it: &Turn| {
-            self.member(&it.cluster)
-                .is_some_and(|member| !self.is_over(member, &it.commit))
+        let is_open = |claim: &Turn| {
+            self.member(&claim.cluster)
+                .is_some_and(|member| !self.is_over(member, &claim.commit))
         };
         witness.turns.retain(|it| it == turn || is_open(it));
         if !witness.turns.contains(turn) {
             witness.turns.push(turn.clone());
         }
+
         let own = witness
             .turns
             .iter()
             .filter(|it| it.cluster == turn.cluster)
             .count();
         let oldest = witness.turns.iter().position(|it| it.cluster == turn.cluster);
-        if let Some(oldest) = oldest.filter(|_| own > CLAIMS_MAX) {
+        if own > CLAIMS_MAX
+            && let Some(oldest) = oldest
+        {
             witness.turns.remove(oldest);
         }
     }

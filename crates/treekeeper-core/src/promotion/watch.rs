@@ -104,12 +104,15 @@ impl WatchRules {
 impl HostsState {
     /// Returns the state of the hosts that a sync would wait for.
     pub fn of(cluster: &ClusterReading, rules: &HostRules, now: Timestamp) -> HostsState {
-        let (Some(commit), Some(node)) = (cluster.deployed(), &cluster.hosts_node) else {
+        let Some(commit) = cluster.deployed() else {
             return HostsState::Converging;
         };
-        if let Some(note) = cluster
-            .stop_note()
-            .filter(|_| cluster.is_stopped_by_failure_of(&commit))
+        let Some(node) = &cluster.hosts_node else {
+            return HostsState::Converging;
+        };
+
+        if let Some(note) = cluster.stop_note()
+            && cluster.is_stopped_by_failure_of(&commit)
         {
             let reason = note.reason.as_deref().unwrap_or("the deploy failed");
             // The verdict names the commit itself.
@@ -118,6 +121,7 @@ impl HostsState {
                 .unwrap_or(reason);
             return HostsState::Failed(format!("host {} reports: {reason}", note.by));
         }
+
         let is_stopped = node.version == Ok(ClusterVersion::Stop);
         // A host keeps the error of an earlier commit until it starts to deploy this commit.
         let has_failed = |host: &&Host| {
@@ -135,6 +139,7 @@ impl HostsState {
                 host.truncated_error().unwrap_or_default()
             )
         });
+
         match failed.collect::<Vec<_>>() {
             _ if cluster.state.is_applying() => HostsState::Converging,
             failed if !failed.is_empty() => HostsState::Failed(listed(&failed, 1)),
@@ -177,7 +182,8 @@ impl Ledger {
             HostsState::Failed(reason) => verdict.fail(reason, rules),
             HostsState::Converged if verdict.owed.is_some() => verdict.watch.is_counting = false,
             HostsState::Converged if verdict.watch.is_proven => {
-                (verdict.state, verdict.overdue) = (VerdictState::Passed, false)
+                verdict.state = VerdictState::Passed;
+                verdict.overdue = false;
             }
             HostsState::Converged => {}
             HostsState::Converging | HostsState::Unknown(_) => verdict.watch.is_counting = false,
@@ -198,10 +204,16 @@ impl Ledger {
         if verdict.state != VerdictState::Watching {
             return WatchStep::Nothing;
         }
+
         if verdict.watch.is_proven {
-            let left = rules.until_overdue(verdict, now).filter(|_| !verdict.overdue);
+            if verdict.overdue {
+                return WatchStep::Nothing;
+            }
+            let left = rules.until_overdue(verdict, now);
             return left.map_or(WatchStep::Nothing, WatchStep::CheckIn);
         }
+
+        // A healthy commit is checked early when that starts or completes its healthy time.
         let left = |goal: Duration| goal.saturating_sub(Duration::from_millis(verdict.healthy_ms));
         let interval = match (hosts, verdict.failures) {
             _ if verdict.owed.is_some() || verdict.differs.is_some() => rules.every,
@@ -244,6 +256,7 @@ impl Ledger {
         let Some(verdict) = self.watched() else {
             return;
         };
+
         let elapsed = verdict
             .watch
             .checked_at
@@ -254,16 +267,21 @@ impl Ledger {
             && *hosts == HostsState::Converged
             && verdict.owed.is_none()
             && verdict.differs.is_none();
+
+        // Only the time between two good checks counts, and at most one interval, since a gap proves nothing.
         if std::mem::replace(&mut verdict.watch.is_counting, is_good) && is_good {
             let counted = milliseconds(elapsed.min(rules.every + took));
             verdict.healthy_ms = verdict.healthy_ms.saturating_add(counted);
         }
+
         verdict.reason = result.err().map(shortened);
         checks::add(&mut verdict.checks, verdict.reason.as_deref(), now);
         verdict.failures = result.map_or(verdict.failures.saturating_add(1), |()| 0);
         verdict.watch.is_settled |= is_good && verdict.healthy_ms >= milliseconds(rules.period);
         let failed_checks = verdict.watch.failed_checks.saturating_add(result.is_err().into());
         verdict.watch.failed_checks = failed_checks;
+
+        // The limit on all failed checks catches a commit that fails only intermittently.
         match result {
             Err(reason) if verdict.failures >= rules.failures => verdict.fail(reason, rules),
             Err(reason) if u64::from(failed_checks) >= rules.failed_checks_max() => {
@@ -277,6 +295,7 @@ impl Ledger {
             }
             _ => {}
         }
+
         verdict.overdue = verdict.state == VerdictState::Watching
             && rules.until_overdue(verdict, now) == Some(Duration::ZERO);
     }
@@ -333,6 +352,7 @@ impl Verdict {
             .as_ref()
             .map(|to| format!(" was rolled back to {to:.12}{}", left.unwrap_or_default()));
         let obstacle = self.owed.as_ref().or(self.differs.as_ref());
+
         let text = match (self.state, back, &self.no_rollback) {
             (VerdictState::Passed, ..) => format!("{commit:.12} has passed"),
             (VerdictState::Superseded, ..) => format!("{commit:.12} was replaced before it passed"),
@@ -360,6 +380,7 @@ impl Verdict {
             }
             (VerdictState::Watching, ..) => format!("{commit:.12} is waiting for hosts to converge"),
         };
+
         let text = match &self.still_unhealthy {
             Some(why) => format!("{text}; the cluster is still unhealthy: {why}"),
             None if self.overdue && self.state == VerdictState::Watching => {

@@ -105,16 +105,16 @@ impl Published {
     /// # Errors
     /// Fails if the daemon cannot read the cluster.
     pub fn hosts(&self) -> Result<ClusterReading, String> {
-        let version = match self
-            .version
-            .as_deref()
-            .filter(|_| self.health.reason != Some(HealthReason::Unreachable))
-        {
+        if self.health.reason == Some(HealthReason::Unreachable) {
+            return Err(printable(&self.sentence).into_owned());
+        }
+        let version = match self.version.as_deref() {
             None => return Err(printable(&self.sentence).into_owned()),
             Some("None") => serde_json::Value::Null,
             Some("False") => false.into(),
             Some(version) => version.into(),
         };
+
         let host = |host: &PublishedHost| {
             let version = if host.state == HostState::Unknown.into_str() {
                 RecordFault::denied(HOSTS_PATH).into()
@@ -127,6 +127,7 @@ impl Published {
             };
             Host::new(&host.name, version)
         };
+
         let data = serde_json::json!({ "version": version }).to_string();
         Ok(ClusterReading {
             hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),

@@ -22,6 +22,7 @@ use crate::report::exit::Exit;
 use crate::report::problem::Problem;
 
 use super::drift::HealMode;
+use super::poll::{CommitChoice, SyncOrigin};
 use super::{Daemon, Notice};
 
 /// An action that waits for the leader.
@@ -67,6 +68,8 @@ impl<P: Process> Daemon<P> {
         let Some(queued) = self.actions.pop_front() else {
             return Ok(());
         };
+
+        // An action stays queued until its outcome is recorded, so it may have run already.
         let recorded = audit::stored(connection.session(), &queued.id)
             .await
             .ok()
@@ -76,6 +79,7 @@ impl<P: Process> Daemon<P> {
             let elected = connection.session().id();
             let ended = self.run_once(&queued, connection, cancel).await;
             let ended = ended.unwrap_or_else(|problem| (&problem).into());
+
             let is_cut_off = self.runtime.is_cancelled(cancel)
                 || connection.session().is_over()
                 || connection.session().id() != elected;
@@ -85,6 +89,7 @@ impl<P: Process> Daemon<P> {
             }
             self.conclude(connection.session(), &queued, &ended).await;
         }
+
         let path = format!("{REQUESTS_PATH}/{}", action_name(&queued.id));
         connection.session().delete(&path).await?;
         Ok(())
@@ -102,6 +107,7 @@ impl<P: Process> Daemon<P> {
         self.process.announce(Notice::Action(Box::new(entry))).await;
     }
 
+    /// Runs a queued action, unless a previous leader has completed it or a later stop forbids it.
     async fn run_once(
         &mut self,
         queued: &QueueEntry,
@@ -118,32 +124,44 @@ impl<P: Process> Daemon<P> {
         if queued.overrides_a_later_stop(&cluster) {
             return Err(Problem::stopped_later());
         }
+
         let begins = AuditEntry {
             result: "begins".to_owned(),
             ..queued.entry()
         };
         self.process.announce(Notice::Action(Box::new(begins))).await;
+
         let request = &*queued.request;
         let id = &queued.id[..];
         if let Action::Heal(heal) = &request.action {
+            // The heal runs in the name of the operator who requested it.
             let own = self.service.clone();
             self.service = own.acting(request, Some(id));
             let ended = self.heal_now(heal, connection, cancel).await;
             self.service = own;
             return ended;
         }
+
         let service = self.service.clone();
         let began = self.now();
         let is_newest =
             matches!(request.action, Action::Sync(SyncBody { revision: None, .. })) && !self.is_staged();
+        let choice = if is_newest {
+            CommitChoice::Newest
+        } else {
+            CommitChoice::Given
+        };
         let perform =
             async |run: &mut Run<'_, P::Service>| Box::pin(service.run_action(request, id, run)).await;
-        let performed = self.supervise(is_newest, connection, cancel, perform).await;
+        let performed = self.supervise(choice, connection, cancel, perform).await;
         let receipt = performed.as_ref().ok().and_then(|(_, receipt)| receipt.as_ref());
+
+        // An abort that came too late to prevent the sync does not count.
         self.was_aborted &= !receipt.is_some_and(|it| it.outcome.is_success());
         match receipt {
             Some(receipt) if !matches!(request.action, Action::Restore(_)) => {
-                self.note_sync(receipt, began, true, is_newest, cancel).await;
+                self.note_sync(receipt, began, SyncOrigin::Requested, choice, cancel)
+                    .await;
             }
             // The reviewed commit may no longer be the newest, and the status must show the newest.
             None if is_newest && !self.was_aborted => self.resolve_newest(cancel).await,
@@ -152,6 +170,7 @@ impl<P: Process> Daemon<P> {
         Ok(performed?.0)
     }
 
+    /// Runs a heal that an operator has requested, which also covers paused and contested znodes.
     async fn heal_now(
         &mut self,
         HealBody { commit, path }: &HealBody,
@@ -161,6 +180,7 @@ impl<P: Process> Daemon<P> {
         if let Some(reviewed) = commit {
             check_deployed(reviewed, connection.session()).await?;
         }
+
         self.heals(connection.session()).await?.forgive(path.as_ref());
         let bounds = HealScope {
             held: Vec::new(),
@@ -169,6 +189,7 @@ impl<P: Process> Daemon<P> {
         let (_, heals) = self
             .compare(HealMode::Requested(bounds), connection, cancel)
             .await?;
+
         // If a heal was refused and parts of it were applied afterwards, the outcome is the refusal.
         if let Some(receipt) = heals.first() {
             return Ok(Conclusion::of_receipt(receipt, Command::Sync, "Healed"));
@@ -197,6 +218,8 @@ pub async fn queue<C: ClusterClient>(
             "the queue is full: {REQUESTS_MAX} actions are waiting for the leader"
         )));
     }
+
+    // An abort has a fixed name, so at most one is queued.
     let is_abort = request.action == Action::Abort;
     let name = if is_abort {
         ABORT.to_owned()

@@ -55,6 +55,7 @@ impl<P: Process> Daemon<P> {
                 return Ok((Ending::Succeeded, Vec::new()));
             }
         };
+
         self.compared = Some(deployed.clone());
         let receipt = self.measure(&deployed, None, connection, cancel).await;
         connection.hash_ahead();
@@ -66,6 +67,7 @@ impl<P: Process> Daemon<P> {
             self.handle_event(Event::CompareBy(self.now()));
             return Ok((Ending::Succeeded, heals));
         }
+
         let backlog = match healing {
             HealMode::Requested(_) => Backlog::Run,
             HealMode::Automatic(_) | HealMode::Off => Backlog::LeftToWatcher,
@@ -73,7 +75,10 @@ impl<P: Process> Daemon<P> {
         let is_requested = matches!(healing, HealMode::Requested(_));
         let bounds = self.bounds(healing, &receipt, &drift);
         self.found(drift.clone()).await;
-        if let Some(bounds) = bounds.filter(|_| drift.is_found()) {
+
+        if let Some(bounds) = bounds
+            && drift.is_found()
+        {
             match self
                 .known
                 .reading()
@@ -92,6 +97,8 @@ impl<P: Process> Daemon<P> {
                 }
             }
         }
+
+        // A heal may have reverted only a part of the drift.
         if heals.iter().any(|heal| matches!(heal.outcome, Outcome::Applied)) {
             let left = Drift::measured(&self.measure(&deployed, None, connection, cancel).await);
             self.found(left).await;
@@ -157,6 +164,7 @@ impl<P: Process> Daemon<P> {
         let Some(deployed) = remembered(connection.session()).await else {
             return true;
         };
+
         // Such a parent becomes drift when the last znode that it holds is deleted.
         let mut widened = changes.clone();
         let parents = self
@@ -206,6 +214,7 @@ impl<P: Process> Daemon<P> {
         }
     }
 
+    /// Plans the deployed commit against the live tree, or against the subtree `within`.
     async fn measure(
         &mut self,
         deployed: &Compared,
@@ -222,6 +231,7 @@ impl<P: Process> Daemon<P> {
                 cancel,
             )
             .await;
+
         if is_whole {
             self.name_drifted(&receipt);
             self.spared_parents.clear();
@@ -268,6 +278,7 @@ impl<P: Process> Daemon<P> {
         if self.watching.as_deref().is_some_and(is_watched) {
             return;
         }
+
         let was_watching = self.watching.take().is_some();
         match connection
             .watch(cluster.hosts_path.path(), roots, &self.controls.aborts)
@@ -285,6 +296,7 @@ impl<P: Process> Daemon<P> {
             }
             Err(WatchError::Failed) => {}
         }
+
         if was_watching || self.watching.is_some() {
             // The events of the old watches are lost, and writes before the new watches were not reported.
             let now = self.now();

@@ -116,6 +116,7 @@ impl<P: Process> Daemon<P> {
         if !is_fetched && !following.decision.has_changed() {
             return;
         }
+
         let fetched = following.fetched.take().clone();
         let in_stage = following.decision.take().clone().unwrap_or_default();
         let before = (self.known.held_back.clone(), self.known.stage_news.clone());
@@ -125,14 +126,18 @@ impl<P: Process> Daemon<P> {
         } else {
             following.automatic_target(self.runtime.time())
         };
+
         // A target that has just been reached needs no further poll.
         let is_reached = target.is_none() && is_at_newest;
         let is_other = std::mem::replace(&mut following.target, target) != following.target && !is_reached;
-        let withheld = following
-            .target
-            .clone()
-            .filter(|_| is_other)
-            .and_then(|target| Some((target.commit, target.wait?)));
+        let withheld = match &following.target {
+            Some(SyncTarget {
+                commit,
+                wait: Some(wait),
+            }) if is_other => Some((commit.clone(), wait.clone())),
+            _ => None,
+        };
+
         if std::mem::take(&mut following.is_deferred) || is_other {
             self.handle_event(Event::LookBy(self.now()));
         }
@@ -142,6 +147,7 @@ impl<P: Process> Daemon<P> {
         if let Some((commit, wait)) = withheld {
             self.process.announce(Notice::Withheld(commit, wait)).await;
         }
+
         if is_fetched {
             if fetched.failure.is_none() && fetched.branch.tip().is_some() {
                 self.handle_event(Event::GitAnswered);
@@ -154,15 +160,16 @@ impl<P: Process> Daemon<P> {
             self.known.git_failure = fetched.failure.map(|(since, failure)| (since, failure.message));
             self.known.behind = self.behind_source();
         }
+
         if is_fetched || (&self.known.held_back, &self.known.stage_news) != (&before.0, &before.1) {
             self.publish();
         }
     }
 
     /// Reads the stops of the other clusters after an outage, which may also have cut the daemon off from them.
-    pub(super) async fn look_for_stops(&self, cancel: &CancelOf<P>) {
+    pub(super) async fn read_fleet_stops(&self, cancel: &CancelOf<P>) {
         if let Some(membership) = &self.membership {
-            let read = fleet_stop::look(&self.service, membership);
+            let read = fleet_stop::read_stops(&self.service, membership);
             self.runtime.until_cancelled(cancel, read).await;
         }
     }
@@ -173,10 +180,13 @@ impl<P: Process> Daemon<P> {
         connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<(), Problem> {
-        let is_leader = self.reconciler.role() == Some(Role::Leader);
-        let Some(Membership { name, promoter, .. }) = self.membership.as_ref().filter(|_| is_leader) else {
+        if self.reconciler.role() != Some(Role::Leader) {
+            return Ok(());
+        }
+        let Some(Membership { name, promoter, .. }) = &self.membership else {
             return Ok(());
         };
+
         match promoter
             .about(name, |facts, member| facts.stop_due(member).cloned())
             .flatten()

@@ -37,12 +37,15 @@ impl<P: Process> Daemon<P> {
         let Some(plan) = &measured.plan else {
             return Ok(Vec::new());
         };
+
         let now = self.now();
         let heals = self.heals(connection.session()).await?;
         let verdict = heals.judge(plan, &deployed.revision, bounds, now);
         if let Some(at) = verdict.again_at {
             self.handle_event(Event::CompareBy(at));
         }
+
+        // A znode is contested if another client changes it again after every heal.
         let contested = verdict
             .contested
             .iter()
@@ -52,6 +55,7 @@ impl<P: Process> Daemon<P> {
             self.known.contested.clone_from(&contested);
             self.process.announce(Notice::Contested(contested)).await;
         }
+
         self.known.heal_failure = None;
         let mut marks = verdict.healing;
         let mut receipts = Vec::new();
@@ -63,6 +67,7 @@ impl<P: Process> Daemon<P> {
                 let ending = ending::Ending::of(&receipt);
                 self.known.heal_failure = ending.reasons.into_iter().next();
             }
+
             // Changes that are refused must not hold up the others.
             let rest = &marks & &unaffected(plan, &receipt, connection.session()).await?;
             receipts.push(receipt);
@@ -74,6 +79,7 @@ impl<P: Process> Daemon<P> {
         Ok(receipts)
     }
 
+    /// Makes one attempt to revert the drift with these fingerprints.
     async fn revert(
         &mut self,
         marks: BTreeSet<DriftFingerprint>,
@@ -82,10 +88,12 @@ impl<P: Process> Daemon<P> {
         connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Receipt, Problem> {
+        // The attempt is stored first, so that the next leader counts it even if this one crashes.
         let now = self.now();
         let mut heals = self.heals(connection.session()).await?.clone();
         heals.healed(marks.clone(), now);
         Replica::keep_heals(connection.session(), &heals, now, self.runtime.time()).await?;
+
         let receipt = self
             .drive(Task::Heal(deployed, marks), backlog, connection, cancel)
             .await;
@@ -93,6 +101,7 @@ impl<P: Process> Daemon<P> {
             // Even a transaction without a reply may have reverted the changes.
             self.replica.heals = Some(heals);
         }
+
         self.process
             .record(Progress::Healed(&receipt, self.now().saturating_sub(now)));
         self.process

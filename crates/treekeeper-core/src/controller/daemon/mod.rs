@@ -7,9 +7,9 @@ mod actions;
 mod drift;
 mod following;
 mod heal;
-mod look;
 mod notice;
 mod observer;
+mod poll;
 mod process;
 mod publisher;
 mod refresh;
@@ -125,6 +125,7 @@ impl<P: Process> Daemon<P> {
             membership,
         } = settings.take().clone();
         let runtime = service.runtime().clone();
+
         Daemon {
             rules: service.rules(),
             last_state: service.last_state(),
@@ -179,12 +180,14 @@ impl<P: Process> Daemon<P> {
         join3(main, watcher, runtime.until_cancelled(cancel, stage.run())).await;
     }
 
+    /// Runs the main loop: performs the reconciler's next step, then tells it what happened meanwhile.
     async fn reconcile(mut self, observers: &impl ObserverTask<P>, cancel: &CancelOf<P>) {
         while !self.runtime.is_cancelled(cancel) {
             match self.reconciler.next(self.now()) {
                 ReconcilerStep::Wait { until } => self.wait(until, cancel).await,
                 ReconcilerStep::Begin(work) => self.work(work, observers, cancel).await,
             }
+
             if self.settings.has_changed() {
                 self.reconfigure().await;
             }
@@ -200,11 +203,13 @@ impl<P: Process> Daemon<P> {
                 self.handle_event(Event::Hook);
             }
         }
+
         if let Some(connection) = self.connection.take() {
             connection.close().await;
         }
     }
 
+    /// Performs one task while an observer keeps the status current, and publishes the result.
     async fn work(&mut self, work: Work, observers: &impl ObserverTask<P>, cancel: &CancelOf<P>) {
         self.process.record(Progress::Began(work));
         let ending = if work == Work::Join {
@@ -214,22 +219,28 @@ impl<P: Process> Daemon<P> {
                 .beside(self.observer(work), Box::pin(self.perform(work, cancel)))
                 .await
         };
+
         self.adopt_observed().await;
         let now = self.now();
         self.reconciler.ended(work, ending, now);
         self.known.is_stalled = self.reconciler.is_stalled(now);
         self.known.is_unverified = self.reconciler.is_unverified();
-        if let Some(at) = self.accounted_at.take().filter(|_| !self.known.is_unverified) {
-            self.known.drift_at = Some(at).filter(|_| self.reconciler.is_comparing());
+        if let Some(at) = self.accounted_at.take()
+            && !self.known.is_unverified
+        {
+            self.known.drift_at = self.reconciler.is_comparing().then_some(at);
         }
+
         self.process.record(Progress::Ended(work, ending));
         self.publish();
     }
 
+    /// Sleeps until `until`, the next heartbeat or an event. The idle session can be lent out meanwhile.
     async fn wait(&mut self, until: Moment, cancel: &CancelOf<P>) {
         let time = until.saturating_sub(self.now());
         self.process
             .record(Progress::Waiting(time, self.reconciler.role()));
+
         let plainly = async {
             let controls = first(
                 self.hooks.changed(),
@@ -248,6 +259,7 @@ impl<P: Process> Daemon<P> {
         };
         let by_watches = async { WakeReason::ByWatches(self.changed().await) };
         let by_loan = async { WakeReason::ByLoan(self.process.next_loan().await) };
+
         match first(by_watches, first(plainly, by_loan)).await {
             WakeReason::Plainly => {}
             WakeReason::ByWatches(event) => self.handle_event(event),
@@ -259,6 +271,7 @@ impl<P: Process> Daemon<P> {
                 }
             }
         }
+
         if self.watching.as_deref().is_some_and(Watches::is_interrupted) && self.known.outage.is_none() {
             // The next read waits for the connection, and clears this error.
             self.known.outage = Some(observer::DISCONNECTED.to_owned());
@@ -290,10 +303,11 @@ impl<P: Process> Daemon<P> {
             self.last_state = new.service.last_state();
             self.repin = None;
         }
-        if let Some(connection) = self.connection.take_if(|_| is_other) {
+        if is_other && let Some(connection) = self.connection.take() {
             connection.close().await;
             self.handle_event(Event::Disconnected);
         }
+
         // Data read under the old settings may have another meaning now.
         self.connection = self.connection.take().map(Connection::with_cache);
         self.rules = new.service.rules();
@@ -301,6 +315,7 @@ impl<P: Process> Daemon<P> {
         self.following = FleetSubscription::of(new.membership.as_ref());
         self.schedule = new.schedule;
         self.membership = new.membership;
+
         self.handle_event(Event::CoordinationChanged);
         self.handle_event(Event::Rescheduled(new.schedule));
     }

@@ -77,6 +77,7 @@ impl<P: Process> Observer<P> {
             self.publisher
                 .amend(edition, |known| known.busy = Some(Busy { work, since }));
         };
+
         let following = join3(
             self.follow_connection(edition, ended),
             self.follow_cluster(&mut session, edition, ended),
@@ -84,6 +85,7 @@ impl<P: Process> Observer<P> {
         );
         let following = self.runtime().until_cancelled(ended, following);
         join(following, Box::pin(self.follow_tree(&known, edition, ended))).await;
+
         if let Some(session) = session {
             session.close().await;
         }
@@ -107,7 +109,8 @@ impl<P: Process> Observer<P> {
         while !self.runtime().is_cancelled(ended) {
             if self.is_disconnected() {
                 self.publisher.amend(edition, |known| {
-                    (known.outage, known.is_unverified) = (Some(DISCONNECTED.to_owned()), self.is_comparing)
+                    known.outage = Some(DISCONNECTED.to_owned());
+                    known.is_unverified = self.is_comparing;
                 });
             }
             self.runtime().sleep(PAUSE).await;
@@ -138,6 +141,7 @@ impl<P: Process> Observer<P> {
         }
     }
 
+    /// Reads the cluster on the observer's own session, and amends the published status.
     async fn read_cluster(
         &self,
         session: &mut Option<ConnectionOf<P>>,
@@ -162,26 +166,31 @@ impl<P: Process> Observer<P> {
                 self.runtime().time(),
             );
             match known.cluster.take() {
+                // The observer's server lags behind the published reading.
                 Some((before, at)) if read.zxid().is_some() && read.zxid() < before.zxid() => {
                     known.cluster = Some((before, at));
                     return;
                 }
                 Some((before, _)) if before.commit == read.commit => {
-                    (read.drift, read.files) = (before.drift, before.files)
+                    read.drift = before.drift;
+                    read.files = before.files;
                 }
                 // The task has deployed a commit, but has not finished yet.
                 _ => {
-                    read.commit
-                        .iter()
-                        .for_each(|commit| known.note_newest(commit, &at));
+                    if let Some(commit) = &read.commit {
+                        known.note_newest(commit, &at);
+                    }
                     known.poll = None;
                     known.behind = None;
                     known.is_unverified = true;
                     known.is_deploying = true;
                 }
             }
+
             known.cluster = Some((read, at));
-            known.outage = known.outage.take().filter(|_| self.is_disconnected());
+            if known.outage.is_some() && !self.is_disconnected() {
+                known.outage = None;
+            }
         });
         self.refreshes.note_published(refresh);
         Ok(())
@@ -197,6 +206,7 @@ impl<P: Process> Observer<P> {
         else {
             return;
         };
+
         let compares = matches!(self.work, Work::Compare | Work::Heal | Work::CheckChangedZnodes);
         let mut connection = None;
         let mut pause = PAUSE;
@@ -210,16 +220,17 @@ impl<P: Process> Observer<P> {
             let Some(changes) = self.reported().filter(WatchedChanges::may_affect_tree) else {
                 continue;
             };
-            let doubt = || self.publisher.amend(edition, |known| known.is_unverified = true);
+            let mark_unverified = || self.publisher.amend(edition, |known| known.is_unverified = true);
             if changes.everything || compares || before.is_unverified {
-                doubt();
+                mark_unverified();
                 break;
             }
+
             let began = self.runtime().now();
             let at = utc(self.runtime().time());
             let slow = async {
                 self.runtime().sleep(COMPARED_WITHIN).await;
-                doubt();
+                mark_unverified();
                 pending().await
             };
             let drift = first(
@@ -228,9 +239,10 @@ impl<P: Process> Observer<P> {
             )
             .await;
             let Some(drift) = drift.filter(|drift| matches!(drift, Drift::Known(_))) else {
-                doubt();
+                mark_unverified();
                 break;
             };
+
             self.publisher.amend(edition, |known| {
                 if let Some((now, _)) = known
                     .cluster
@@ -244,8 +256,11 @@ impl<P: Process> Observer<P> {
                     known.is_unverified = false;
                 }
             });
+
+            // The pause keeps slow comparisons from running back to back.
             pause = PAUSE.max(self.runtime().since(began) * 2);
         }
+
         if let Some(connection) = connection {
             connection.close().await;
         }
@@ -268,6 +283,7 @@ impl<P: Process> Observer<P> {
                     .ok()?,
             ),
         };
+
         let deployed = self
             .runtime()
             .until_cancelled(ended, status::deployed(connection.session()))
@@ -276,6 +292,7 @@ impl<P: Process> Observer<P> {
         if before.commit.as_deref() != Some(deployed.revision.as_str()) {
             return None;
         }
+
         let mut run = Run {
             connection,
             updates: &P::Service::unread_updates(),
@@ -285,6 +302,8 @@ impl<P: Process> Observer<P> {
             .service
             .drive(Task::Compare(&deployed, changes.common()), &mut run)
             .await;
+
+        // The writes of a sync that began meanwhile would look like drift.
         let after = self
             .runtime()
             .until_cancelled(ended, status::deployed(connection.session()))

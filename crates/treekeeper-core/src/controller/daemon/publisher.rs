@@ -74,6 +74,7 @@ impl<P: Process> StatusPublisher<P> {
         }
     }
 
+    /// Reports the cluster's health to the promoter, if the cluster belongs to a fleet.
     fn report_to_fleet(&self, known: &Observations) {
         let Settings {
             service,

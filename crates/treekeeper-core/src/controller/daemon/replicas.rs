@@ -43,10 +43,12 @@ impl<P: Process> Daemon<P> {
             }
             elected => elected?,
         };
+
         self.known.leader.clone_from(&elected.leader);
         self.known.leader_git_failure.clone_from(&elected.git_failure);
         self.elected(elected.role).await;
         self.hold(observation);
+
         if elected.role == Role::Leader {
             self.read_requests(session, &elected).await?;
         }
@@ -79,6 +81,8 @@ impl<P: Process> Daemon<P> {
                 return;
             }
         };
+
+        // Pauses end at a time of day, but the reconciler counts from the daemon's start.
         let moment = |until: Timestamp| -> Moment {
             let left = until.duration_since(now);
             self.now() + left.try_into().unwrap_or_default()
@@ -88,6 +92,7 @@ impl<P: Process> Daemon<P> {
             syncing: pauses.syncing_until(now).map(moment),
             healing: pauses.healing_until(now).map(moment),
         };
+
         let lasting: Vec<Pause> = pauses.lasting(now).cloned().collect();
         // Drift below a path is healed when its pause is lifted or runs out.
         let path_pauses = self.known.pauses().iter().chain(&lasting);
@@ -106,6 +111,7 @@ impl<P: Process> Daemon<P> {
     async fn read_requests(&mut self, session: &SessionOf<P>, elected: &Elected) -> Result<(), Problem> {
         let found = elected.requests(session).await?;
         self.actions.clear();
+
         for (created_ms, path, request) in found {
             let queued = |id, request| QueueEntry {
                 id,
@@ -137,6 +143,7 @@ impl<P: Process> Daemon<P> {
             }
             session.delete(&path).await?;
         }
+
         self.handle_event(Event::ActionsQueued(self.actions.len()));
         Ok(())
     }

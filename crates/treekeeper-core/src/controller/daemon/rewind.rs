@@ -26,6 +26,8 @@ impl<P: Process> Daemon<P> {
         let commit = cluster.current();
 
         let last = std::mem::take(&mut self.last_state);
+
+        // The generation only grows, unless ZooKeeper was restored from a backup.
         if (1..last.generation).contains(&state.generation) {
             let lost = last.pin.clone().filter(|pin| Some(pin) != cluster.pin());
             let rewind = Rewind {

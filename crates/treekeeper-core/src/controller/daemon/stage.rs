@@ -21,8 +21,12 @@ const PAUSE: Duration = Duration::from_millis(50);
 /// The delay before a failed step is retried, or before a step runs without any change.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 
-/// The rejections to store in a cluster, and the failure for which it rolls back too.
-type Shared = (Vec<Rejection>, Option<Rejection>);
+/// The rejections that a cluster takes over from its stage.
+struct Shared {
+    rejections: Vec<Rejection>,
+    /// The failure for which this cluster rolls back too.
+    followed: Option<Rejection>,
+}
 
 /// The stage task of one cluster. It is idle if the cluster belongs to no stage.
 pub(super) struct StageTask<P: Process> {
@@ -57,46 +61,48 @@ impl<P: Process> StageTask<P> {
             let changes = promoter.changes();
             let is_leader = self.publisher.is_leader();
             let work = promoter.about(&stage.cluster, |facts, member| {
-                (
-                    facts.missing_trees(member),
-                    unstored(facts, member).filter(|_| is_leader),
-                )
+                let missing = facts.missing_trees(member);
+                let shared = if is_leader { unstored(facts, member) } else { None };
+                (missing, shared)
             });
             let (missing, shared) = work.unwrap_or_default();
+
             let mut is_done = true;
             if let Some(shared) = shared {
                 let failure = store(&service, &stage, shared)
                     .await
                     .err()
                     .map(|it| it.message().to_owned());
-                if let Some(why) = failure.as_ref().filter(|_| failure != last_failure) {
+                if let Some(why) = &failure
+                    && failure != last_failure
+                {
                     runtime.warn(&format!("cannot store the failures of the stage: {why}"));
                 }
                 is_done = failure.is_none();
                 last_failure = failure;
             }
+
             if !missing.is_empty() {
                 let count = missing.len();
                 let found = service.digests(missing).await;
                 is_done &= found.len() == count;
                 promoter.note_trees(&stage.cluster, found);
             }
+
             runtime.sleep(if is_done { PAUSE } else { RETRY_PAUSE }).await;
             runtime.within(RETRY_PAUSE, changes.changed()).await;
         }
     }
 }
 
-async fn store(
-    service: &impl Service,
-    stage: &StageRecord,
-    (shared, followed): Shared,
-) -> Result<(), Problem> {
+async fn store(service: &impl Service, stage: &StageRecord, shared: Shared) -> Result<(), Problem> {
     let connection = service.connect().await?;
     let change = |ledger: &mut Ledger, _: &_| {
         ledger.admit(stage, None);
-        ledger.rejections = ledger.with_shared(&stage.cluster, &shared);
-        followed.iter().for_each(|failure| ledger.follow_failure(failure));
+        ledger.rejections = ledger.with_shared(&stage.cluster, &shared.rejections);
+        if let Some(failure) = &shared.followed {
+            ledger.follow_failure(failure);
+        }
     };
     let stored = ledger::update(connection.session(), change).await;
     connection.close().await;
@@ -106,5 +112,8 @@ async fn store(
 /// Returns the rejections to share with a cluster, if its ledger lacks them or its stage.
 fn unstored(facts: &Facts, member: &Member) -> Option<Shared> {
     let is_due = facts.has_unstored(member, &facts.current_rejections(member.stage?));
-    is_due.then(|| (facts.to_share(member), facts.failure_to_follow(member)))
+    is_due.then(|| Shared {
+        rejections: facts.to_share(member),
+        followed: facts.failure_to_follow(member),
+    })
 }

@@ -40,28 +40,36 @@ impl<P: Process> Watcher<P> {
             } else {
                 Ok(None)
             };
+
             let failure = next.as_ref().err().map(|problem| problem.message().to_owned());
-            if let Some(why) = failure
-                .as_ref()
-                .filter(|_| failure != last_failure && !runtime.is_cancelled(cancel))
+            if let Some(why) = &failure
+                && failure != last_failure
+                && !runtime.is_cancelled(cancel)
             {
                 runtime.warn(&format!("cannot watch the deployment: {why}"));
             }
-            if let Some(connection) = connection.take_if(|_| !is_due || failure.is_some()) {
+
+            // An idle watcher holds no session, and a failed step is retried on a new one.
+            if (!is_due || failure.is_some())
+                && let Some(connection) = connection.take()
+            {
                 connection.close().await;
             }
             last_failure = failure;
+
             let changed = runtime.until_cancelled(cancel, self.is_due.changed());
             match next.unwrap_or(Some(RETRY_PAUSE)) {
                 Some(pause) => runtime.within(pause, changed).await.flatten(),
                 None => changed.await,
             };
         }
+
         if let Some(connection) = connection {
             connection.close().await;
         }
     }
 
+    /// Takes one step of the health watch, retries skipped reloads, and returns the time until the next step.
     async fn step(
         &self,
         connection: &mut Option<ConnectionOf<P>>,
@@ -80,6 +88,7 @@ impl<P: Process> Watcher<P> {
                     .await?,
             ),
         };
+
         let watched = watch.step(connection).await?;
         if let Some(receipt) = watched.retried {
             self.process.announce(Notice::Retried(receipt)).await;

@@ -30,7 +30,7 @@ impl<P: Process> Daemon<P> {
             Ok(ending) => ending,
             Err(_) if self.runtime.is_cancelled(cancel) => Ending::Failed,
             Err(problem) => {
-                self.away(problem).await;
+                self.note_outage(problem).await;
                 Ending::Failed
             }
         }
@@ -53,9 +53,13 @@ impl<P: Process> Daemon<P> {
     /// Adopts the drift that the observer has found, so that the status does not go back to `in-sync`.
     pub(super) async fn adopt_observed(&mut self) {
         let (observed, _) = self.publisher.known();
-        let (Some((seen, _)), Some((cluster, _))) = (observed.cluster, &self.known.cluster) else {
+        let Some((seen, _)) = observed.cluster else {
             return;
         };
+        let Some((cluster, _)) = &self.known.cluster else {
+            return;
+        };
+
         let is_new_drift = seen.drift.is_found() && observed.drift_at != self.known.drift_at;
         if is_new_drift && seen.commit == cluster.commit {
             self.found(seen.drift).await;
@@ -66,6 +70,7 @@ impl<P: Process> Daemon<P> {
         }
     }
 
+    /// Runs a task on the daemon's session, then reads the cluster again for the status.
     async fn attempt(&mut self, work: Work, cancel: &CancelOf<P>) -> Result<Ending, Problem> {
         let mut connection = match (work, self.connection.take()) {
             (Work::Join, None) => self.open(cancel).await?,
@@ -75,26 +80,34 @@ impl<P: Process> Daemon<P> {
                 return Err(no_session());
             }
         };
+
         // A server reports earlier writes before it answers a read.
-        let heard_until = match self.watching {
+        let reported_until = match self.watching {
             Some(_) => self.known.cluster.as_ref().map(|(_, read_at)| read_at.clone()),
             None => Some(self.time()),
         };
-        let watching = self
-            .watching
-            .as_deref()
-            .filter(|_| work == Work::CheckChangedZnodes);
+        let watching = if work == Work::CheckChangedZnodes {
+            self.watching.as_deref()
+        } else {
+            None
+        };
         let changes = watching.map(Watches::take).unwrap_or_default();
         if changes.audit {
             self.process.record(Progress::Audited);
         }
+
         let is_scan = watching.is_some() || matches!(work, Work::Compare | Work::Heal);
         let done = if connection.is_usable() {
             self.work_on(work, &changes, &mut connection, cancel).await
         } else {
             Err(no_session())
         };
-        self.accounted_at = heard_until.filter(|_| is_scan && done.is_ok());
+        self.accounted_at = if is_scan && done.is_ok() {
+            reported_until
+        } else {
+            None
+        };
+
         let refresh = self.controls.refreshes.newest();
         if changes.are_only_paths()
             && connection.is_usable()
@@ -105,6 +118,7 @@ impl<P: Process> Daemon<P> {
             self.connection = Some(connection);
             return done;
         }
+
         let read_at = self.time();
         let is_scanned = done.is_ok();
         // Unresponsive servers must not delay the daemon's shutdown.
@@ -120,11 +134,14 @@ impl<P: Process> Daemon<P> {
             self.handle_event(Event::Disconnected);
         }
         let observation = read?;
+
+        // If the watches have reported nothing by now, the known drift still held when the read began.
         let is_quiet =
             |watching: &WatchesOf<P>| !watching.is_interrupted() && !watching.peek().may_affect_tree();
         if is_scanned && self.watching.as_deref().is_some_and(is_quiet) {
             self.accounted_at = Some(read_at.clone());
         }
+
         let observation = self.record_observation(observation, read_at);
         self.refreshed = refresh;
         if work.is_poll() || work == Work::RunAction {
@@ -133,6 +150,7 @@ impl<P: Process> Daemon<P> {
                 None => self.behind(&observation.cluster).await,
             };
         }
+
         match done {
             // The cluster is reachable, and its health names the denied or damaged znode.
             Err(problem) if problem.is_of_record() && self.known.unread().is_some() => {
@@ -152,6 +170,7 @@ impl<P: Process> Daemon<P> {
         Ok(connection.with_cache())
     }
 
+    /// Restores a lost pin and applies a missed stop, then runs the task itself.
     async fn work_on(
         &mut self,
         work: Work,
@@ -163,13 +182,16 @@ impl<P: Process> Daemon<P> {
             // Expire the cache even if drift detection is off.
             connection.rescan(self.schedule.rescan);
         }
+
+        // Other clusters may store a stop that was requested while this one was unreachable.
         if work != Work::Join && (std::mem::take(&mut self.has_returned) || self.known.outage.is_some()) {
-            self.look_for_stops(cancel).await;
+            self.read_fleet_stops(cancel).await;
         }
         if work != Work::CheckChangedZnodes {
             self.keep_pin(connection, cancel).await?;
         }
         self.apply_fleet_stop(connection, cancel).await?;
+
         Ok(match work {
             Work::Join => Ending::Succeeded,
             Work::Deploy => self.poll(Mode::Apply, connection, cancel).await?,
@@ -239,6 +261,7 @@ impl<P: Process> Daemon<P> {
         Ok(observation)
     }
 
+    /// Makes an observation the current one, and tells the reconciler if another client has deployed.
     fn record_observation(&mut self, observation: ClusterObservation, at: String) -> Arc<ClusterObservation> {
         let compared = Compared::of(&observation.cluster).ok();
         let is_other = std::mem::replace(&mut self.compared, compared.clone()) != compared;
@@ -247,6 +270,7 @@ impl<P: Process> Daemon<P> {
             // Another client has deployed, or has named another commit.
             self.handle_event(Event::CompareBy(self.now()));
         }
+
         let report = ReadingReport::of(observation, self.drift(), self.runtime.time())
             .with_files(self.service.meaning().as_ref());
         self.process.record(Progress::Read(&report));
@@ -259,6 +283,7 @@ impl<P: Process> Daemon<P> {
                 self.known.poll = None;
             }
         }
+
         let observation = Arc::clone(&report.observation);
         self.known.cluster = Some((report, at));
         self.has_returned |= self.known.outage.take().is_some();
@@ -266,7 +291,7 @@ impl<P: Process> Daemon<P> {
     }
 
     /// Records that the cluster is unreachable or unreadable, and logs each new reason once.
-    async fn away(&mut self, problem: Problem) {
+    async fn note_outage(&mut self, problem: Problem) {
         let message = problem.message().to_owned();
         if self.known.outage.replace(message.clone()) != Some(message) {
             self.process.announce(Notice::Unreachable(problem)).await;

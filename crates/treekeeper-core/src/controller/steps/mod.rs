@@ -60,6 +60,7 @@ impl<S: Service> Steps<'_, S> {
                 ));
             }
         }
+
         if matches!(receipt.outcome, Outcome::Applied) {
             let ran = self.service.run_optional(receipt).await;
             if let Err(problem) = results::log_optional(self.session, receipt, &ran).await {
@@ -88,7 +89,8 @@ impl<S: Service> Steps<'_, S> {
         Ok(Some(receipt))
     }
 
-    async fn settle(&self, receipt: &mut Receipt, patience: Duration) -> Result<FollowUpEnd, Problem> {
+    /// Claims the owed steps and runs them. Waits at most `wait_max` for another process's claim.
+    async fn settle(&self, receipt: &mut Receipt, wait_max: Duration) -> Result<FollowUpEnd, Problem> {
         let runtime = self.service.runtime();
         let began = runtime.now();
         loop {
@@ -99,10 +101,11 @@ impl<S: Service> Steps<'_, S> {
             if follow_ups::claim(self.session, &self.service.rules().actor).await? {
                 break;
             }
+
             let waited = self
                 .service
                 .show_wait(self.updates, "waiting for another reload", CLAIM_POLL);
-            if runtime.since(began) >= patience
+            if runtime.since(began) >= wait_max
                 || runtime.until_cancelled(self.cancel, waited).await.is_none()
             {
                 return Ok(FollowUpEnd::Owed(format!(
@@ -110,18 +113,24 @@ impl<S: Service> Steps<'_, S> {
                 )));
             }
         }
+
         let end = self.run_claimed(receipt).await;
         self.session.delete(CLAIM_PATH).await?;
         end
     }
 
+    /// Runs the owed steps under the claim, and repeats them if another operation wrote meanwhile.
     async fn run_claimed(&self, receipt: &mut Receipt) -> Result<FollowUpEnd, Problem> {
         for _ in 0..ROUNDS_MAX {
             let (ledger, cluster) = ledger::update(self.session, |_, _| {}).await?;
             let stored = follow_ups::read(self.session).await?;
-            let (Some(due), Some(owed)) = (ledger.due_follow_ups(&stored), stored.known_owed()) else {
+            let Some(due) = ledger.due_follow_ups(&stored) else {
                 return Ok(without_attempt(&ledger, &stored, receipt));
             };
+            let Some(owed) = stored.known_owed() else {
+                return Ok(without_attempt(&ledger, &stored, receipt));
+            };
+
             // The commit's own reload may have seen a hand edit, which this heal has reverted.
             let is_watched = ledger.is_on_trial();
             let owed = &Owed {
@@ -135,6 +144,8 @@ impl<S: Service> Steps<'_, S> {
             let Some(round) = running.await else {
                 return Ok(FollowUpEnd::Owed(format!("interrupted; {due}")));
             };
+
+            // A command that a shutdown has killed says nothing about the commit.
             let has_failed_command = round
                 .results
                 .iter()

@@ -26,6 +26,7 @@ pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> 
     for path in &stored.records {
         session.delete(path).await?;
     }
+
     log(session, |log| {
         log.failures.iter_mut().for_each(|it| it.is_open = false)
     })
@@ -33,6 +34,7 @@ pub async fn drop_owed(session: &impl ClusterClient) -> Result<String, Problem> 
     if stored.known_skipped().is_some() {
         follow_ups::update_skipped(session, |skipped| skipped.configsets.clear()).await?;
     }
+
     let names: Vec<String> = stored
         .known_owed()
         .iter()
@@ -64,7 +66,12 @@ pub(super) async fn record(
     let worst = results.iter().map(|(_, result)| result).max().cloned();
     // After a rollback, a refusal means that the application still runs the bad commit, so the step stays owed.
     let is_retried = owed.kind == Kind::Rollback && matches!(worst, Some(StepResult::Refused(_)));
-    let failed = match (commit.as_ref().filter(|_| owed.deploys && !is_retried), &worst) {
+    let judged = if owed.deploys && !is_retried {
+        commit.as_ref()
+    } else {
+        None
+    };
+    let failed = match (judged, &worst) {
         (Some(commit), Some(StepResult::Refused(reason))) => refuse(steps, owed, commit, reason).await?,
         (Some(commit), _) if is_fix => {
             ledger::update(session, |ledger, _| ledger.note_fix(commit)).await?;
@@ -72,6 +79,7 @@ pub(super) async fn record(
         }
         _ => None,
     };
+
     let note = |log: &mut FailureLog| {
         for (step, result) in &results {
             note(
@@ -89,12 +97,14 @@ pub(super) async fn record(
         follow_ups::update_skipped(session, |skipped| skipped.apply(&replicas)).await?;
     }
 
-    let stays = |result: &StepResult| match result {
+    let why_still_owed = |result: &StepResult| match result {
         StepResult::NoVerdict(why) => Some(why.clone()),
         StepResult::Refused(why) => (failed.is_some() || is_retried).then(|| why.clone()),
         StepResult::Done | StepResult::BrokenBefore(_) => None,
     };
-    let left = results.iter().filter(|(_, result)| stays(result).is_some());
+    let left = results
+        .iter()
+        .filter(|(_, result)| why_still_owed(result).is_some());
     // A step without a verdict sorts before a refused one.
     let mildest = left.clone().map(|(_, result)| result).min();
     let left = Owed {
@@ -108,10 +118,12 @@ pub(super) async fn record(
                     .as_ref()
                     .map_or(1, |last| last.count.saturating_add(1))
             },
-            reason: stays(result).unwrap_or_default(),
-            refused: commit
-                .clone()
-                .filter(|_| !is_retried && matches!(result, StepResult::Refused(_))),
+            reason: why_still_owed(result).unwrap_or_default(),
+            refused: if !is_retried && matches!(result, StepResult::Refused(_)) {
+                commit.clone()
+            } else {
+                None
+            },
             refusals: owed
                 .attempt
                 .as_ref()
@@ -121,6 +133,7 @@ pub(super) async fn record(
         ..owed.clone()
     };
     let left = replace(session, &stored.records, left).await?;
+
     // One collection that loads a configset proves its files, whatever is wrong with the others.
     let is_proven = results.iter().all(|(step, result)| {
         *result == StepResult::Done || matches!(step, FollowUpStep::Reload(reload) if !reload.done.is_empty())
@@ -129,7 +142,7 @@ pub(super) async fn record(
         (Some(StepResult::Refused(reason)), _) => FollowUpEnd::Refused(failed.unwrap_or(reason)),
         (_, Some(due)) => FollowUpEnd::Owed(due),
         (_, None) => {
-            if let Some(commit) = commit.as_ref().filter(|_| is_proven) {
+            if is_proven && let Some(commit) = &commit {
                 ledger::update(session, |ledger, _| ledger.note_loaded(commit)).await?;
             }
             FollowUpEnd::Done
@@ -160,7 +173,9 @@ async fn refuse(
 async fn replace(session: &impl ClusterClient, records: &[String], left: Owed) -> Result<FollowUps, Problem> {
     let mut kept = FollowUps::absent();
     let mut obsolete = records;
-    if let Some((newest, older)) = records.split_last().filter(|_| !left.steps.is_empty()) {
+    if !left.steps.is_empty()
+        && let Some((newest, older)) = records.split_last()
+    {
         session.set(newest, &left.to_bytes(), DataVersion(-1)).await?;
         kept.owed = Observed::Known(Some(left));
         obsolete = older;

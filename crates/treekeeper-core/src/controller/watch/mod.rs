@@ -73,6 +73,8 @@ impl<'a, S: Service> Watch<'a, S> {
         if !can_run || seen.ledger.due_follow_ups(&stored).is_none() {
             return self.judge(connection, seen).await;
         }
+
+        // A commit cannot pass while steps are owed, so they run before the check.
         let updates = S::unread_updates();
         let steps = Steps {
             service: self.service,
@@ -81,6 +83,7 @@ impl<'a, S: Service> Watch<'a, S> {
             cancel: self.cancel,
         };
         let retried = Box::pin(steps.retry(&stored)).await?.map(Box::new);
+
         let seen = self.unless(self.record(session, |_, _| {})).await?;
         let watched = self.judge(connection, seen).await?;
         Ok(WatchState {
@@ -106,12 +109,15 @@ impl<'a, S: Service> Watch<'a, S> {
         }
     }
 
+    /// Begins the watch after a sync. If a step has failed the commit, responds and notes that in the
+    /// receipt.
     async fn respond_to(&self, connection: &mut S::Connection, receipt: &mut Receipt) -> Result<(), Problem> {
         let session = &connection.session().clone();
         let mut seen = self.unless(self.record(session, |_, _| {})).await?;
         if receipt.follow_up.end == FollowUpEnd::Done {
             return self.judge(connection, seen).await.map(drop);
         }
+
         let mut commit = receipt.revision.clone();
         // One more than the attempts at a rollback, for the decision that follows them.
         for _ in 0..=ROLLBACKS_MAX {
@@ -122,6 +128,7 @@ impl<'a, S: Service> Watch<'a, S> {
             seen = self.judge(connection, seen).await?;
             receipt.follow_up.rollback = seen.rollback.take();
         }
+
         let verdict = commit.as_ref().and_then(|commit| seen.ledger.verdict(commit));
         if let Some(failed) = verdict.filter(|it| it.state == VerdictState::Failed) {
             let stopped = if seen.is_stopped {
@@ -158,6 +165,7 @@ impl<'a, S: Service> Watch<'a, S> {
         }
     }
 
+    /// Runs the health check, and records its result in the ledger.
     async fn run_check(
         &self,
         connection: &mut S::Connection,
@@ -173,6 +181,8 @@ impl<'a, S: Service> Watch<'a, S> {
                     .await)
             })
             .await?;
+
+        // A check that a shutdown has killed says nothing about the commit.
         if result.is_err() && self.service.runtime().is_shutting_down(self.cancel).await {
             return Err(Failure::interrupted().into());
         }
@@ -206,6 +216,7 @@ impl<'a, S: Service> Watch<'a, S> {
         if proves_nothing || !seen.ledger.is_on_trial() || seen.hosts != HostsState::Converged {
             return Ok(Vec::new());
         }
+
         let written = self.service.written(&verdict.commit, seen.ledger.last_good());
         let written = self.unless(written).await?;
         let Some(subtree) = written.subtree() else {
@@ -213,12 +224,15 @@ impl<'a, S: Service> Watch<'a, S> {
         };
         let deployed = seen.deployed.as_ref().filter(|it| it.source == verdict.commit);
         let deployed = deployed.ok_or_else(|| Problem::error("the cluster names another version"))?;
+
+        // Reading a few znodes is cheaper than planning their subtree.
         if self
             .unless(async { Ok(written.are_untouched(connection.session()).await) })
             .await?
         {
             return Ok(Vec::new());
         }
+
         let task = Task::Compare(deployed, Some(subtree).filter(|it| !it.is_root()));
         let updates = &S::unread_updates();
         let cancel = self.cancel;
@@ -244,6 +258,7 @@ impl<'a, S: Service> Watch<'a, S> {
         self.service.runtime().unless_cancelled(self.cancel, work)
     }
 
+    /// Applies `change` and the state of the hosts to the stored ledger, and returns the state of the watch.
     async fn record(
         &self,
         session: &Session<S>,
@@ -258,6 +273,7 @@ impl<'a, S: Service> Watch<'a, S> {
             ledger.note_hosts(&hosts, &self.rules);
         })
         .await?;
+
         let hosts = hosts_of(&ledger, &cluster);
         let next = match ledger.due(&hosts, &self.rules, self.service.runtime().time()) {
             WatchStep::Nothing => None,

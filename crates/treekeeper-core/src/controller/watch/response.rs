@@ -30,6 +30,7 @@ pub(super) const ROLLBACKS_MAX: u32 = 3;
 const LOCK_WAIT: Duration = Duration::from_secs(30);
 
 impl<S: Service> Watch<'_, S> {
+    /// Responds to a failed commit with a rollback or a stop. `begun` counts the earlier attempts.
     pub(super) async fn respond(
         &self,
         connection: &mut S::Connection,
@@ -64,16 +65,21 @@ impl<S: Service> Watch<'_, S> {
             Ok(target) => target,
             Err(why) => return self.stop(connection, failed, why).await,
         };
+
+        // The attempt is counted first, so that the limit also holds across crashes.
         self.record(session, |ledger, _| ledger.begin_response()).await?;
         let receipt = self.roll_back(session, failed, target).await;
         let ended = Conclusion::of_receipt(&receipt, Command::Sync, "Rolled back");
         self.audit(
             session,
             failed,
-            ("rollback", &format!("automatic rollback to {target:.12}")),
+            "rollback",
+            &format!("automatic rollback to {target:.12}"),
             &ended,
         )
         .await;
+
+        // The next step retries a failed rollback, unless that cannot help or this was the last attempt.
         let seen = self.unless(self.record(session, |_, _| {})).await?;
         let is_final =
             matches!(receipt.outcome, Outcome::Refused(_)) || ending::needs_another_commit(&receipt.outcome);
@@ -93,6 +99,7 @@ impl<S: Service> Watch<'_, S> {
         }
     }
 
+    /// Deploys `target` again, and also restores the data that the undone syncs have overwritten.
     async fn roll_back(&self, session: &Session<S>, failed: &Verdict, target: &Revision) -> Receipt {
         let request = SyncRequest {
             intent: Intent::Rollback,
@@ -150,9 +157,11 @@ impl<S: Service> Watch<'_, S> {
         let mut deployments = history
             .iter()
             .filter(|it| it.entry.as_ref().map_or(true, |entry| entry.kind.is_deployment()));
-        let (Some(first), None) = (deployments.next(), deployments.next()) else {
+        let first = deployments.next()?;
+        if deployments.next().is_some() {
             return None;
-        };
+        }
+
         let backup = self
             .service
             .read_backup(connection.session(), first.number)
@@ -169,7 +178,8 @@ impl<S: Service> Watch<'_, S> {
         self.audit(
             connection.session(),
             failed,
-            ("restore", "automatic restore"),
+            "restore",
+            "automatic restore",
             &ended,
         )
         .await;
@@ -198,6 +208,7 @@ impl<S: Service> Watch<'_, S> {
         receipt
     }
 
+    /// Ends the response to a failed commit with a stop. `no_rollback` says why it was not rolled back.
     async fn stop(
         &self,
         connection: &mut S::Connection,
@@ -226,6 +237,7 @@ impl<S: Service> Watch<'_, S> {
                     self.cancel,
                 )
                 .await;
+
             let ended = Conclusion::of_intervention(&ending, &[]);
             if !matches!(ending, Ending::Stopped { .. }) {
                 return Err(Problem::error(format!(
@@ -233,26 +245,34 @@ impl<S: Service> Watch<'_, S> {
                     ended.result
                 )));
             }
-            self.audit(session, failed, ("stop", "automatic stop"), &ended)
+            self.audit(session, failed, "stop", "automatic stop", &ended)
                 .await;
         }
+
         self.record(session, |ledger, _| ledger.end_response(no_rollback))
             .await
     }
 
-    async fn audit(&self, session: &Session<S>, failed: &Verdict, action: (&str, &str), ended: &Conclusion) {
+    async fn audit(
+        &self,
+        session: &Session<S>,
+        failed: &Verdict,
+        action: &str,
+        description: &str,
+        ended: &Conclusion,
+    ) {
         let now = self.service.runtime().time();
         let entry = AuditEntry::new(
             &self.service.runtime().new_id(),
             now,
             &self.settings.actor,
-            action,
+            (action, description),
             Some(&failed.sentence()),
         );
         audit::record_or_warn(
             session,
             &entry.concluded(ended, now),
-            &format!("the {}", action.1),
+            &format!("the {description}"),
         )
         .await;
     }

@@ -41,6 +41,7 @@ impl ExportedRules {
                 FoundAcl::Absent => {}
             }
         }
+
         // A deeper rule must come later. Rules of the same depth never overlap.
         let mut rules: BTreeMap<(usize, &Acl), Vec<String>> = BTreeMap::new();
         for (path, acl) in &acls {
@@ -53,6 +54,7 @@ impl ExportedRules {
                     .push(format!("{}/**", path.as_str())),
             }
         }
+
         let own: Vec<&Identity> = session
             .iter()
             .filter(|it| !["ip", "super"].contains(&&*it.scheme))
@@ -61,6 +63,7 @@ impl ExportedRules {
         if let [own] = own[..] {
             names.extend([own.clone(), Identity::of_label(&own.label())].map(|it| (it, SELF.to_owned())));
         }
+
         for ((_, acl), paths) in rules {
             let grant = acl.grants().map(|(identity, permissions)| {
                 let name = names
@@ -106,6 +109,7 @@ impl ExportedRules {
         // A JSON string is a TOML string.
         let string = |text: &str| printable_json(&serde_json::Value::from(text).to_string()).into_owned();
         let mut out = String::new();
+
         for ExportedRule { paths, grant } in &self.rules {
             let paths: Vec<String> = paths.iter().map(|path| string(path)).collect();
             let grant: Vec<String> = grant
@@ -120,6 +124,7 @@ impl ExportedRules {
                 grant.join(", ")
             );
         }
+
         if !self.principals.is_empty() {
             out.push_str("\n# Add these to the machine configuration:\n# [acl.principals]\n");
         }

@@ -76,34 +76,38 @@ impl CaptureReport {
         revision: String,
     ) -> CaptureReport {
         let name = |file: &String| file_path::below(directory, file);
-        let word = |it: &DriftedZnode| match (&it.deployed, &it.live) {
+        let word = |znode: &DriftedZnode| match (&znode.deployed, &znode.live) {
             (None, _) => "created",
             (_, None) => "deleted",
             _ => "changed",
         };
-        let captured = drift.iter().filter_map(|it| {
-            let files = capture.captured.get(&it.path)?;
+
+        let captured = drift.iter().filter_map(|znode| {
+            let files = capture.captured.get(&znode.path)?;
             Some(CapturedZnode {
-                path: it.path.as_str().to_owned(),
-                drift: word(it),
+                path: znode.path.as_str().to_owned(),
+                drift: word(znode),
                 files: files.iter().map(name).collect(),
             })
         });
-        let skipped = drift.iter().filter_map(|it| {
-            let reason = capture.skipped.get(&it.path)?;
+
+        let skipped = drift.iter().filter_map(|znode| {
+            let reason = capture.skipped.get(&znode.path)?;
             Some(SkippedZnode {
-                path: it.path.as_str().to_owned(),
-                drift: word(it),
+                path: znode.path.as_str().to_owned(),
+                drift: word(znode),
                 cause: reason.word(),
                 reason: reason.to_string(),
             })
         });
+
         let files = capture.files.iter().map(|(file, bytes)| EditedFile {
             file: name(file),
             deleted: bytes.is_none(),
             secrets: capture.secret_files.contains(file),
             ignored: false,
         });
+
         CaptureReport {
             revision,
             dry_run: false,
@@ -126,6 +130,7 @@ impl CaptureReport {
                 self.revision
             );
         }
+
         let line = |znode: &CapturedZnode| {
             let edited = |file: &&String| self.files.binary_search_by(|it| it.file.cmp(file)).is_ok();
             let files: Vec<&str> = znode.files.iter().filter(edited).map(String::as_str).collect();
@@ -139,6 +144,7 @@ impl CaptureReport {
                 printable(&format!("{} {}{files}", znode.drift, znode.path))
             )
         };
+
         let verb = if self.dry_run { "Would capture" } else { "Captured" };
         let znodes = counted(self.captured.len(), "znode");
         let files = counted(self.files.len(), "file");
@@ -153,18 +159,20 @@ impl CaptureReport {
             .filter(|it| it.secrets)
             .map(|it| secret_warning(&it.file));
         let ignored = self.files.iter().filter(|it| it.ignored);
-        let ignored = ignored.map(|it| {
+        let ignored = ignored.map(|edited| {
             format!(
                 "git ignores {}: add it with `git add --force`",
-                printable(&it.file)
+                printable(&edited.file)
             )
         });
-        let skipped = self.skipped.iter().map(|it| {
+
+        let skipped = self.skipped.iter().map(|znode| {
             let SkippedZnode {
                 path, drift, reason, ..
-            } = it;
+            } = znode;
             printable(&format!("{path} was {drift}, but cannot be captured: {reason}")).into_owned()
         });
+
         let owned = [
             (
                 &self.create_only,
@@ -178,6 +186,7 @@ impl CaptureReport {
         let owned = owned.into_iter().filter(|(paths, _)| !paths.is_empty());
         let owned = owned
             .map(|(paths, what)| printable(&format!("{what}: {}", listed(paths, NAMED_MAX))).into_owned());
+
         secrets
             .chain(ignored)
             .chain(skipped)

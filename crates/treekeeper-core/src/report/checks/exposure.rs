@@ -63,6 +63,7 @@ impl Exposure {
     ) -> Exposure {
         let anyone = |path: &ZnodePath| acls.get(path).map_or(0, Acl::anonymous_permissions);
         let nodes: Vec<(NodeId, ZnodePath)> = tree.walk_from(start).map(|id| (id, tree.path(id))).collect();
+
         // A znode can be deleted only after its children.
         let mut lasting = BTreeSet::new();
         for (_, path) in nodes.iter().rev() {
@@ -71,6 +72,7 @@ impl Exposure {
                 lasting.extend(path.parent().into_iter().chain([path.clone()]));
             }
         }
+
         let mut found = Exposure {
             znodes: nodes.len(),
             ..Exposure::default()
@@ -87,6 +89,7 @@ impl Exposure {
             {
                 found.secrets.push(path.as_str().to_owned());
             }
+
             let changes = [
                 (granted & WRITE != 0, Change::Write),
                 (!lasting.contains(path), Change::Delete),
@@ -98,6 +101,8 @@ impl Exposure {
                 .filter(|(may, _)| *may)
                 .map(|(_, change)| *change)
                 .collect();
+
+            // A znode that is as open as its parent is counted in the parent's row.
             let above = path.parent().and_then(|parent| groups.get(&parent).copied());
             if let Some(group) = above.filter(|group| found.open[*group].anyone_may == anyone_may) {
                 found.open[group].below += 1;

@@ -73,6 +73,7 @@ impl HardeningReport {
             (area, (hardening.acl(area), report))
         });
         let mut areas = BTreeMap::from(areas);
+
         let mut differing = Vec::new();
         for (path, area, live) in znodes {
             let Some((wanted, report)) = areas.get_mut(&area) else {
@@ -90,6 +91,7 @@ impl HardeningReport {
                 });
             }
         }
+
         let labels = |all: &[Identity]| all.iter().map(|it| printable(&it.label()).into_owned()).collect();
         HardeningReport {
             syncers: labels(&hardening.syncers),
@@ -129,6 +131,7 @@ impl HardeningReport {
             };
             text += &format!("{:9}{named}\n", format!("{role}:"));
         }
+
         let width = self.areas.iter().map(|it| it.name.len()).max().unwrap_or(0);
         text += &format!("\n{:width$}  SYNCERS  AGENTS  READERS  DIFFERING\n", "ZNODES");
         for AreaReport {
@@ -142,6 +145,7 @@ impl HardeningReport {
             let [agents, readers] = [agents, readers].map(|it| if it.is_empty() { "-" } else { it });
             text += &format!("{name:width$}  cdrwa    {agents:6}  {readers:7}  {differing} of {znodes}\n");
         }
+
         text + "\n" + &self.differences() + &self.summary() + "\n"
     }
 
@@ -165,13 +169,16 @@ impl HardeningReport {
                 entries.entry(entry).or_default().push(path);
             }
         }
+
         let lines = entries
             .iter()
             .map(|(entry, paths)| format!("{entry} on {}\n", listed(paths, 1)));
         let mut text: String = lines
             .chain(self.missing.iter().map(|path| format!("+ {path}\n")))
             .collect();
-        text.extend((!text.is_empty()).then_some('\n'));
+        if !text.is_empty() {
+            text.push('\n');
+        }
         text
     }
 
@@ -218,13 +225,15 @@ pub fn root_advice(root: Option<&Acl>, syncers: &[Identity], absent: &[&str]) ->
             "the ACL of / cannot be read, so it is unknown who can delete top-level znodes".to_owned(),
         ];
     };
+
     let needed = CREATE | DELETE | READ;
-    let lacks = |it: &&Identity| root.granted_to(std::slice::from_ref(it)) & needed != needed;
+    let lacks = |syncer: &&Identity| root.granted_to(std::slice::from_ref(syncer)) & needed != needed;
     let lacking: Vec<String> = syncers
         .iter()
         .filter(lacks)
         .map(|it| printable(&it.label()).into_owned())
         .collect();
+
     let open = (root.anonymous_permissions() & (DELETE | ADMIN) != 0).then(|| {
         "the ACL of / lets anyone delete a top-level znode without children, such as a lock or /hosts, and create it \
          again with another ACL; keep `d` and `a` there for the syncers and the applications that need them"
@@ -236,6 +245,7 @@ pub fn root_advice(root: Option<&Acl>, syncers: &[Identity], absent: &[&str]) ->
             listed(&lacking, NAMED_MAX)
         )
     });
+
     let can_create = open.is_none() && root.anonymous_permissions() & CREATE != 0 && !absent.is_empty();
     let squatted = can_create.then(|| {
         let absent = printable(&absent.join(" and ")).into_owned();

@@ -47,6 +47,7 @@ fn rule(entry: &Entry) -> Value {
     })
 }
 
+/// Returns the SARIF `result` object of a diagnostic, with its secrets masked.
 fn result(
     diagnostic: &Diagnostic,
     rules: &[&Entry],
@@ -57,6 +58,7 @@ fn result(
         Some(help) => format!("{}; help: {help}", diagnostic.said(secrets)),
         None => diagnostic.said(secrets).into_owned(),
     };
+
     let place = |label: &Label| physical(&uri_of(label), label, secrets);
     let mut value = json!({
         "ruleId": diagnostic.code.as_str(),
@@ -64,6 +66,7 @@ fn result(
         "message": { "text": escape(&message) },
         "locations": [{ "physicalLocation": place(&diagnostic.primary) }],
     });
+
     if let Some(index) = rules.iter().position(|entry| entry.code == diagnostic.code) {
         value["ruleIndex"] = json!(index);
     }

@@ -250,7 +250,7 @@ impl BlameReport {
 
 impl UndefinedZnode {
     fn text(&self) -> String {
-        let said = match self.why {
+        let explanation = match self.why {
             UndefinedWord::Ephemeral => format!(
                 "it is an ephemeral znode of session 0x{:x}, and disappears with that session",
                 self.session.unwrap_or(0)
@@ -272,7 +272,7 @@ impl UndefinedZnode {
             UndefinedWord::Unmanaged => "it is not managed, so treekeeper never writes it".to_owned(),
         };
         format!(
-            "No file in {:.12} defines {}: {said}.\n",
+            "No file in {:.12} defines {}: {explanation}.\n",
             self.commit,
             printable(&self.path)
         )
@@ -280,11 +280,13 @@ impl UndefinedZnode {
 }
 
 impl DefinedReport {
+    /// Returns the rows that trace a znode or a property to its file, its commit and its sync.
     fn text(&self) -> String {
         let mut out = printable(&self.path).into_owned();
         if let Some(text) = &self.property_text {
             out.push_str(&format!("  {text}"));
         }
+
         out.push_str(&format!("\nfile    {}\n", self.place.reported()));
         for other in &self.others {
             let word = match self.property_text {
@@ -293,6 +295,7 @@ impl DefinedReport {
             };
             out.push_str(&format!("{word:<6}  {}\n", other.reported()));
         }
+
         out.push_str(&format!(
             "commit  {}  {}  {}\n        {}\n",
             self.last_change.commit,
@@ -304,6 +307,7 @@ impl DefinedReport {
             Some(DeployedReport { commit, by, at }) => format!("synced  {commit} by {by} at {at}\n"),
             None => "synced  not yet\n".to_owned(),
         });
+
         if let Some(owner) = &self.owner {
             out.push_str(&format!("owner   an application: {}\n", owner.text));
         }
@@ -316,6 +320,7 @@ impl DefinedReport {
             LiveWord::Differs => "live    differs: `treekeeper diff` shows the drift, and how to repair it\n",
             LiveWord::Missing => "live    missing: `treekeeper diff` shows how to repair it\n",
         });
+
         for property in &self.properties {
             out.push_str(&format!("  {}  ({})\n", property.text, property.place.reported()));
         }

@@ -163,9 +163,11 @@ impl Compared {
         let revision = named
             .or_else(|| cluster.deployed())
             .ok_or(UnknownDrift::NothingDeployed)?;
-        let current = cluster
-            .current()
-            .filter(|_| cluster.deployed().as_ref() == Some(&revision));
+        let current = if cluster.deployed().as_ref() == Some(&revision) {
+            cluster.current()
+        } else {
+            None
+        };
         Ok(Compared {
             source: current.unwrap_or_else(|| revision.clone()),
             revision,

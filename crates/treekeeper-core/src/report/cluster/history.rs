@@ -158,6 +158,7 @@ impl HistoryReport {
         (!self.deployments.is_empty()).then(|| self.table(commits))
     }
 
+    /// Returns the table of deployments, followed by notes on failures and backups.
     fn table(&self, commits: &Commits) -> String {
         let rows: Vec<[String; 7]> = self
             .deployments
@@ -172,6 +173,7 @@ impl HistoryReport {
         let head = HEAD.map(str::to_owned);
         let rows = [&head].into_iter().chain(&rows);
         let mut text: String = rows.map(|row| line(row, &widths)).collect();
+
         for deployment in &self.deployments {
             match deployment {
                 Deployment::Unreadable { number, unreadable } => {
@@ -189,6 +191,7 @@ impl HistoryReport {
                 }
             }
         }
+
         text.extend(
             self.failures_unknown
                 .iter()
@@ -340,10 +343,12 @@ impl Deployment {
         }
     }
 
+    /// Returns the cells of the deployment's row; `None` if its entry cannot be read.
     fn cells(&self, commits: &Commits) -> Option<[String; 7]> {
         let Deployment::Known(known) = self else {
             return None;
         };
+
         let saved = match known.saved {
             0 => String::new(),
             saved => format!(", {saved} saved"),
@@ -352,6 +357,7 @@ impl Deployment {
             .get(&known.commit)
             .map(|commit| quoted_subject(&commit.subject));
         let plain = |text: &str| printable(text).into_owned();
+
         Some([
             known.number.to_string(),
             plain(&known.commit.chars().take(12).collect::<String>()),

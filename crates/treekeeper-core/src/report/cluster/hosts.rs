@@ -150,6 +150,7 @@ impl HostsReport {
         if self.hosts.is_empty() {
             return text;
         }
+
         let head = ["host", "role", "version", "state"].map(str::to_owned);
         let rows: Vec<[String; 4]> = [head]
             .into_iter()
@@ -164,6 +165,7 @@ impl HostsReport {
         let name = width(0);
         let role = width(1);
         let version = width(2);
+
         for row in &rows {
             let line = format!(
                 "{:name$}  {:role$}  {:version$}  {}",
@@ -171,6 +173,7 @@ impl HostsReport {
             );
             text.push_str(&format!("{}\n", line.trim_end()));
         }
+
         let failing = self
             .hosts
             .iter()
@@ -258,12 +261,14 @@ impl HostRow {
         })
     }
 
+    /// Returns the host's name, role, version and state for the table.
     fn cells(&self) -> [String; 4] {
         let or_none = |text: Option<String>| text.unwrap_or_else(|| "-".to_owned());
         let version = self
             .version
             .as_ref()
             .map(|version| version.chars().take(12).collect());
+
         let state = match (self.state, &self.drained) {
             (HostState::Missing, Some(drained)) => format!("drained {drained}"),
             (HostState::Missing, None) => self.absence.clone(),
@@ -279,6 +284,7 @@ impl HostRow {
                 text
             }
         };
+
         [
             self.name.clone(),
             or_none(self.role.clone()),
@@ -333,7 +339,11 @@ impl RolloutReport {
     /// Returns the progress of the rollout; `None` if all hosts deploy the version at once, if they already run it, or
     /// if that is unknown.
     pub fn of(cluster: &ClusterReading) -> Option<RolloutReport> {
-        let (rollout, canaries) = rollout::current(cluster).filter(|_| cluster.host_faults().is_empty())?;
+        let (rollout, canaries) = rollout::current(cluster)?;
+        if !cluster.host_faults().is_empty() {
+            return None;
+        }
+
         let has_it = |host: &Host| host.known_version().is_some_and(|version| rollout.is_of(version));
         let (pending, opens) = match rollout::awaited(rollout, &canaries) {
             RolloutCondition::Canaries(pending) => (pending, None),
@@ -342,6 +352,7 @@ impl RolloutReport {
         let pending: Vec<String> = pending.iter().map(|name| printable(name).into_owned()).collect();
         let lacks_it = |host: &&Host| !has_it(host) && !pending.contains(&host.name);
         let left = cluster.hosts.iter().filter(lacks_it).count();
+
         let is_there = |name: &String| cluster.hosts.iter().any(|host| host.name == *name);
         let is_over = if pending.is_empty() {
             left == 0 || rollout.canaries.is_empty()
@@ -351,6 +362,7 @@ impl RolloutReport {
         if is_over {
             return None;
         }
+
         let fails = |name: &&String| {
             let host = cluster.hosts.iter().find(|host| host.name == **name);
             host.is_some_and(|host| host.error.is_some())

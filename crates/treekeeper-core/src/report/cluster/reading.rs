@@ -301,16 +301,19 @@ impl ReadingReport {
         if let Some(state) = cluster.state.state() {
             lines.extend(state_lines(cluster, state, subjects));
         }
+
         if cluster.is_state_gone {
             lines.push("state     /treekeeper/state is missing; the next sync recreates it".to_owned());
         }
         let is_roots_gone = cluster.state.state().is_some() && !cluster.state.is_whole();
         for (is_gone, name) in [(is_roots_gone, "roots"), (cluster.is_history_gone, "history")] {
-            lines.extend(
-                is_gone
-                    .then(|| format!("{name:<10}/treekeeper/{name} is missing; the next sync recreates it")),
-            );
+            if is_gone {
+                lines.push(format!(
+                    "{name:<10}/treekeeper/{name} is missing; the next sync recreates it"
+                ));
+            }
         }
+
         if cluster.deployed().is_some() {
             let is_refused = self.stopped
                 || self.files.is_some()
@@ -321,6 +324,7 @@ impl ReadingReport {
             let repairable = if is_refused { None } else { cluster.current() };
             lines.push(format!("drift     {}", self.drift.reported(repairable.as_ref())));
         }
+
         lines.extend(branch);
         lines.extend(self.files.iter().map(|files| format!("files     {files}")));
         lines.extend(pauses.iter().map(|pause| HoldReport::of(pause).row()));
@@ -330,14 +334,18 @@ impl ReadingReport {
             None => "lock      free".to_owned(),
             Some(holder) => format!("lock      {}", holder.line()),
         });
+
         let rollout = self.rollout.iter();
         lines.extend(rollout.map(|rollout| format!("rollout   {}", rollout.text(now))));
         lines.extend(skipped_text(&self.skipped_canaries).map(|text| format!("rollout   {text}")));
         lines.extend(self.host_lines());
+
         let denied = self.denied.iter().take(ROWS_MAX).map(|path| plain(path));
         lines.extend(denied.map(|path| format!("denied    no permission to read {path}")));
         let more = self.denied.len().saturating_sub(ROWS_MAX);
-        lines.extend((more > 0).then(|| format!("denied    and {more} more; `--json` lists them")));
+        if more > 0 {
+            lines.push(format!("denied    and {more} more; `--json` lists them"));
+        }
         lines
     }
 
@@ -355,6 +363,7 @@ impl ReadingReport {
                 .chain(missing)
                 .collect();
         }
+
         let has_failed = |host: &Host| host.error.is_some() || host.repair_error.is_some();
         hosts.retain(|host| has_failed(host) || host.version.fault().is_some() || is_behind(host, cluster));
         let (failed, behind): (Vec<&Host>, Vec<&Host>) = hosts.iter().partition(|host| has_failed(host));
@@ -370,6 +379,7 @@ impl ReadingReport {
             self.missing.len(),
             unknown.unwrap_or_default()
         );
+
         let line = |host: &&Host| host_line(host, cluster);
         let troubled = failed
             .iter()
@@ -430,6 +440,7 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjec
             whose.unwrap_or_default()
         ));
     }
+
     let named = cluster.version().ok().and_then(|version| version.revision());
     let is_held = matches!(
         cluster.version(),
@@ -438,12 +449,15 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjec
     if named != state.commit && is_clean && !is_held {
         lines.push("          the version has since been changed manually".to_owned());
     }
-    if let Some(note) = state.stop.as_ref().filter(|_| cluster.stop_note().is_none()) {
+    if let Some(note) = &state.stop
+        && cluster.stop_note().is_none()
+    {
         lines.push(format!(
             "note      an earlier stop, {}; a version has been set since",
             note.reported()
         ));
     }
+
     if !is_clean {
         let to = state.applying_commit();
         lines.push(format!(
@@ -454,6 +468,7 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjec
         let at = plain(&state.at);
         lines.push(format!("          started by {by} at {at}"));
     }
+
     let seen = state.seen.as_ref();
     if let Some(seen) = seen.filter(|seen| Some(*seen) != state.commit.as_ref()) {
         lines.push(format!("seen      {seen:.12}, which has the same tree"));

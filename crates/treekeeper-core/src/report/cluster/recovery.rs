@@ -63,6 +63,7 @@ impl FailedDeployReport {
             },
             command: SyncCommand::forced(Command::Sync, None).to_string(),
         };
+
         let target = failed.last_good.as_ref().map(|commit| format!("{commit:.12}"));
         let rollback = NextStep {
             action: "rollback".to_owned(),
@@ -73,6 +74,7 @@ impl FailedDeployReport {
             ),
             command: SyncCommand::forced(Command::Rollback, target.or(Some("1".to_owned()))).to_string(),
         };
+
         FailedDeployReport {
             commit: failed.commit.to_string(),
             hosts: failed.hosts.clone(),
@@ -153,10 +155,10 @@ impl FailedDeployReport {
         } else {
             "sync"
         };
-        let (Some(first), Some(index)) = (
-            remaining.first(),
-            self.next_steps.iter().position(|step| step.action == action),
-        ) else {
+        let Some(first) = remaining.first() else {
+            return;
+        };
+        let Some(index) = self.next_steps.iter().position(|step| step.action == action) else {
             return;
         };
 
@@ -194,6 +196,7 @@ impl FailedDeployReport {
         let Some(step) = self.next_steps.iter_mut().find(is_its_sync) else {
             return;
         };
+
         match wait {
             // A forced sync of a failed cluster needs no turn.
             Wait::Turn { .. } => {}
@@ -243,6 +246,7 @@ impl HoldReport {
             )),
             _ => None,
         };
+
         let pin = cluster
             .pin()
             .map(|pin| HoldReport::new("pin", &pin.reported(), "unpin"));

@@ -58,9 +58,9 @@ pub fn remedies(receipt: &Receipt, command: Command) -> Vec<String> {
         }
     }
 
-    let asked = SyncCommand::of(receipt, command);
-    match asked.overriding(blockers) {
-        Some(forced) if forced.command == asked => {}
+    let requested = SyncCommand::of(receipt, command);
+    match requested.overriding(blockers) {
+        Some(forced) if forced.command == requested => {}
         Some(forced) if all.is_some() => {
             hints.push(format!("to {}, run `{}`", forced.consequences(), forced.command))
         }

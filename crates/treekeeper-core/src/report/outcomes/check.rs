@@ -61,20 +61,20 @@ pub fn accepted(found: &CheckOutcome) -> String {
     if found.transactions == 0 {
         return "Nothing to check on the server: a sync would write nothing.".to_owned();
     }
-    let asked = format!(
+    let summary = format!(
         "The server would accept it: {}, {}",
         counted(found.transactions, "transaction"),
         counted(found.operations, "operation")
     );
     match found.unasked {
-        0 => format!("{asked}."),
+        0 => format!("{summary}."),
         1 => format!(
-            "{asked}; for 1 more, which depends on an earlier transaction, only the ACLs were \
+            "{summary}; for 1 more, which depends on an earlier transaction, only the ACLs were \
              checked."
         ),
         more => {
             format!(
-                "{asked}; for {more} more, which depend on earlier transactions, only the ACLs \
+                "{summary}; for {more} more, which depend on earlier transactions, only the ACLs \
                  were checked."
             )
         }

@@ -78,11 +78,14 @@ impl Conclusion {
             }
             _ => lines.extend(summary::lines(receipt, verb)),
         }
+
+        // The result of a success is the last line before those of the reloads and commands.
         let done = lines.len() - summary::followed_up(receipt).len();
         let last = lines[..done]
             .last()
             .map_or("Nothing to do.", Line::text)
             .to_owned();
+
         lines.extend(follow_up::errors(receipt));
         let mut ended = Conclusion::new(Exit::of_receipt(receipt), lines);
         match &receipt.outcome {
@@ -93,6 +96,7 @@ impl Conclusion {
             _ if ended.exit == Exit::Done => ended.result = last,
             _ => {}
         }
+
         if command == Command::Rollback {
             ended.lines.extend(summary::pin(receipt));
         }

@@ -42,6 +42,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
         lines.extend(rollback.warnings.iter().cloned().map(Line::Warning));
         lines.extend(crate::report::cluster::backup::backup(rollback));
     }
+
     match (follow_up_failure(receipt), &receipt.follow_up.end) {
         (Some((_, code, why)), _) => lines.push(Line::Problem {
             word: Word::Error,
@@ -51,6 +52,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
         (None, FollowUpEnd::Refused(why) | FollowUpEnd::Owed(why)) => lines.push(Line::Warning(why.clone())),
         (None, FollowUpEnd::Done) => {}
     }
+
     let mut end = &receipt.follow_up.end;
     if let Some(rollback) = &receipt.follow_up.rollback {
         end = &rollback.follow_up.end;
@@ -58,6 +60,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
             lines.push(Line::Warning(format!("after the rollback, {why}")));
         }
     }
+
     lines.extend(match (end, &receipt.outcome) {
         (FollowUpEnd::Owed(_), _) => Some(Line::Hint(OWED_HINT.to_owned())),
         (FollowUpEnd::Refused(_), _) if receipt.is_rollback => Some(Line::Hint(

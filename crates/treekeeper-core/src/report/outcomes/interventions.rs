@@ -164,7 +164,9 @@ fn stopped(
     // If no state stores the previous version, the operator needs it in order to resume.
     let version = unkept.map(|version| format!(" {version}")).unwrap_or_default();
     let mut lines = vec![Line::Text(done.to_owned())];
-    lines.extend((!is_reason_kept).then_some(Line::Warning(warning)));
+    if !is_reason_kept {
+        lines.push(Line::Warning(warning));
+    }
     lines.push(Line::Hint(format!("`treekeeper resume{version}` lifts the stop")));
     lines
 }
@@ -196,13 +198,13 @@ fn after_unpin(cluster: &ClusterReading) -> String {
         return "The cluster is still stopped; after `treekeeper resume`, syncs follow the branch again."
             .to_owned();
     }
-    match cluster.state.state().filter(|_| cluster.state.is_applying()) {
-        Some(state) => format!(
+    match cluster.state.state() {
+        Some(state) if cluster.state.is_applying() => format!(
             "The rollback to {:.12} is incomplete: the next sync continues from there to the \
              newest commit.",
             state.applying_commit()
         ),
-        None => "Syncs follow the branch again; `treekeeper plan` shows what the next one does.".to_owned(),
+        _ => "Syncs follow the branch again; `treekeeper plan` shows what the next one does.".to_owned(),
     }
 }
 
@@ -239,6 +241,7 @@ fn steps(cluster: &ClusterReading) -> Vec<String> {
     lines
 }
 
+/// Returns the lines that say which hosts must still deploy the cluster's version.
 fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
     let expected = match cluster.version() {
         Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused) => return Vec::new(),
@@ -247,6 +250,7 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
     if let Some(why) = cluster.host_fault_summary() {
         return vec![format!("It is unknown which hosts must still deploy it: {why}.")];
     }
+
     let is_behind = |host: &&Host| !host.runs(&expected);
     let behind: Vec<&Host> = cluster.hosts.iter().filter(is_behind).collect();
     let count = counted(cluster.hosts.len(), "host");

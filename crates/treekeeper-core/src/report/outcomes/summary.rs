@@ -20,9 +20,13 @@ pub const CHANGES_SHOWN_MAX: usize = 10;
 
 /// Returns the znodes that were changed, at most `shown_max` of them, and how many more there are.
 pub fn changes(receipt: &Receipt, shown_max: usize) -> Vec<Line> {
-    let (Outcome::Applied, Some(plan), 1..) = (&receipt.outcome, &receipt.plan, shown_max) else {
+    if !matches!(receipt.outcome, Outcome::Applied) || shown_max == 0 {
+        return Vec::new();
+    }
+    let Some(plan) = &receipt.plan else {
         return Vec::new();
     };
+
     let line = |(_, change): (usize, &Change)| {
         let sign = match change {
             Change::Create { .. } => '+',
@@ -56,6 +60,7 @@ pub fn followed_up(receipt: &Receipt) -> Vec<Line> {
     lines
 }
 
+/// Returns the warnings and notes about an operation's writes, followed by their summary.
 fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
     let mut lines = Vec::new();
     if receipt.altered_by_hand && !matches!(receipt.outcome, Outcome::InSync) {
@@ -68,12 +73,17 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
             .or_else(|| not_compared(receipt))
             .map(Line::Text),
     );
-    let (Outcome::Applied, Some(plan)) = (&receipt.outcome, &receipt.plan) else {
+
+    if !matches!(receipt.outcome, Outcome::Applied) {
+        return lines;
+    }
+    let Some(plan) = &receipt.plan else {
         return lines;
     };
     if receipt.stays_at.is_some() && plan.is_empty() {
         return lines;
     }
+
     let spared = spared_texts(&plan.spared).into_iter();
     let noted = spared
         .chain(receipt.notes.iter().cloned())
@@ -90,6 +100,7 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
             "note: the rules are not enforced for {acls}; `treekeeper diff` shows the differences"
         )));
     }
+
     lines.extend(orphans(&plan.orphans));
     lines.push(Line::Text(applied(receipt, plan, verb)));
     lines
@@ -108,20 +119,21 @@ fn orphans(orphans: &[Orphan]) -> Vec<Line> {
             "note: {path} is no longer in the files, but is kept: {reason}"
         ))
     });
-    let unasked: Vec<String> = orphans
+
+    let prunable: Vec<String> = orphans
         .iter()
         .filter(|it| it.stays == OrphanReason::NotRequested)
         .map(path)
         .collect();
-    let (verb, them) = match unasked.len() {
+    let (verb, them) = match prunable.len() {
         1 => ("is no longer in the files, but is kept", "it"),
         _ => ("are no longer in the files, but are kept", "them"),
     };
-    let asked = (!unasked.is_empty()).then(|| {
-        let named = listed(&unasked, ORPHANS_NAMED_MAX);
+    let prune_note = (!prunable.is_empty()).then(|| {
+        let named = listed(&prunable, ORPHANS_NAMED_MAX);
         format!("note: {named} {verb}; `treekeeper plan --prune-roots` shows how to delete {them}")
     });
-    reasons.chain(asked).map(Line::Text).collect()
+    reasons.chain(prune_note).map(Line::Text).collect()
 }
 
 /// Returns who can read the new znodes that are not open to everybody.
@@ -142,9 +154,13 @@ pub fn restricted(receipt: &Receipt) -> Vec<String> {
 
 /// Returns the lines about the pin of a rollback that succeeded.
 pub fn pin(receipt: &Receipt) -> Vec<Line> {
-    let (Outcome::Applied | Outcome::InSync, Some(revision)) = (&receipt.outcome, &receipt.revision) else {
+    if !matches!(receipt.outcome, Outcome::Applied | Outcome::InSync) {
+        return Vec::new();
+    }
+    let Some(revision) = &receipt.revision else {
         return Vec::new();
     };
+
     vec![
         Line::Text(format!(
             "The cluster is pinned at {revision:.12}, which blocks a plain sync."
@@ -155,11 +171,12 @@ pub fn pin(receipt: &Receipt) -> Vec<Line> {
 
 /// Returns the notes of an operation.
 pub fn notes(receipt: &Receipt) -> Vec<Line> {
-    receipt
-        .notes
+    let mut notes = receipt.notes.clone();
+    if matches!(receipt.outcome, Outcome::Applied) {
+        notes.extend(follow_up::manual_reloads(receipt));
+    }
+    notes
         .iter()
-        .cloned()
-        .chain(follow_up::manual_reloads(receipt).filter(|_| matches!(receipt.outcome, Outcome::Applied)))
         .map(|note| Line::Text(format!("note: {note}")))
         .collect()
 }
@@ -226,6 +243,7 @@ pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
         1 => " in 1 transaction".to_owned(),
         several => format!(" in {several} transactions"),
     };
+
     let branch = receipt
         .branch
         .as_ref()
@@ -236,6 +254,7 @@ pub fn applied(receipt: &Receipt, plan: &Plan, verb: &str) -> String {
         (Some(one), None) | (None, Some(one)) => format!(" ({one})"),
         (None, None) => String::new(),
     };
+
     format!(
         "{verb}{revision}: {create} created, {set} changed, {delete} deleted{acls}{transactions}{origin}."
     )

@@ -59,7 +59,9 @@ impl Invocation {
 
     /// Adds an option without a value, if it is set.
     pub fn add_switch(&mut self, scope: Scope, flag: &'static str, is_set: bool) {
-        self.options.extend(is_set.then_some((scope, flag, None)));
+        if is_set {
+            self.options.push((scope, flag, None));
+        }
     }
 
     /// Sets the file of a saved plan, which replaces `FILE` in commands.
@@ -73,6 +75,7 @@ impl Invocation {
         let ["treekeeper", name, arguments @ ..] = &words[..] else {
             return line.to_owned();
         };
+
         let is_in = |names: &str| names.split(' ').any(|it| it == *name);
         let takes = |scope: Scope| match scope {
             Scope::Server => is_in(REMOTE) && !arguments.iter().any(|it| LOCAL_OPTIONS.contains(it)),
@@ -87,6 +90,7 @@ impl Invocation {
             Scope::Repository => is_in(READS_GIT),
             Scope::Command(own) => own == *name,
         };
+
         let word = |value: &str| shell_word(&printable(value));
         let mut line = match &self.plan_file {
             Some(file) if is_in("apply plan") => line.replacen(" FILE", &format!(" {}", word(file)), 1),
@@ -94,13 +98,10 @@ impl Invocation {
         };
         for (scope, flag, value) in &self.options {
             if takes(*scope) && !arguments.contains(flag) {
-                line += &format!(
-                    " {flag}{}",
-                    value
-                        .iter()
-                        .map(|it| format!(" {}", word(it)))
-                        .collect::<String>()
-                );
+                line += &format!(" {flag}");
+                if let Some(value) = value {
+                    line += &format!(" {}", word(value));
+                }
             }
         }
         line

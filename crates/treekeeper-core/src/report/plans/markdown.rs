@@ -121,10 +121,12 @@ fn about(receipt: &Receipt, view: &PlanView<'_>, out: &mut String) {
         }
         (None, None) => return,
     };
+
     let against = view
         .snapshot
         .map_or_else(|| "the live tree".to_owned(), SnapshotReport::reported);
     out.push_str(&format!("\n{subject}, against {against}.\n"));
+
     let Some(server_check) = &receipt.server_check else {
         return;
     };
@@ -199,6 +201,7 @@ fn left_out(all: usize, shown: usize, noun: &str, out: &mut String) {
     }
 }
 
+/// Writes the full plan as a collapsed section, unless it adds nothing to the summary.
 fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String) {
     let is_reported_already = !plan.has_differences()
         && plan.uncompared.is_empty()
@@ -207,6 +210,7 @@ fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String
     if is_reported_already {
         return;
     }
+
     let options = DisplayOptions {
         secrets: view.secrets,
         is_drift: view.is_drift,
@@ -217,6 +221,7 @@ fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String
         value_width: view.value_width,
         ..DisplayOptions::default()
     };
+
     let mut fence = BoundedText {
         is_full: view.value_width.is_none(),
         ..BoundedText::default()
@@ -225,6 +230,7 @@ fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String
     let _ = write_plan(&mut fence, plan, &receipt.batches, &options);
     // The comment begins with the summary.
     fence.unwrite(&summary(plan, &receipt.batches));
+
     out.push_str("\n<details>\n<summary>The full plan</summary>\n\n");
     fence.marked = true;
     fence.end("diff", "`treekeeper plan`", out);

@@ -207,7 +207,7 @@ impl MaskedPlan {
     pub fn write_text(&self, out: &mut impl Write, style: Style, full: bool) -> fmt::Result {
         let view = self.view(None);
         let view = PlanView {
-            value_width: view.value_width.filter(|_| !full),
+            value_width: if full { None } else { view.value_width },
             ..view
         };
         match self.kind {
@@ -271,7 +271,11 @@ impl MaskedPlan {
         let view = self.view(None);
         DisplayOptions {
             secrets: view.secrets,
-            origins: self.receipt.origins.as_ref().filter(|_| !view.is_drift),
+            origins: if view.is_drift {
+                None
+            } else {
+                self.receipt.origins.as_ref()
+            },
             is_drift: view.is_drift,
             last_writes: view.last_writes(&self.receipt),
             is_done: self.kind == PlanKind::Done,

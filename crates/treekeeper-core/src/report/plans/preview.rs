@@ -55,7 +55,9 @@ impl MaskedPlan {
         match self.kind {
             PlanKind::Run(_) => {
                 lines = ending::lines(receipt, command);
-                lines.extend(summary::lines(receipt, "").into_iter().filter(|_| !quiet));
+                if !quiet {
+                    lines.extend(summary::lines(receipt, ""));
+                }
             }
             PlanKind::Done => return receipt.warnings.iter().cloned().map(Line::Warning).collect(),
             _ if !self.is_made() => return ending::lines(receipt, command),
@@ -71,14 +73,23 @@ impl MaskedPlan {
                         .map(Line::Warning),
                 );
                 lines.extend(summary::notes(receipt));
-                lines.extend(ending::backup(receipt).filter(|_| !quiet));
-                let notes = summary::restricted(receipt).into_iter().filter(|_| is_text);
-                lines.extend(notes.chain(summary::same_tree(receipt)).map(Line::Text));
-                lines.extend(summary::needs_repair(receipt).filter(|_| !quiet));
-                let altered = "the version has been changed manually since the last sync";
-                lines.extend(receipt.altered_by_hand.then(|| Line::Warning(altered.to_owned())));
+                if !quiet {
+                    lines.extend(ending::backup(receipt));
+                }
+                if is_text {
+                    lines.extend(summary::restricted(receipt).into_iter().map(Line::Text));
+                }
+                lines.extend(summary::same_tree(receipt).map(Line::Text));
+                if !quiet {
+                    lines.extend(summary::needs_repair(receipt));
+                }
+                if receipt.altered_by_hand {
+                    let altered = "the version has been changed manually since the last sync";
+                    lines.push(Line::Warning(altered.to_owned()));
+                }
             }
         }
+
         let refusal = receipt
             .server_check
             .iter()

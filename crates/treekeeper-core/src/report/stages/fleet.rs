@@ -81,6 +81,7 @@ impl FleetReport {
             }
             Some(cell)
         };
+
         let stage = |view: StageView| {
             let clusters = sorted(
                 facts
@@ -97,6 +98,8 @@ impl FleetReport {
             }
         };
         let mut stages: Vec<StageReport> = facts.views(now).into_iter().map(stage).collect();
+
+        // A fleet without stages is shown as one unnamed stage.
         if stages.is_empty() {
             let clusters = sorted(facts.members.iter().filter_map(|member| cell(member, None)));
             let sentence = waiting_for(&clusters)
@@ -110,6 +113,7 @@ impl FleetReport {
                 clusters,
             });
         }
+
         FleetReport {
             stages,
             problems: Vec::new(),
@@ -193,6 +197,7 @@ impl FleetReport {
             .map(|cluster| cluster.name.len())
             .max()
             .unwrap_or_default();
+
         let mut lines = Vec::new();
         for stage in &self.stages {
             lines.push(
@@ -219,12 +224,13 @@ impl FleetReport {
                 lines.push(format!(
                     "  {name:width$}  {state:11}  {commit:12.12}  {sync:11}  {health}"
                 ));
-                lines.extend(
-                    (!detail.is_empty() && !stage.sentence.contains(detail)).then(|| format!("    {detail}")),
-                );
+                if !detail.is_empty() && !stage.sentence.contains(detail) {
+                    lines.push(format!("    {detail}"));
+                }
             }
             lines.push(String::new());
         }
+
         let known = self.commits().into_iter().filter(|id| self.subjects.has(id));
         lines.extend(known.map(|id| self.subjects.name(&id)));
         lines.pop_if(|line| line.is_empty());
@@ -242,7 +248,8 @@ impl ClusterReport {
         let sync = status.sync.clone();
         let health = status.health.clone();
         let (of_sync, of_health) = ClusterCondition::of(status);
-        let of_standing = member
+
+        let of_blocker = member
             .health
             .trouble
             .clone()
@@ -260,14 +267,18 @@ impl ClusterReport {
                 | ClusterBlocker::Unknown
                 | ClusterBlocker::Converging => None,
             });
+
         let target = view.and_then(|view| view.decision.targets.get(&member.name).cloned());
-        let rejection_warning = view
-            .zip(member.current().filter(|it| {
-                !member
-                    .verdict(it)
-                    .is_some_and(|it| it.state == VerdictState::Failed)
-            }))
-            .and_then(|(view, commit)| view.rejection_warning(commit));
+        let rejection_warning = if let Some(view) = view
+            && let Some(commit) = member.current()
+            && !member
+                .verdict(commit)
+                .is_some_and(|verdict| verdict.state == VerdictState::Failed)
+        {
+            view.rejection_warning(commit)
+        } else {
+            None
+        };
         let next = target.map(|SyncTarget { commit, wait }| match wait {
             Some(wait) => (Is::Waiting, format!("{commit:.12} is next, but {wait}")),
             None => (Is::Pending, format!("{commit:.12} is not deployed yet")),
@@ -280,15 +291,17 @@ impl ClusterReport {
             Unavailable::Unreachable(why) => (Is::Unreachable, why),
             Unavailable::Unreadable(why) => (Is::Unknown, why),
         });
+
         // Without its ledger, only the status knows a cluster's commit.
         let commit = match (&member.unavailable, &status.reading) {
             (Some(Unavailable::Unreadable(_)), Some(reading)) => reading.reading().current(),
             _ => member.current().cloned(),
         };
+
         let all = [
             ungated(member).map(|why| (Is::Ungated, why)),
             unavailable,
-            of_standing,
+            of_blocker,
             rejection_warning.map(|why| (Is::Suspect, why)),
             next,
             drift.map(|drift| (Is::Drifted, drift)),
@@ -363,10 +376,12 @@ fn waiting_for<'a>(clusters: impl IntoIterator<Item = &'a ClusterReport>) -> Opt
     Some(format!("{}{others}: {}", first.name, first.detail))
 }
 
+/// Returns the sentence that says what a stage is waiting for, without a full stop.
 fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[ClusterReport]) -> String {
     let Some(tip) = facts.branch.tip() else {
         return "Waiting for the first fetch".to_owned();
     };
+
     let is_open = |cluster: &&ClusterReport| {
         let member = facts.member(&cluster.name).zip(decision.commit.as_ref());
         let is_unapproved = |target: &SyncTarget| matches!(target.wait, Some(Wait::Approval { .. }));
@@ -388,6 +403,7 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
             ClusterCondition::Unreachable | ClusterCondition::Ungated
         )
     };
+
     let stopped: Vec<&str> = clusters
         .iter()
         .filter(|cluster| cluster.state == ClusterCondition::Stopped)

@@ -88,6 +88,7 @@ impl FleetActionReport {
             .as_ref()
             .map_or("--all".to_owned(), |it| format!("--stage {}", printable(it)));
         let is = |kind: ActionKind| action == kind.name();
+
         if !failed.is_empty() {
             let names = listed(&failed, NAMED_MAX);
             let all = counted(self.clusters.len(), "cluster");
@@ -100,6 +101,7 @@ impl FleetActionReport {
                     failed.len()
                 ),
             });
+
             let may_have_run = self
                 .clusters
                 .iter()
@@ -120,6 +122,7 @@ impl FleetActionReport {
                 )),
             });
         }
+
         lines.extend(self.shared_lines());
         let is_done = self
             .clusters
@@ -150,6 +153,7 @@ impl FleetActionReport {
                 }
             }
         }
+
         let named = |(line, names): (Line, Vec<&str>)| {
             let text = Invocation::of_cluster(names[0]).text(line.text());
             let others = if names.len() > 1 && text != line.text() {

@@ -136,6 +136,7 @@ impl FleetPlan {
 }
 
 impl PlanGroup {
+    /// Returns a group of one cluster, with its plan or the reason why it has none.
     fn of(name: &str, planned: Result<&MaskedPlan, Failure>) -> PlanGroup {
         let clusters = vec![name.to_owned()];
         let mut text = String::new();
@@ -153,6 +154,7 @@ impl PlanGroup {
                 };
             }
         };
+
         let ending = plan.ending();
         let is_planned = plan.summary().is_some() && plan.failure().is_none();
         if is_planned {
@@ -163,6 +165,7 @@ impl PlanGroup {
             text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));
             text += &format!("\n...\n{}\n", plan.summary().unwrap_or_default());
         }
+
         PlanGroup {
             clusters,
             commit: ending.commit,

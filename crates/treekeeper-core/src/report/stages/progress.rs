@@ -109,17 +109,19 @@ impl CommitProgress {
                 );
             }
         }
+
         let width = rows.iter().map(|row| row.0.len()).max().unwrap_or_default();
         let rows = rows
             .iter()
             .map(|(name, state, detail)| format!("{name:width$}  {:11}  {detail}", state.into_str()));
         let approvals = self.stages.iter().filter(|it| it.needs_approval);
-        let approvals = approvals.map(|it| {
+        let approvals = approvals.map(|stage| {
             format!(
                 "`treekeeper approve {} {:.12}` approves it.",
-                it.name, self.commit
+                stage.name, self.commit
             )
         });
+
         let lines = [format!("commit {}", self.commit)]
             .into_iter()
             .chain(rows)
@@ -147,9 +149,13 @@ impl CommitProgress {
     pub fn conclusion(&self, stage: &str, timeout: Option<&str>) -> Option<Conclusion> {
         let place = self.stages.iter().position(|it| it.name == stage)?;
         let own = &self.stages[place];
-        let is_holding =
-            |it: &&StageProgress| own.state == CommitState::Waiting && it.state == CommitState::Stopped;
+
+        // A stop in an earlier stage ends the wait too, since the commit cannot get past it.
+        let is_holding = |earlier: &&StageProgress| {
+            own.state == CommitState::Waiting && earlier.state == CommitState::Stopped
+        };
         let cause = self.stages[..place].iter().find(is_holding).unwrap_or(own);
+
         let (exit, code) = match cause.state {
             CommitState::Passed => {
                 return Some(Conclusion::done(format!(
@@ -165,6 +171,7 @@ impl CommitProgress {
             CommitState::Converging => timeout.and(Some((Exit::NotConverged, Code::NOT_CONVERGED)))?,
             _ => timeout.and(Some((Exit::Unknown, Code::OUTCOME_UNKNOWN)))?,
         };
+
         let timeout = timeout.map(|it| format!("{it}: ")).unwrap_or_default();
         let text = format!(
             "{timeout}{:.12} has not passed stage {stage}: {}",
@@ -205,13 +212,14 @@ impl StageProgress {
             }
         };
         let clusters: Vec<ClusterProgress> = facts.members_of(view.index).map(&mut cluster).collect();
+
         let (state, detail) = match view.rejection(commit) {
             Some(rejection) => {
                 let verdict = facts.member(&rejection.cluster).and_then(|it| it.verdict(commit));
-                let reason = verdict
-                    .and_then(|it| it.reason.as_ref())
-                    .filter(|_| rejection.cause == Cause::Failed);
-                let reason = reason.map(|it| format!(": {it}")).unwrap_or_default();
+                let reason = match verdict.and_then(|it| it.reason.as_ref()) {
+                    Some(reason) if rejection.cause == Cause::Failed => format!(": {reason}"),
+                    _ => String::new(),
+                };
                 let state = if rejection.is_failure() {
                     CommitState::Failed
                 } else {
@@ -221,6 +229,7 @@ impl StageProgress {
             }
             None => summary(facts, &clusters, commit),
         };
+
         StageProgress {
             name: facts.stages[view.index].name.clone(),
             state,
@@ -233,10 +242,11 @@ impl StageProgress {
 
 /// Returns the state of the cluster that is furthest behind, with its name if the others are elsewhere.
 fn summary(facts: &Facts, clusters: &[ClusterProgress], commit: &Revision) -> (CommitState, String) {
-    let healthy_ms = |it: &ClusterProgress| Some(facts.member(&it.name)?.verdict(commit)?.healthy_ms);
-    let rank = |it: &&ClusterProgress| match it.state {
+    let healthy_ms =
+        |cluster: &ClusterProgress| Some(facts.member(&cluster.name)?.verdict(commit)?.healthy_ms);
+    let rank = |cluster: &&ClusterProgress| match cluster.state {
         CommitState::Unknown => (CommitState::Unreachable, None),
-        CommitState::Soaking => (it.state, healthy_ms(it)),
+        CommitState::Soaking => (cluster.state, healthy_ms(cluster)),
         state => (state, None),
     };
     let Some(last) = clusters.iter().min_by_key(rank) else {
@@ -245,6 +255,7 @@ fn summary(facts: &Facts, clusters: &[ClusterProgress], commit: &Revision) -> (C
     if clusters.iter().all(|it| it.state == last.state) {
         return (last.state, last.detail.clone());
     }
+
     let passed = match clusters
         .iter()
         .filter(|it| it.state == CommitState::Passed)
@@ -295,6 +306,7 @@ fn of_lag(blocker: Option<&(ClusterBlocker, String)>) -> Option<(CommitState, St
     }
 }
 
+/// Returns the state of a commit in a cluster that has no verdict on it, with the reason.
 fn without_verdict(
     facts: &Facts,
     member: &Member,
@@ -310,6 +322,7 @@ fn without_verdict(
             format!("the newer commit {by:.12} has taken its place"),
         )
     };
+
     // Without its verdicts, the cluster may as well have passed the commit.
     let is_unknown = match wait {
         Some(Wait::Rejected(_) | Wait::Stopped { .. }) => false,
@@ -319,6 +332,7 @@ fn without_verdict(
     if is_unknown && let Some(cause) = &member.unavailable {
         return of_unavailable(cause);
     }
+
     match (wait, member.current().filter(is_newer)) {
         (Some(wait @ Wait::Rejected(_)), _) => return (CommitState::Blocked, wait.to_string()),
         (_, Some(newer)) => return superseded(newer),
@@ -334,6 +348,7 @@ fn without_verdict(
         (Some(wait), _) if !wait.is_of_stage() => return (CommitState::Waiting, wait.to_string()),
         _ => {}
     }
+
     match (&member.unavailable, &member.health.trouble, wait) {
         (_, Some((ClusterBlocker::Stopped, why)), _) if member.unavailable.is_none() => {
             (CommitState::Stopped, why.clone())

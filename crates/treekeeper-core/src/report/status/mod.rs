@@ -246,6 +246,7 @@ fn problems(known: &Observations) -> Vec<String> {
         .heal_failure
         .as_ref()
         .map(|why| format!("self-healing failed: {why}"));
+
     let compared = known
         .cluster
         .as_ref()
@@ -255,9 +256,10 @@ fn problems(known: &Observations) -> Vec<String> {
             }
             _ => None,
         });
-    let steps = known.cluster.iter().flat_map(|(it, _)| {
-        let is_running = it.after_sync.owed.is_some() && !it.after_sync.is_delayed;
-        it.after_sync.sentences().skip(usize::from(is_running))
+
+    let steps = known.cluster.iter().flat_map(|(reading, _)| {
+        let is_running = reading.after_sync.owed.is_some() && !reading.after_sync.is_delayed;
+        reading.after_sync.sentences().skip(usize::from(is_running))
     });
     let ledger = known.observation().and_then(|it| it.records.ledger.fault());
     let rejection_warning = known.reading().and_then(|it| it.ledger()?.rejection_warning());
@@ -265,6 +267,7 @@ fn problems(known: &Observations) -> Vec<String> {
         .leader_git_failure
         .as_ref()
         .map(|(since, why)| format!("the leader's git fetch has been failing since {since}: {why}"));
+
     [
         known.rewind.as_ref().map(ToString::to_string),
         git,

@@ -235,9 +235,13 @@ impl Observations {
     /// Returns whether a sync would deploy another commit. A commit with the same tree as the deployed commit counts as
     /// deployed.
     pub fn is_behind(&self) -> bool {
-        let (Some(newest), Some(reading)) = (&self.newest, self.reading()) else {
+        let Some(newest) = &self.newest else {
             return false;
         };
+        let Some(reading) = self.reading() else {
+            return false;
+        };
+
         let current = reading.reading().current();
         newest.stays_at.as_ref().or(Some(&newest.commit)) != reading.commit.as_ref()
             && current.is_none_or(|current| current.as_str() != newest.commit)

@@ -161,7 +161,12 @@ pub enum Condition {
 
 /// Returns the sync status, the health, and the condition that summarizes both.
 pub(super) fn judge(known: &Observations) -> (SyncStatus, Health, Condition) {
-    let Some(reading) = known.reading().filter(|_| known.outage.is_none()) else {
+    let reading = if known.outage.is_none() {
+        known.reading()
+    } else {
+        None
+    };
+    let Some(reading) = reading else {
         let (sync, health, condition) = match known.outage {
             Some(_) => (
                 SyncReason::Unreachable,
@@ -184,6 +189,7 @@ pub(super) fn judge(known: &Observations) -> (SyncStatus, Health, Condition) {
             condition,
         );
     };
+
     let sync = SyncStatus::of(commit_fault(known, reading).or_else(|| tree_fault(known, reading)));
     let mut health = Health::of(health_fault(known, reading));
     if health.reason.is_none() {
@@ -193,6 +199,7 @@ pub(super) fn judge(known: &Observations) -> (SyncStatus, Health, Condition) {
             .map(Verdict::sentence)
             .unwrap_or_default();
     }
+
     let is_converging = reading.hosts.iter().any(|host| host.behind)
         || has_vanished(&reading.missing, reading.version.as_ref())
         || reading.after_sync.owed.is_some();
@@ -229,6 +236,7 @@ fn commit_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncRe
         .map_or("the newest commit".to_owned(), |newest| {
             short_version(&newest.commit)
         });
+
     let poll = known.obstacle();
     let is_behind = known.is_behind();
     let has = |code: Code| poll.is_some_and(|poll| poll.codes.contains(&code));
@@ -238,6 +246,7 @@ fn commit_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncRe
         OutcomeWord::Planned => is_behind,
         _ => poll.needs_another_commit,
     });
+
     Some(match why {
         _ if reading.is_broken() => (
             SyncReason::Incomparable,
@@ -320,6 +329,7 @@ fn tree_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncReas
     })
 }
 
+/// Returns the most serious reason why the cluster is not healthy.
 fn health_fault(known: &Observations, reading: &ReadingReport) -> Option<(HealthReason, String)> {
     let steps = &reading.after_sync;
     let verdict = reading.verdict.as_ref();
@@ -332,9 +342,21 @@ fn health_fault(known: &Observations, reading: &ReadingReport) -> Option<(Health
         .failed_deploy
         .as_ref()
         .map(|failed| format!("the hosts were to deploy {}", failed.sentence()));
+
     // A force push can remove the failed commit, after which the cluster has everything that it should.
     let is_at_tip = known.newest.is_some() && !known.is_behind() && known.held_back.is_empty();
     let late = reading.hosts.iter().filter(|host| host.behind).count();
+    let delayed = if steps.is_delayed {
+        steps.owed.clone()
+    } else {
+        None
+    };
+    let overdue = if verdict.is_some_and(|it| it.overdue) {
+        in_state(VerdictState::Watching)
+    } else {
+        None
+    };
+
     let when = |holds: bool, text: &str| holds.then(|| text.to_owned());
     let faults = [
         (HealthReason::Failed, failure.or(on_hosts)),
@@ -346,16 +368,14 @@ fn health_fault(known: &Observations, reading: &ReadingReport) -> Option<(Health
             HealthReason::NoVerdict,
             when(reading.is_broken(), "the cluster's state cannot be read"),
         ),
-        (
-            HealthReason::NoVerdict,
-            known
-                .unread()
-                .or(steps.owed.clone().filter(|_| steps.is_delayed))
-                .or(in_state(VerdictState::Watching).filter(|_| verdict.is_some_and(|it| it.overdue))),
-        ),
+        (HealthReason::NoVerdict, known.unread().or(delayed).or(overdue)),
         (
             HealthReason::RolledBack,
-            in_state(VerdictState::Failed).filter(|_| !is_at_tip),
+            if is_at_tip {
+                None
+            } else {
+                in_state(VerdictState::Failed)
+            },
         ),
         (
             HealthReason::Converging,

@@ -26,11 +26,16 @@ pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus
     if let Some(sentence) = of_deployment(cluster, state) {
         return sentence;
     }
+
     let own = &cluster.status;
     let message = &sync.message;
-    if let (Condition::Unknown, false, Some(why)) = (state, cluster.is_broken(), known.unread()) {
+    if state == Condition::Unknown
+        && !cluster.is_broken()
+        && let Some(why) = known.unread()
+    {
         return format!("The health is unknown: {why}.");
     }
+
     match (state, known.obstacle().and_then(|poll| poll.reasons.first())) {
         (Condition::Observing, _) if known.newest.is_some() => {
             format!("{own} The tree is being compared with the deployed commit.")
@@ -52,10 +57,9 @@ pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus
         {
             format!("Drift is {}.", cluster.drift.counted())
         }
-        (Condition::Paused, _) => known
-            .sync_pause()
-            .filter(|_| !cluster.paused)
-            .map_or(own.clone(), |it| it.reported()),
+        (Condition::Paused, _) if !cluster.paused => {
+            known.sync_pause().map_or(own.clone(), |pause| pause.reported())
+        }
         (Condition::Standby, _) => {
             let leader = known.leader.as_deref().unwrap_or("another replica");
             format!("{own} This replica is on standby; the leader is {leader}.")
@@ -68,9 +72,10 @@ pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus
 pub fn capitalized(text: &str) -> String {
     let word = text.split(' ').next().unwrap_or_default();
     let is_word = word.bytes().all(|byte| byte.is_ascii_lowercase()) && word.len() != 12;
-    word.get(..1)
-        .filter(|_| is_word)
-        .map_or(text.to_owned(), |initial| initial.to_uppercase() + &text[1..])
+    match word.get(..1) {
+        Some(initial) if is_word => initial.to_uppercase() + &text[1..],
+        _ => text.to_owned(),
+    }
 }
 
 /// Returns the sentence of a state that is due to a failed deployment, or to the steps after a write.

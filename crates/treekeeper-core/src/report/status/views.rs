@@ -138,9 +138,13 @@ impl ClusterStatus {
 
     /// Returns the line and the level of `monitor --cluster`. Only the health can raise the level.
     pub fn finding(&self, now: Timestamp) -> Finding {
-        let Some(reading) = self.reading.as_ref().filter(|_| self.unreachable().is_none()) else {
+        if self.unreachable().is_some() {
+            return Finding::unknown(&self.health.message);
+        }
+        let Some(reading) = &self.reading else {
             return Finding::unknown(&self.health.message);
         };
+
         let found = monitor::cluster(reading.reading(), now);
         let health = &self.health;
         let found = match health.reason {
@@ -160,6 +164,7 @@ impl ClusterStatus {
             }
             _ => found,
         };
+
         let is_checked = reading.drift != super::Drift::Unknown(super::UnknownDrift::NoRepository);
         if self.sync.status == SyncState::Synced || !is_checked {
             return found;
@@ -171,9 +176,10 @@ impl ClusterStatus {
     pub fn text(&self, has_times: bool, subjects: &Subjects, now: Timestamp) -> String {
         let row = |name: &str, value: &str| format!("{name:<10}{value}");
         let brief = |word: &str, text: String, message: &str| {
-            let is_said = self.sentence.to_lowercase().contains(&message.to_lowercase());
-            if is_said { word.to_owned() } else { text }
+            let is_in_sentence = self.sentence.to_lowercase().contains(&message.to_lowercase());
+            if is_in_sentence { word.to_owned() } else { text }
         };
+
         let mut lines = vec![
             self.sentence.clone(),
             row("state", self.word().into_str()),
@@ -194,19 +200,16 @@ impl ClusterStatus {
         if let Some(reading) = &self.reading {
             lines.extend(reading.rows(self.branch_row(subjects, now), &self.pauses, subjects, now));
         }
+
         let held = self
             .held_back
             .iter()
             .map(|it| ("held", format!("{:.12} is held back: {}", it.commit, it.reason)));
         let contested =
             (!self.contested.is_empty()).then(|| ("contested", listed(&self.contested, CONTESTED_SHOWN_MAX)));
+        let blockers = if self.is_behind { &self.blockers[..] } else { &[] };
         let others = (self.verdict.iter().map(|it| ("verdict", it.sentence())))
-            .chain(
-                self.blockers
-                    .iter()
-                    .filter(|_| self.is_behind)
-                    .map(|it| ("blocked", it.clone())),
-            )
+            .chain(blockers.iter().map(|it| ("blocked", it.clone())))
             .chain(held)
             .chain(contested)
             .chain(self.problems.iter().map(|it| ("problem", it.clone())))
@@ -215,6 +218,7 @@ impl ClusterStatus {
                     .iter()
                     .map(|it| ("busy", format!("{} since {}", it.work, it.since))),
             );
+
         for (name, text) in others {
             // The indented lines of two conflicts can be equal.
             if text.starts_with(' ') || !lines.iter().any(|line| line.contains(&text)) {
@@ -224,23 +228,24 @@ impl ClusterStatus {
         if self.failed_deploy.is_none() && (self.conflicts.is_some() || self.unapproved.is_some()) {
             lines.extend(self.hints.iter().map(|hint| row("next", hint)));
         }
+
         let zxid = self
             .zxid
             .map(|zxid| format!(", transaction 0x{zxid:x}"))
             .unwrap_or_default();
         for (at, what) in [(&self.observed_at, &zxid[..]), (&self.observed.drift, ", drift")] {
-            lines.extend(
-                at.iter()
-                    .filter(|_| has_times)
-                    .map(|at| row("read at", &format!("{at}{what}"))),
-            );
+            if has_times && let Some(at) = at {
+                lines.push(row("read at", &format!("{at}{what}")));
+            }
         }
+
         lines
             .iter()
             .map(|line| printable(line).into_owned() + "\n")
             .collect()
     }
 
+    /// Returns the row that says how far the branch is ahead of the cluster, and when it was fetched.
     fn branch_row(&self, subjects: &Subjects, now: Timestamp) -> Option<String> {
         let Some(fetched) = &self.observed.git else {
             let is_compared = self
@@ -250,12 +255,15 @@ impl ClusterStatus {
             return is_compared
                 .then(|| "branch    not fetched yet; --fetch looks for newer commits".to_owned());
         };
+
         let fetched: Timestamp = fetched.parse().ok()?;
         let tip = self.held_back.last().map(|it| it.commit.as_str());
-        let ahead = match (
-            self.behind?,
-            tip.or(self.target.as_deref().filter(|_| self.is_behind)),
-        ) {
+        let target = if self.is_behind {
+            self.target.as_deref()
+        } else {
+            None
+        };
+        let ahead = match (self.behind?, tip.or(target)) {
             (0, None) => "up to date".to_owned(),
             (0, Some(tip)) => format!("at {}, which is not newer", subjects.name(tip)),
             (commits, None) => format!("{} ahead, with the same tree", counted(commits, "commit")),
@@ -263,6 +271,7 @@ impl ClusterStatus {
                 format!("{} ahead, at {}", counted(commits, "commit"), subjects.name(tip))
             }
         };
+
         Some(format!(
             "branch    {ahead} (fetched {} ago; --fetch refreshes)",
             age(fetched.as_millisecond(), now)

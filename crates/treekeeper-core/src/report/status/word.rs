@@ -45,6 +45,7 @@ impl ClusterCondition {
         use ClusterCondition as Is;
         let sync = &status.sync;
         let health = &status.health;
+
         let of_sync = sync.reason.and_then(|reason| match reason {
             SyncReason::Unreachable => Some(Is::Unreachable),
             SyncReason::Blocked if status.waits_for_hosts => Some(Is::Converging),
@@ -56,6 +57,7 @@ impl ClusterCondition {
             SyncReason::Waiting | SyncReason::Observing => Some(Is::Waiting),
             SyncReason::Incomparable => Some(Is::Unknown),
         });
+
         let of_health = health.reason.map(|reason| match reason {
             HealthReason::Unreachable => Is::Unreachable,
             HealthReason::Failed | HealthReason::RolledBack => Is::Failed,

@@ -10,8 +10,8 @@ use crate::report::recovery::FailedDeployReport;
 pub(super) fn sentence(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> String {
     let condition = condition(cluster, failed);
     let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
-    match cluster.pin().filter(|_| !is_stopped) {
-        Some(pin) => {
+    match cluster.pin() {
+        Some(pin) if !is_stopped => {
             let condition = condition.trim_end_matches('.');
             format!(
                 "{condition}, pinned by {} since {}.",
@@ -19,10 +19,11 @@ pub(super) fn sentence(cluster: &ClusterReading, failed: Option<&FailedDeployRep
                 printable(&pin.at)
             )
         }
-        None => condition,
+        _ => condition,
     }
 }
 
+/// Describes the cluster's most serious condition, or else how far its hosts have converged.
 fn condition(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> String {
     if cluster.hosts_node.is_none() {
         return format!("Never synced: {} does not exist.", cluster.hosts_path);
@@ -34,6 +35,7 @@ fn condition(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> S
     if let Some(fault) = cluster.state.fault() {
         return format!("Broken: {}.", fault.failed_read());
     }
+
     let state = cluster.state.state();
     if version == ClusterVersion::Stop {
         return stop_sentence(cluster, failed);
@@ -57,6 +59,7 @@ fn condition(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> S
     if let Some(why) = cluster.host_fault_summary() {
         return format!("Convergence is unknown: {why}.");
     }
+
     let vanished = cluster.vanished_hosts(&version.to_string()).count();
     let hosts = cluster.hosts.len() + vanished;
     let missing = match missing(cluster).len() {

@@ -14,7 +14,7 @@ use crate::exchange::agent::first;
 use crate::model::Revision;
 use crate::model::cluster::ClusterReading;
 use crate::operation::{self, Mode, Outcome, Receipt};
-use crate::reconciler::{Ending, Event, Heals, Moment};
+use crate::reconciler::{Ending, Event, Moment};
 use crate::report::ending;
 use crate::report::problem::Problem;
 use futures_util::{FutureExt, StreamExt};
@@ -23,6 +23,24 @@ use super::{Daemon, HEARTBEAT, Notice, observer};
 
 /// The delay before retrying a poll that found the lock held. No watch reports the release of the lock.
 const LOCK_RETRY: Duration = Duration::from_secs(5);
+
+/// The reason why the daemon ran a sync.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum SyncOrigin {
+    /// An operator's action.
+    Requested,
+    /// The daemon's own poll.
+    Poll,
+}
+
+/// The way in which a task gets its commit.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum CommitChoice {
+    /// The task itself resolves the newest commit of the branch.
+    Newest,
+    /// The request, the fleet or the cluster's state determines the commit.
+    Given,
+}
 
 impl<P: Process> Daemon<P> {
     /// Plans the newest commit that the cluster may have, and deploys it if the mode permits.
@@ -39,11 +57,15 @@ impl<P: Process> Daemon<P> {
                 Ending::Succeeded
             });
         };
+
         // The other clusters may have been read only just now.
         self.apply_fleet_stop(connection, cancel).await?;
+
         let service = self.service.clone();
         let target = trigger.chosen().cloned();
         let began = self.now();
+
+        // A commit that has to wait is still planned, which validates its files.
         let mode = if target.as_ref().is_some_and(|target| target.wait.is_some()) {
             Mode::Plan
         } else {
@@ -53,12 +75,20 @@ impl<P: Process> Daemon<P> {
             mode,
             ..SyncRequest::default()
         };
+
         let sync = async |run: &mut Run<'_, P::Service>| {
             Box::pin(deploy::sync(&service, &request, &trigger, run)).await
         };
-        let receipt = self.supervise(target.is_none(), connection, cancel, sync).await?;
+        let choice = if target.is_none() {
+            CommitChoice::Newest
+        } else {
+            CommitChoice::Given
+        };
+        let receipt = self.supervise(choice, connection, cancel, sync).await?;
+
+        // An abort that came too late to prevent the sync does not count.
         self.was_aborted &= !receipt.outcome.is_success();
-        self.note_sync(&receipt, began, false, target.is_none(), cancel)
+        self.note_sync(&receipt, began, SyncOrigin::Poll, choice, cancel)
             .await;
         if let Some(target) = target {
             // ALL STOP ends a sync before it resolves its commit.
@@ -68,34 +98,35 @@ impl<P: Process> Daemon<P> {
         Ok(ending::ended(&receipt))
     }
 
-    /// Records the outcome of a sync or a rollback. `is_newest` means that the sync itself resolved the newest commit.
+    /// Records the outcome of a sync or a rollback.
     pub(super) async fn note_sync(
         &mut self,
         receipt: &Receipt,
         began: Moment,
-        is_requested: bool,
-        is_newest: bool,
+        origin: SyncOrigin,
+        choice: CommitChoice,
         cancel: &CancelOf<P>,
     ) {
         if let Some(plan) = receipt.synced_plan() {
             // The daemon's own sync of the same commit, as after its state was deleted, writes no new values.
-            let is_new = |heals: &&mut Heals| is_requested || !heals.are_of(receipt.revision.as_ref());
-            self.replica
-                .heals
-                .iter_mut()
-                .filter(is_new)
-                .for_each(|heals| heals.deployed(plan));
+            if let Some(heals) = &mut self.replica.heals
+                && (origin == SyncOrigin::Requested || !heals.are_of(receipt.revision.as_ref()))
+            {
+                heals.deployed(plan);
+            }
+
             // The watches report any write that follows the sync.
             self.note_deployed(plan);
             self.synced.clone_from(&receipt.revision);
             self.note_roots(receipt);
         }
+
         self.process
             .record(Progress::Polled(receipt, self.now().saturating_sub(began)));
         self.process
             .announce(Notice::Polled(Box::new(receipt.clone())))
             .await;
-        if is_newest {
+        if choice == CommitChoice::Newest {
             self.record_poll(receipt, cancel).await;
         }
     }
@@ -174,16 +205,18 @@ impl<P: Process> Daemon<P> {
     ) -> Receipt {
         let service = self.service.clone();
         let operate = async |run: &mut Run<'_, P::Service>| operate(&service, task, backlog, run).await;
-        let receipt = self.supervise(false, connection, cancel, operate).await;
+        let receipt = self
+            .supervise(CommitChoice::Given, connection, cancel, operate)
+            .await;
         self.was_aborted &= !receipt.outcome.is_success();
         receipt
     }
 
-    /// Runs a task of the service and forwards its log lines. An operator can abort the task. With `is_newest`, a slow
-    /// task publishes the fetched commit before it finishes.
+    /// Runs a task of the service and forwards its log lines. An operator can abort the task. A slow task
+    /// that resolves the newest commit publishes it before it finishes.
     pub(super) async fn supervise<T>(
         &mut self,
-        is_newest: bool,
+        choice: CommitChoice,
         connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
         work: impl AsyncFnOnce(&mut Run<'_, P::Service>) -> T,
@@ -197,20 +230,27 @@ impl<P: Process> Daemon<P> {
             updates: &updates,
             cancel,
         };
+
         let logging = async {
             while let Some(event) = events.next().await {
-                if is_newest && let operation::Event::VcsVersion(revision) = &event {
+                if choice == CommitChoice::Newest
+                    && let operation::Event::VcsVersion(revision) = &event
+                {
                     fetched.set(Some(revision.clone()));
                 }
                 self.pass_on(event).await;
             }
             pending().await
         };
+
+        // Only the work ever finishes, and the other futures are dropped with it.
         let beside = first(
             self.cancel_on(&aborts, cancel),
             first(self.beat(), self.publish_fetched(&fetched)),
         );
         let done = first(logging, first(Box::pin(work(&mut run)), beside)).await;
+
+        // The task's last events may still be in the channel.
         while let Some(Some(event)) = events.next().now_or_never() {
             self.pass_on(event).await;
         }

@@ -6,9 +6,13 @@ use crate::model::{NodeData, SharedBytes, decode, encode};
 /// Returns the data of a live znode with the properties of `wanted` set, or `wanted` itself if either side holds raw
 /// data.
 pub fn added(live: &[u8], wanted: &SharedBytes) -> SharedBytes {
-    let (NodeData::Properties(mut all), NodeData::Properties(set)) = (decode(live), decode(wanted)) else {
+    let NodeData::Properties(mut all) = decode(live) else {
         return wanted.clone();
     };
+    let NodeData::Properties(set) = decode(wanted) else {
+        return wanted.clone();
+    };
+
     for (key, value) in set.iter() {
         all.set(key.clone(), value.clone());
     }

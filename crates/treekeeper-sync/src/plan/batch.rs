@@ -132,24 +132,27 @@ pub struct TooLarge {
 
 /// Returns the transactions of `plan`: one if the plan fits, several small ones otherwise, none for an empty plan.
 pub fn batches(plan: &Plan, limits: &BatchLimits) -> Result<Vec<Batch>, TooLarge> {
-    let around = WireSizes::REQUEST + limits.fence_bytes;
+    let overhead = WireSizes::REQUEST + limits.fence_bytes;
     let sizes: Vec<usize> = plan
         .changes
         .iter()
         .map(|change| limits.wire.change(change) + limits.attached_bytes.get(change.path()).unwrap_or(&0))
         .collect();
+
+    // A change cannot be split, so each must fit into a request of its own.
     if let Some(place) = sizes
         .iter()
-        .position(|size| around + size > limits.request_bytes_max)
+        .position(|size| overhead + size > limits.request_bytes_max)
     {
         let path = plan.changes[place].path().clone();
         return Err(TooLarge {
             path,
-            bytes: around + sizes[place],
+            bytes: overhead + sizes[place],
             bytes_max: limits.request_bytes_max,
         });
     }
-    let bytes = around + sizes.iter().sum::<usize>();
+
+    let bytes = overhead + sizes.iter().sum::<usize>();
     let fits = bytes <= limits.transaction_bytes_max.min(limits.request_bytes_max)
         && sizes.len() + limits.fence_operations <= limits.transaction_operations_max;
     if sizes.is_empty() {
@@ -160,12 +163,12 @@ pub fn batches(plan: &Plan, limits: &BatchLimits) -> Result<Vec<Batch>, TooLarge
             bytes,
         }])
     } else {
-        Ok(cut(&sizes, around, limits))
+        Ok(cut(&sizes, overhead, limits))
     }
 }
 
 /// Packs changes of these sizes into consecutive batches.
-fn cut(sizes: &[usize], around: usize, limits: &BatchLimits) -> Vec<Batch> {
+fn cut(sizes: &[usize], overhead: usize, limits: &BatchLimits) -> Vec<Batch> {
     let bytes_max = limits.batch_bytes_max.min(limits.request_bytes_max);
     let operations_max = limits
         .batch_operations_max
@@ -180,7 +183,7 @@ fn cut(sizes: &[usize], around: usize, limits: &BatchLimits) -> Vec<Batch> {
             }
             _ => batches.push(Batch {
                 range: place..place + 1,
-                bytes: around + size,
+                bytes: overhead + size,
             }),
         }
     }
@@ -200,6 +203,8 @@ pub fn independent(changes: &[Change], batches: impl IntoIterator<Item = Range<u
             *children.entry(parent).or_default() += 1;
         }
     }
+
+    // A create depends on the create of its parent, and a delete on the deletes of all its children.
     let alone = |batch: Range<usize>| {
         let mut here: HashSet<&ZnodePath> = HashSet::new();
         let mut deleted: HashMap<ZnodePath, usize> = HashMap::new();

@@ -83,7 +83,9 @@ impl Plan {
             .filter(|over| over.planned > granted)
             .collect();
         let allowance = over.iter().map(|over| over.planned).max().unwrap_or(0);
-        over.iter_mut().for_each(|over| over.allowance = allowance);
+        for violation in &mut over {
+            violation.allowance = allowance;
+        }
         over
     }
 

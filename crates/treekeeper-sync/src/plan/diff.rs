@@ -19,7 +19,7 @@ use super::property::removed;
 use super::reach::ManagedAs;
 use super::{Change, Obstacle, Plan};
 use crate::model::protect::Protection;
-use crate::model::{DesiredTree, LiveTree, NodeData, NodeId, RootScope, Tree, ZnodePath, decode};
+use crate::model::{DesiredTree, LiveTree, NodeId, RootScope, Tree, ZnodePath, decode};
 use smart_default::SmartDefault;
 
 /// Whether znodes that no file defines are deleted below the defined znodes.
@@ -80,6 +80,7 @@ pub fn diff_cached(
     diff_with(desired, live, options, Some(memory))
 }
 
+/// Computes the plan, and skips the subtrees that `memory` knows to need no change.
 fn diff_with(
     desired: &DesiredTree,
     live: &LiveTree,
@@ -102,6 +103,7 @@ fn diff_with(
         removed: 0,
         memory: memory.and_then(|memory| memory.for_plan(desired, options)),
     };
+
     match (live.find(&options.base), &options.within) {
         (Some(_), Some(within)) => {
             differ.compare_at(within);
@@ -114,6 +116,7 @@ fn diff_with(
     if options.within.is_none() {
         differ.orphans();
     }
+
     let Differ {
         mut plan, mut parts, ..
     } = differ;
@@ -123,6 +126,7 @@ fn diff_with(
         plan.spared.sort_by(|left, right| left.path.cmp(&right.path));
     }
     plan.managed += parts.deletes.len();
+
     // If every znode changes, a second list of changes would be the peak of a sync's memory use.
     if parts.creates.is_empty() {
         plan.changes = parts.sets;
@@ -207,6 +211,7 @@ impl Differ<'_> {
         let mut live = Some(self.live.root());
         let mut reach = None;
         let mut trims = false;
+        // The ancestors decide how the subtree is managed, and whether extra znodes in it are deleted.
         for name in path.names() {
             if let (Some(desired), Some(live)) = (desired, live) {
                 trims = self.trims(desired, live, reach);
@@ -215,6 +220,7 @@ impl Differ<'_> {
             live = live.and_then(|id| self.live.child(id, name));
             reach = desired.map(|desired| self.reach(desired, reach)).or(reach);
         }
+
         let step = match (desired, live) {
             (Some(desired), Some(live)) => DiffStep::Both {
                 desired,
@@ -267,6 +273,7 @@ impl Differ<'_> {
         if self.live.content(live).is_unread() && self.is_owned_by_application(live) {
             return;
         }
+
         let wanted = self.desired.tree.children(desired);
         let found = self.live.children(live);
         let mut creates = false;
@@ -283,6 +290,7 @@ impl Differ<'_> {
             };
             let wanted = if order.is_ge() { wanted.next() } else { None };
             let found = if order.is_le() { found.next() } else { None };
+
             match (wanted, found) {
                 (Some(desired), Some(live)) => {
                     // The bytes are compared here because siblings are adjacent in memory: independent
@@ -301,6 +309,7 @@ impl Differ<'_> {
                     });
                 }
                 (Some(desired), None) if self.is_ignored(desired) => {}
+                // An ephemeral znode cannot have children.
                 (Some(desired), None) if ephemeral => stack.push(DiffStep::Blocked {
                     desired,
                     ephemeral: live,
@@ -313,6 +322,8 @@ impl Differ<'_> {
                 (None, _) => {}
             }
         }
+
+        // A saved plan uses the czxid to detect that the parent was deleted and recreated.
         if creates && live != self.live.root() {
             let czxid = self.live.content(live).czxid;
             self.plan.parents.push((self.live.path(live), czxid));
@@ -340,10 +351,12 @@ impl Differ<'_> {
         self.desired.tree.children(desired).is_empty() && self.live.children(live).is_empty()
     }
 
+    /// Plans a write if the data of an existing znode differ; `is_same` says that the bytes are equal.
     fn compare_data(&mut self, desired: NodeId, live: NodeId, reach: ManagedAs, is_same: bool) {
         if self.live_parents.contains(&desired) || reach == ManagedAs::MountAncestor {
             return;
         }
+
         self.plan.managed += 1;
         if !is_same && self.is_owned_by_application(live) {
             self.plan.unchanged += 1;
@@ -355,17 +368,26 @@ impl Differ<'_> {
             self.plan.denied.push(self.live.path(live));
             return;
         }
+
         let new = match reach {
+            // An overlay keeps the live properties that it does not set.
             ManagedAs::Files(RootScope::Add) if !is_same => &added(&old.data, new),
             _ => new,
         };
+
         // Nearly always the bytes are equal; only where they differ is decoding worth it.
-        let differing = (!is_same).then(|| (decode(&old.data), decode(new)));
-        let differs = |(found, wanted): &(NodeData, NodeData)| reach.compares_bytes() || found != wanted;
-        let Some((found, wanted)) = differing.filter(differs) else {
+        if is_same {
             self.plan.unchanged += 1;
             return;
-        };
+        }
+        let found = decode(&old.data);
+        let wanted = decode(new);
+        if !reach.compares_bytes() && found == wanted {
+            self.plan.unchanged += 1;
+            return;
+        }
+
+        // Removed properties count against the delete budget.
         if !reach.compares_bytes() {
             self.removed += removed(&found.into_properties(), &wanted.into_properties());
         }

@@ -47,14 +47,15 @@ fn sorted(plan: &Plan) -> Vec<&Change> {
 
 fn hashed<'a>(plan: &Plan, lines: impl Iterator<Item = Line<'a>>, secrets: Secrets<'_>) -> String {
     let mut hasher = Sha256::new();
-    for mut line in lines {
-        line.2.take_if(|_| plan.secret.has(line.1));
-        hasher.update(spelled(line, plan.secrets_at(line.1, line.2.as_slice(), secrets)).as_bytes());
+    for (action, path, data) in lines {
+        let data = if plan.secret.has(path) { None } else { data };
+        let secrets = plan.secrets_at(path, data.as_slice(), secrets);
+        hasher.update(spelled(action, path, data, secrets).as_bytes());
     }
     hex(&hasher.finalize())
 }
 
-fn spelled((action, path, data): Line<'_>, secrets: Secrets<'_>) -> String {
+fn spelled(action: &str, path: &ZnodePath, data: Option<&[u8]>, secrets: Secrets<'_>) -> String {
     let mut out = format!("{{\"action\":\"{action}\",\"path\":");
     // Writing to a string never fails.
     let _ = string(&mut out, path.as_str());

@@ -86,6 +86,7 @@ pub fn write_plan(
         options,
         is_compact: true,
     };
+
     match options.origins.filter(|origins| origins.has_drift()) {
         None => display.changes(plan, None)?,
         Some(origins) => {
@@ -97,6 +98,7 @@ pub fn write_plan(
             display.changes(plan, Some((origins, Origin::Drift)))?;
         }
     }
+
     display.rest(plan, usize::MAX)?;
     if options.is_done {
         Ok(())
@@ -200,6 +202,7 @@ pub fn summary(plan: &Plan, batches: &[Batch]) -> String {
             number(plan.kept_drift.len(), "znode")
         );
     }
+
     let reported = match plan.acls.reported.len() {
         0 => String::new(),
         1 => " 1 ACL differs from its rule.".to_owned(),
@@ -214,6 +217,7 @@ pub fn summary(plan: &Plan, batches: &[Batch]) -> String {
     if plan.is_empty() {
         return format!("Nothing to change: {} in sync.", are(plan.unchanged));
     }
+
     let counts = plan.counts();
     let bytes = batches.iter().map(|batch| batch.bytes).sum();
     // A refused plan was not cut into transactions.
@@ -356,6 +360,7 @@ impl<S: LineSink> Display<'_, S> {
             "(ACL differs from its rule, not enforced)",
             acls_max,
         )?;
+
         for glob in &plan.uncompared {
             self.line(
                 Colour::None,
@@ -371,10 +376,11 @@ impl<S: LineSink> Display<'_, S> {
         for text in conflict_texts(plan) {
             self.line(Colour::Yellow, &format!("! {text}"))?;
         }
+
         for orphan in plan
             .orphans
             .iter()
-            .filter(|it| it.stays != OrphanReason::Protected)
+            .filter(|orphan| orphan.stays != OrphanReason::Protected)
         {
             let path = escaped(orphan.path.as_str());
             let znodes = number(orphan.znodes, "znode");
@@ -385,6 +391,7 @@ impl<S: LineSink> Display<'_, S> {
             let text = format!("? {path} is no longer in the files and is kept, {znodes}{go_by}");
             self.line(Colour::None, &text)?;
         }
+
         for protected in &plan.protected {
             self.line(Colour::Red, &format!("! {}", protected_text(protected)))?;
         }
@@ -394,6 +401,7 @@ impl<S: LineSink> Display<'_, S> {
         Ok(())
     }
 
+    /// Writes the change at `place` with its properties, unless it belongs to another `part` of the output.
     fn change(&mut self, plan: &Plan, place: usize, part: Part<'_>) -> fmt::Result {
         let change = &plan.changes[place];
         if let Some((origins, part)) = part
@@ -402,6 +410,7 @@ impl<S: LineSink> Display<'_, S> {
         {
             return Ok(());
         }
+
         let last_write = self.options.last_writes.get(place).copied().flatten();
         let written = last_write.map(last_write_text).unwrap_or_default();
         let name = escaped(change.path().as_str());

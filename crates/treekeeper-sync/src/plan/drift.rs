@@ -114,9 +114,11 @@ impl DriftCheck<'_> {
     pub fn undoes_a_write(&self, change: &Change, live: &LiveTree, between: &[DesiredTree]) -> bool {
         let path = change.path();
         let Some(found) = overwritten(change, live) else {
+            // The znode is missing, so the only write to undo is its deletion.
             let lacks = |tree: &DesiredTree| specified_state(tree, path) == SpecifiedState::Absent;
             return self.is_drift(change, live) && !between.iter().any(lacks);
         };
+
         let is_overlay =
             |tree: &DesiredTree| scope(tree, path) == Some(RootScope::Add) && !tree.is_mounted(path);
         let has = |tree: &DesiredTree| {
@@ -125,6 +127,7 @@ impl DriftCheck<'_> {
                     || (is_overlay(tree) && is_same(tree, path, &added(found, wanted), found))
             })
         };
+
         let is_harmless = match change {
             // An overlay that only adds properties replaces none.
             Change::Set { data, .. } => {
@@ -178,10 +181,13 @@ pub fn undone(desired: &DesiredTree, plan: &Plan, live: &LiveTree) -> Option<Des
     if gone.iter().any(|name| before.roots.contains_key(*name)) {
         Arc::make_mut(&mut before.roots).retain(|root, _| !gone.contains(&**root));
     }
+
     for change in sets {
         let id = before.tree.find(change.path())?;
         before.tree.content_mut(id).data = overwritten(change, live)?.clone();
     }
+
+    // The plan deletes leaves first, and a parent must be restored before its children.
     for change in deletes.iter().rev() {
         let parent = before.tree.find(&change.path().parent()?)?;
         let data = overwritten(change, live)?.clone();

@@ -12,6 +12,9 @@ use similar::{DiffOp, group_diff_ops};
 use super::alignment::align;
 use super::secrets::Secrets;
 
+/// A line's number, counted from 1, and its text.
+type NumberedLine = (usize, String);
+
 /// The number of lines before and after a changed line that are searched for the line that it replaces.
 const NEAR: usize = 10;
 /// The number of line pairs that are shown as examples.
@@ -59,7 +62,7 @@ pub struct LineDiff {
 /// A text split into lines, with secrets masked and line endings recorded separately.
 pub struct MaskedText {
     /// The lines with their numbers, from 1.
-    pub lines: Vec<(usize, String)>,
+    pub lines: Vec<NumberedLine>,
     /// The secrets that were masked.
     pub secrets: Vec<String>,
     /// A description of the line endings; `None` for a single line.
@@ -98,6 +101,8 @@ pub fn line_diff(old: &MaskedText, new: &MaskedText, equality: Equality, context
     let old_keys = numbers(old, equality, &mut keys);
     let new_keys = numbers(new, equality, &mut keys);
     let operations = align(&old_keys, &new_keys);
+
+    // Lines that differ only in whitespace were aligned as equal: count them, and keep a few examples.
     let mut found = LineDiff::default();
     if equality == Equality::WithoutBlanks {
         for operation in operations.iter().filter(|it| matches!(it, DiffOp::Equal { .. })) {
@@ -111,6 +116,7 @@ pub fn line_diff(old: &MaskedText, new: &MaskedText, equality: Equality, context
             }
         }
     }
+
     for operation in group_diff_ops(operations, context).into_iter().flatten() {
         let before = &old[operation.old_range()];
         let after = &new[operation.new_range()];
@@ -120,9 +126,10 @@ pub fn line_diff(old: &MaskedText, new: &MaskedText, equality: Equality, context
                 .extend(after.iter().map(|it| line(Sign::Same, it, None)));
             continue;
         }
-        let changed = |sign, own: &[(usize, String)], others: &[(usize, String)]| -> Vec<DiffLine> {
+
+        let changed = |sign, own: &[NumberedLine], others: &[NumberedLine]| -> Vec<DiffLine> {
             let own = own.iter().enumerate();
-            own.map(|(place, it)| line(sign, it, closest(&it.1, place, others)))
+            own.map(|(place, numbered)| line(sign, numbered, closest(&numbered.1, place, others)))
                 .collect()
         };
         found.lines.extend(changed(Sign::Removed, before, after));
@@ -151,7 +158,8 @@ pub fn common_bytes(one: &[u8], other: &[u8]) -> usize {
     before + backwards.take_while(same).count()
 }
 
-fn line(sign: Sign, (number, text): &(usize, String), other: Option<&String>) -> DiffLine {
+fn line(sign: Sign, numbered: &NumberedLine, other: Option<&String>) -> DiffLine {
+    let (number, text) = numbered;
     DiffLine {
         sign,
         number: *number,
@@ -161,9 +169,9 @@ fn line(sign: Sign, (number, text): &(usize, String), other: Option<&String>) ->
 }
 
 /// Returns the line near `place` that has the most in common with `text`.
-fn closest<'a>(text: &str, place: usize, others: &'a [(usize, String)]) -> Option<&'a String> {
+fn closest<'a>(text: &str, place: usize, others: &'a [NumberedLine]) -> Option<&'a String> {
     let near = others.iter().enumerate().skip(place.saturating_sub(NEAR));
-    let likeness = |(at, (_, other)): &(usize, &(usize, String))| {
+    let likeness = |(at, (_, other)): &(usize, &NumberedLine)| {
         // Lines that look the same have to be recognized as a pair.
         let looks_same = text.trim_end() == other.trim_end();
         let common = common_bytes(text.as_bytes(), other.as_bytes());
@@ -175,11 +183,11 @@ fn closest<'a>(text: &str, place: usize, others: &'a [(usize, String)]) -> Optio
 
 /// Interns the lines as numbers, which compare faster; equal lines get the same number.
 pub(super) fn numbers<'a>(
-    lines: &'a [(usize, String)],
+    lines: &'a [NumberedLine],
     equality: Equality,
     known: &mut HashMap<Cow<'a, str>, usize>,
 ) -> Vec<usize> {
-    let number = |(_, text): &'a (usize, String)| {
+    let number = |(_, text): &'a NumberedLine| {
         let key = match equality {
             Equality::Exact => Cow::Borrowed(text.as_str()),
             Equality::WithoutBlanks => without_blanks(text),
@@ -217,7 +225,7 @@ fn with_newlines(text: &str) -> (Cow<'_, str>, Option<String>) {
 }
 
 /// Returns the lines of a text with their numbers, and the secrets that are masked in them.
-fn numbered(text: &str, secrets: Secrets<'_>) -> (Vec<(usize, String)>, Vec<String>) {
+fn numbered(text: &str, secrets: Secrets<'_>) -> (Vec<NumberedLine>, Vec<String>) {
     let mut lines = vec![(1, String::new())];
     let mut found = Vec::new();
     let mut number = 1;
@@ -235,10 +243,12 @@ fn numbered(text: &str, secrets: Secrets<'_>) -> (Vec<(usize, String)>, Vec<Stri
             number += newlines;
             return;
         };
+
         found.push(part.to_owned());
         if let Some((_, last)) = lines.last_mut() {
             last.push_str(&mask);
         }
+        // A mask takes one line, but the lines after it keep their numbers in the original text.
         number += newlines;
     });
     (lines, found)

@@ -336,6 +336,7 @@ impl Plan {
                 .into_iter()
                 .chain(after)
         };
+
         let found = self
             .changes
             .iter()

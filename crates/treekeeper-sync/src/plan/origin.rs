@@ -61,6 +61,7 @@ impl Origins {
         }
     }
 
+    /// Attributes each change to the commit, to drift or to both, given its data in the deployed commit.
     fn new(plan: &Plan, deployed: impl Fn(&Change) -> Option<SharedBytes>) -> Origins {
         // A top-level znode that is deleted entirely is pruned: an earlier commit defined it, and the deployed commit
         // does not.
@@ -76,6 +77,7 @@ impl Origins {
                 .next()
                 .is_some_and(|root| pruned.contains(root))
         };
+
         let deployed: Vec<_> = plan.changes.iter().map(deployed).collect();
         let pairs = plan.changes.iter().zip(&deployed);
         let origin = |change: &Change, deployed: Option<&[u8]>| {

@@ -36,10 +36,12 @@ impl OwnedDifferences {
                 });
             }
         }
+
+        // The files no longer define these subtrees, which were spared for the owned znodes in them.
         for top in plan
             .spared
             .iter()
-            .filter(|it| it.reason == SpareReason::HoldsOwned)
+            .filter(|spared| spared.reason == SpareReason::HoldsOwned)
         {
             owned.undefined.extend(undefined(desired, live, plan, &top.path));
         }

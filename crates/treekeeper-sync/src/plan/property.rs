@@ -60,7 +60,9 @@ pub fn property_changes(old: &[u8], new: &[u8]) -> PropertyChanges {
     }
 }
 
+/// Compares two sets of properties by key.
 fn changes(old: Properties, new: Properties) -> PropertyChanges {
+    // Masking needs the properties that can mark a sibling as secret, even if they are unchanged.
     let naming = old
         .iter()
         .chain(new.iter())
@@ -69,6 +71,8 @@ fn changes(old: Properties, new: Properties) -> PropertyChanges {
         naming: naming.cloned().collect(),
         ..PropertyChanges::default()
     };
+
+    // Both sides are sorted by key, so one pass merges them.
     let mut old = old.into_entries().into_iter().peekable();
     let mut new = new.into_entries().into_iter().peekable();
     loop {

@@ -66,6 +66,13 @@ impl PropertyLine {
     }
 }
 
+/// The objects or lists that the two sides of a change are, or hold as JSON.
+#[derive(Clone, Copy)]
+struct Structures<'a> {
+    old: &'a Value,
+    new: &'a Value,
+}
+
 impl PropertyView<'_> {
     /// Returns the view for the values in these entries, any of which may mark other entries as secret.
     pub(super) fn among(self, lists: &[&[(Text, Value)]]) -> Self {
@@ -99,6 +106,7 @@ impl PropertyView<'_> {
         let Some(text) = numbered_lines(key, value, self.secrets.without_hashes()) else {
             return vec![head(self.property(key, value))];
         };
+
         let last = text.last().map_or(0, |(number, _)| *number);
         let width = last.to_string().len();
         let plural = if last == 1 { "" } else { "s" };
@@ -108,7 +116,9 @@ impl PropertyView<'_> {
             let line = format!("{number:>width$}  {}", excerpt::cut(escaped(line), self.width));
             PropertyLine::OfText(sign, line.trim_end().to_owned())
         }));
-        lines.extend((text.len() > shown).then(|| PropertyLine::LeftOut(text.len() - shown)));
+        if text.len() > shown {
+            lines.push(PropertyLine::LeftOut(text.len() - shown));
+        }
         lines
     }
 
@@ -165,10 +175,16 @@ impl PropertyView<'_> {
             return lines.push(PropertyLine::Changed(self.secret(label, key, old, new)));
         }
         if link(key).is_none() {
-            let parsed = (structure(old), structure(new));
-            let nested = (parsed.0.as_ref().unwrap_or(old), parsed.1.as_ref().unwrap_or(new));
-            if let (Value::Object(_), Value::Object(_)) | (Value::Array(_), Value::Array(_)) = nested {
-                return self.compare_structures(label, key, (old, new), nested, lines);
+            let old_parsed = structure(old);
+            let new_parsed = structure(new);
+            let nested = Structures {
+                old: old_parsed.as_ref().unwrap_or(old),
+                new: new_parsed.as_ref().unwrap_or(new),
+            };
+            if let (Value::Object(_), Value::Object(_)) | (Value::Array(_), Value::Array(_)) =
+                (nested.old, nested.new)
+            {
+                return self.compare_structures(label, key, old, new, nested, lines);
             }
             if let (Some(old), Some(new)) = (text_of(old), text_of(new))
                 && old != new
@@ -185,35 +201,45 @@ impl PropertyView<'_> {
         &self,
         label: &str,
         key: &Text,
-        (old, new): (&Value, &Value),
-        nested: (&Value, &Value),
+        old: &Value,
+        new: &Value,
+        nested: Structures<'_>,
         lines: &mut Vec<PropertyLine>,
     ) {
-        if nested.0 == nested.1 {
+        // Only the notation has changed, such as the formatting of a JSON text.
+        if nested.old == nested.new {
             let line = match self.width.and_then(|_| same_json(old, new)) {
                 Some(words) => format!("{label}: {words}"),
                 None => self.pair(label, key, old, new),
             };
             return lines.push(PropertyLine::Changed(line));
         }
+
         let is_same_kind = text_of(old).is_some() == text_of(new).is_some();
-        if let (Value::Array(old_items), Value::Array(new_items)) = nested
+        if let Value::Array(old_items) = nested.old
+            && let Value::Array(new_items) = nested.new
             && self.is_short(key, old_items, new_items)
         {
-            let (old, new) = if is_same_kind { nested } else { (old, new) };
-            return lines.push(PropertyLine::Changed(self.pair(label, key, old, new)));
+            let line = if is_same_kind {
+                self.pair(label, key, nested.old, nested.new)
+            } else {
+                self.pair(label, key, old, new)
+            };
+            return lines.push(PropertyLine::Changed(line));
         }
+
         if !is_same_kind {
             let kinds = format!("{label}: {} -> {}", kind(old), kind(new));
             lines.push(PropertyLine::Changed(kinds));
         }
-        match nested {
+        match (nested.old, nested.new) {
             (Value::Object(old), Value::Object(new)) => self.compare_objects(label, old, new, lines),
             (Value::Array(old), Value::Array(new)) => self.compare_arrays(label, key, old, new, lines),
             _ => unreachable!("both are objects or both are lists"),
         }
     }
 
+    /// Appends the lines for the entries that were added, removed or changed.
     fn compare_objects(
         &self,
         label: &str,
@@ -222,6 +248,8 @@ impl PropertyView<'_> {
         lines: &mut Vec<PropertyLine>,
     ) {
         let view = self.among(&[old, new]);
+
+        // Both sides are sorted by key, so one pass merges them.
         let mut old = old.iter().peekable();
         let mut new = new.iter().peekable();
         loop {
@@ -253,6 +281,7 @@ impl PropertyView<'_> {
         }
     }
 
+    /// Appends the lines for the items that were added, removed, changed or moved.
     fn compare_arrays(
         &self,
         label: &str,
@@ -261,7 +290,9 @@ impl PropertyView<'_> {
         new: &[Value],
         lines: &mut Vec<PropertyLine>,
     ) {
-        let secret = (self.secrets.masked_items(old), self.secrets.masked_items(new));
+        // An item can be secret because of the option before it, so each list has its own secret positions.
+        let old_secrets = self.secrets.masked_items(old);
+        let new_secrets = self.secrets.masked_items(new);
         let is_in = |secret: &[usize], place: usize| secret.binary_search(&place).is_ok();
         let item = |place: usize| format!("{label}[{place}]");
         let listed = |secret: &[usize], place: usize, label: &str, value: &Value| {
@@ -271,15 +302,16 @@ impl PropertyView<'_> {
                 self.labelled(label, key, value)
             }
         };
+
         for change in item_changes(old, new) {
             lines.push(match change {
                 ItemChange::Removed(place) => {
-                    PropertyLine::Removed(listed(&secret.0, place, &item(place), &old[place]))
+                    PropertyLine::Removed(listed(&old_secrets, place, &item(place), &old[place]))
                 }
                 ItemChange::Added(place) => {
-                    PropertyLine::Added(listed(&secret.1, place, &item(place), &new[place]))
+                    PropertyLine::Added(listed(&new_secrets, place, &item(place), &new[place]))
                 }
-                ItemChange::Changed(from, to) if is_in(&secret.0, from) || is_in(&secret.1, to) => {
+                ItemChange::Changed(from, to) if is_in(&old_secrets, from) || is_in(&new_secrets, to) => {
                     PropertyLine::Changed(self.secret(&item(to), key, &old[from], &new[to]))
                 }
                 ItemChange::Changed(from, to) => {
@@ -288,7 +320,7 @@ impl PropertyView<'_> {
                 }
                 ItemChange::Moved(from, to) => {
                     let label = format!("{} moved to [{to}]", item(from));
-                    PropertyLine::Changed(listed(&secret.0, from, &label, &old[from]))
+                    PropertyLine::Changed(listed(&old_secrets, from, &label, &old[from]))
                 }
             });
         }
@@ -311,15 +343,14 @@ impl PropertyView<'_> {
         if old_text == new_text {
             return format!("{start}{} (changed)", excerpt::cut(new_text, self.width));
         }
-        let (old_text, new_text) = (
-            excerpt::beside(&old_text, &new_text, self.width),
-            excerpt::beside(&new_text, &old_text, self.width),
-        );
+
+        let before = excerpt::beside(&old_text, &new_text, self.width);
+        let after = excerpt::beside(&new_text, &old_text, self.width);
         match link(key) {
-            _ if self.is_drift => format!("{label}: {}", self.sides(&old_text, &new_text)),
+            _ if self.is_drift => format!("{label}: {}", self.sides(&before, &after)),
             // An arrow between the targets would read as part of the link.
-            Some(_) => format!("{start}{new_text} (was {old_text})"),
-            None => format!("{start}{old_text} -> {new_text}"),
+            Some(_) => format!("{start}{after} (was {before})"),
+            None => format!("{start}{before} -> {after}"),
         }
     }
 
@@ -452,7 +483,11 @@ fn text_of(value: &Value) -> Option<&str> {
 fn structure(value: &Value) -> Option<Value> {
     let text = text_of(value)?.trim();
     let is_json = text.starts_with(['{', '[']) && text.ends_with(['}', ']']);
-    is_json.then(|| json_value(text.as_bytes())).flatten()
+    if is_json {
+        json_value(text.as_bytes())
+    } else {
+        None
+    }
 }
 
 /// Returns the name of the kind of value that holds a JSON object or list.

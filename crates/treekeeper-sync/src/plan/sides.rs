@@ -17,6 +17,8 @@ pub fn both_sides(plan: &Arc<Plan>, live: &LiveTree, secrets: Secrets<'_>) -> Ve
         .filter(|it| plan.refused_conflicts.contains(it.path()))
         .collect();
     refused.sort_by_key(|change| change.path());
+
+    // A plan of only these changes lets the usual display format them and mask their secrets.
     let shown = Arc::new(Plan {
         changes: refused
             .iter()
@@ -32,6 +34,7 @@ pub fn both_sides(plan: &Arc<Plan>, live: &LiveTree, secrets: Secrets<'_>) -> Ve
         secrets,
         ..DisplayOptions::default()
     };
+
     let mut lines = Vec::new();
     for (place, change) in refused.iter().take(ZNODES_MAX).enumerate() {
         let legend = match change {
@@ -47,6 +50,7 @@ pub fn both_sides(plan: &Arc<Plan>, live: &LiveTree, secrets: Secrets<'_>) -> Ve
             lines.push("    ... the plan shows the rest".to_owned());
         }
     }
+
     if let more @ 1.. = refused.len().saturating_sub(ZNODES_MAX) {
         lines.push(format!("and {more} more, which the plan shows"));
     }

@@ -44,14 +44,16 @@ impl TakeoverLosses {
         if found.roots.is_empty() {
             return None;
         }
+
         let new: BTreeSet<&str> = plan.losses.iter().map(|loss| &*loss.root).collect();
-        let is_there = |change: &&Change| {
+        let is_taken_over = |change: &&Change| {
+            // A change belongs to the deepest root above it that has losses.
             let root = change.path().prefixes().rev().find(|root| new.contains(root));
             root.is_some_and(|root| !known.contains(root))
         };
         let (_, sets, deletes) = plan.parts();
-        let removed = sets.iter().filter(is_there).flat_map(removed_properties);
-        let deleted = deletes.iter().rev().filter(is_there);
+        let removed = sets.iter().filter(is_taken_over).flat_map(removed_properties);
+        let deleted = deletes.iter().rev().filter(is_taken_over);
         let deleted = deleted.map(|change| escaped(change.path().as_str()));
         found.listed = removed.chain(deleted).take(LISTED_MAX).collect();
         Some(found)
@@ -105,6 +107,7 @@ impl fmt::Display for TakeoverLosses {
                 more - 1
             )?,
         }
+
         let counted = |count: usize, one: &str, many: &str| match count {
             0 => None,
             1 => Some(format!("1 {one}")),

@@ -218,19 +218,22 @@ async fn retry_failed_cores<N: Nodes>(
     if !silent.is_empty() {
         return Err(silent.join("; "));
     }
+
     let mut retries = Vec::new();
     for (node, cores) in failed {
         for (core, error) in cores {
             let owner = all
                 .iter()
-                .position(|it| it.reloaded.is_ok() && it.has_core(&core));
-            retries.extend(owner.map(|owner| async move {
+                .position(|evidence| evidence.reloaded.is_ok() && evidence.has_core(&core));
+            let Some(owner) = owner else { continue };
+            retries.push(async move {
                 let parameters = [("action", "RELOAD"), ("core", &core)];
                 let response = solr.get(node, CORES, &parameters, solr.timeout()).await;
                 (owner, core, error, response)
-            }));
+            });
         }
     }
+
     let retried: Vec<_> = stream::iter(retries).buffered(solr.parallel()).collect().await;
     for (owner, core, error, response) in retried {
         match response {
@@ -241,11 +244,10 @@ async fn retry_failed_cores<N: Nodes>(
             Ok(response) if response.is_timeout() => {
                 all[owner].reloaded = Err(format!("the reload of {core} timed out"))
             }
-            Ok(response) => drop(
-                all[owner]
-                    .failed
-                    .insert(core, response.root_cause().unwrap_or(error)),
-            ),
+            Ok(response) => {
+                let cause = response.root_cause().unwrap_or(error);
+                all[owner].failed.insert(core, cause);
+            }
             Err(unanswered) => all[owner].reloaded = Err(unanswered.into()),
         }
     }
@@ -263,6 +265,7 @@ async fn reload_collection<N: Nodes>(
     let mut last_error = String::new();
     let reload = [("action", "RELOAD"), ("name", &collection.name)];
     for node in nodes {
+        // A synchronous request needs no polling. After one has timed out, the other collections skip it.
         if !is_slow.get() && collection.replicas.len() <= SYNCHRONOUS_REPLICAS_MAX {
             match solr
                 .get(node, COLLECTIONS, &reload, SYNCHRONOUS_MAX.min(solr.timeout()))
@@ -278,6 +281,7 @@ async fn reload_collection<N: Nodes>(
                 Ok(_) | Err(Unanswered::Late(_)) => is_slow.set(true),
             }
         }
+
         let id = format!("treekeeper-{}", solr.unique_id());
         let submission = [reload[0], reload[1], ("async", &id)];
         match solr.get(node, COLLECTIONS, &submission, REQUEST_MAX).await {
@@ -302,15 +306,17 @@ async fn await_request<N: Nodes>(
     let mut failures = 0;
     while solr.now().saturating_sub(began) < solr.timeout() {
         solr.sleep(POLL).await;
+        // Each failure moves on to the next node.
         let node = nodes[failures % nodes.len()];
         let about = |action| [("action", action), ("requestid", id)];
         let response = solr
             .get(node, COLLECTIONS, &about("REQUESTSTATUS"), REQUEST_MAX)
             .await;
+
         let of_node = |why| format!("{node} {why}");
         match response
             .map_err(String::from)
-            .and_then(|it| it.request().map_err(of_node))
+            .and_then(|response| response.request().map_err(of_node))
         {
             Ok(Request::Running) => {}
             Ok(Request::Ended(reloaded)) => {
@@ -324,13 +330,16 @@ async fn await_request<N: Nodes>(
             Err(_) => failures += 1,
         }
     }
+
     let name = printable(name);
     let seconds = solr.timeout().as_secs();
     Err(format!("the reload of {name} did not end within {seconds} s"))
 }
 
 impl From<Unanswered> for String {
-    fn from((Unanswered::Late(why) | Unanswered::Failed(why)): Unanswered) -> String {
-        why
+    fn from(unanswered: Unanswered) -> String {
+        match unanswered {
+            Unanswered::Late(why) | Unanswered::Failed(why) => why,
+        }
     }
 }

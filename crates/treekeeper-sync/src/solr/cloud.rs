@@ -94,10 +94,12 @@ impl SolrCloud {
             Some(state) => json(&read.content(state).data).ok_or(state)?[name].clone(),
             None => Value::Null,
         };
+
         let text = |value: &Value| value.as_str().map(str::to_owned);
         // Solr 9 and later keep the name in `state.json`, and earlier versions in the collection's znode.
         let configset =
             text(&state["configName"]).or_else(|| text(&json(&read.content(id).data)?["configName"]));
+
         let own_states = per_replica_states(read, id);
         let has_per_replica_state =
             matches!(state["perReplicaState"].to_string().as_str(), "true" | "\"true\"");
@@ -117,6 +119,7 @@ impl SolrCloud {
                 },
             }
         });
+
         Ok(Collection {
             name: name.to_owned(),
             configset: configset.ok_or(id)?,

@@ -80,6 +80,7 @@ pub fn changed(plan: &Plan, live: &LiveTree) -> Vec<Configset> {
             }
         }
     }
+
     let configsets = found.into_iter().map(|(path, files)| Configset {
         loses: loss(&path, &files, live),
         kept: plan

@@ -67,6 +67,7 @@ impl Files<'_> {
         Some(found)
     }
 
+    /// Returns the files that `file` includes after the plan; `None` if they cannot be determined.
     fn direct_includes(&self, file: &str) -> Option<Vec<String>> {
         if self.before(file).is_some_and(LiveNode::is_unread) {
             return None;
@@ -141,7 +142,10 @@ impl Files<'_> {
                 configset: &committed,
                 live: self.live,
             };
-            let Some((meant, included)) = in_git.included_by(top).zip(self.included_by(top)) else {
+            let Some(meant) = in_git.included_by(top) else {
+                continue;
+            };
+            let Some(included) = self.included_by(top) else {
                 continue;
             };
 

@@ -88,15 +88,15 @@ impl Evidence<'_> {
             let words = deciding.iter().find(|words| message.contains(**words));
             *message = words.map_or(notice.to_owned(), |words| format!("{words}; {notice}"));
         };
-        self.failed
-            .values_mut()
-            .chain(self.broken_handlers.values_mut())
-            .for_each(|it| replace(it, &NOT_CONFIGURATION));
+        for message in self.failed.values_mut().chain(self.broken_handlers.values_mut()) {
+            replace(message, &NOT_CONFIGURATION);
+        }
         match &mut self.reloaded {
-            Ok(reloaded) => reloaded
-                .failed
-                .values_mut()
-                .for_each(|it| replace(it, &LOAD_FAILED)),
+            Ok(reloaded) => {
+                for message in reloaded.failed.values_mut() {
+                    replace(message, &LOAD_FAILED);
+                }
+            }
             Err(why) => {
                 if let Some(own) = before_quotation(why) {
                     withhold(why);
@@ -165,12 +165,16 @@ impl Evidence<'_> {
                 return Judgement { result, warnings };
             }
         };
+
+        // A replica that neither loaded nor failed gives no evidence about the new files.
         let left = replicas
             .iter()
-            .filter(|it| !self.has_loaded(it) && !self.has_failed(it));
-        let (passed_over, offline): (Vec<&Replica>, Vec<&Replica>) = left.partition(|it| it.is_live);
+            .filter(|replica| !self.has_loaded(replica) && !self.has_failed(replica));
+        let (passed_over, offline): (Vec<&Replica>, Vec<&Replica>) =
+            left.partition(|replica| replica.is_live);
         // A recovering core has loaded the old configuration, and Solr reloads only active ones.
-        let is_running = |it: &&&Replica| matches!(it.state.as_deref(), Some("recovering" | "active"));
+        let is_running =
+            |replica: &&&Replica| matches!(replica.state.as_deref(), Some("recovering" | "active"));
         let unproven = match passed_over.iter().find(is_running) {
 Some(replica) if self.collection.has_per_replica_state && replica.is_active() => Some(format!(
  "{name} has perReplicaState, so each core needs its own reload: add the node of {} to `url` in [solr]", named(&[replica]))),
@@ -187,6 +191,7 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
                     )
                 }),
         };
+
         let of_cores = self
             .failed
             .iter()
@@ -207,10 +212,11 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
             .chain(of_keys)
             .chain(of_handlers)
             .chain(unproven.map(StepResult::NoVerdict));
-        let dead = replicas.iter().filter(|it| {
+
+        let dead = replicas.iter().filter(|replica| {
             self.failed
-                .get(&it.core)
-                .is_some_and(|cause| self.judge_core(&it.core, cause).is_none())
+                .get(&replica.core)
+                .is_some_and(|cause| self.judge_core(&replica.core, cause).is_none())
         });
         let is_offline = !offline.is_empty() && offline.len() == replicas.len();
         let warnings = [
@@ -219,8 +225,14 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
             (dead.collect(), "which was broken before this change"),
         ];
         let warnings = warnings.into_iter().filter(|(left, _)| !left.is_empty());
+
+        // The worst result counts. A collection that is entirely offline does not count as done.
+        let result = match results.max() {
+            None if !is_offline => Some(StepResult::Done),
+            worst => worst,
+        };
         Judgement {
-            result: results.max().or((!is_offline).then_some(StepResult::Done)),
+            result,
             warnings: warnings
                 .map(|(left, why)| format!("the reload of {name} skipped {}, {why}", named(&left)))
                 .collect(),

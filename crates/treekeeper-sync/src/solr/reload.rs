@@ -62,6 +62,7 @@ pub async fn reload(
     })
 }
 
+/// Reloads the collections of these configsets once, tries their handlers, and judges each reload.
 async fn attempt(
     solr: &impl Nodes,
     configsets: &impl Configsets,
@@ -121,8 +122,9 @@ async fn attempt(
             }
             judged => judged,
         };
-        let has_loaded =
-            |it: &&Evidence<'_>| step.done.contains(&it.collection.name) && (reload.was_down || it.is_fix());
+        let has_loaded = |evidence: &&Evidence<'_>| {
+            step.done.contains(&evidence.collection.name) && (reload.was_down || evidence.is_fix())
+        };
         round.is_fix |= own.iter().any(has_loaded);
         round.results.push((step, result));
     }

@@ -132,11 +132,11 @@ impl Response {
         Ok(match self.body()?["status"]["state"].as_str() {
             Some("submitted" | "running") => Request::Running,
             Some("completed") => Request::Ended(self.reloaded()),
-            Some("failed") => Request::Ended(self.reloaded().and_then(|it| {
-                if it.failed.is_empty() {
+            Some("failed") => Request::Ended(self.reloaded().and_then(|reloaded| {
+                if reloaded.failed.is_empty() {
                     return Err("reports that the reload failed, without a reason".to_owned());
                 }
-                Ok(it)
+                Ok(reloaded)
             })),
             _ => Request::Ended(Err("has lost the reload request".to_owned())),
         })

@@ -137,6 +137,7 @@ impl Loader<'_> {
             .unwrap_or_else(|why| self.gap(format!("{file} {why}"), self.files.0.get(file).cloned()))
     }
 
+    /// Parses a file and expands its includes; an error is a phrase that follows the file's name.
     fn try_load(&mut self, file: &str, depth: usize) -> Result<Vec<Element>, String> {
         let data = self.files.0.get(file).ok_or("is missing or unreadable")?;
         self.xml.files.insert(file.to_owned());

@@ -145,6 +145,7 @@ fn of_tree(desired: &DesiredTree, hashes: impl Iterator<Item = TreeHash>) -> Str
         parts.add(mounted.at.as_str().as_bytes());
         parts.add(if mounted.trims { b"trimmed mount" } else { b"mount" });
     }
+
     // The ignore rules of mounts are left out: no digest of 0.2.0 covered them, and an upgrade must not look like a new
     // tree.
     for rule in desired.ownership.rules() {
@@ -153,16 +154,20 @@ fn of_tree(desired: &DesiredTree, hashes: impl Iterator<Item = TreeHash>) -> Str
             parts.add(rule.share.key().as_bytes());
         }
     }
+
     for rule in &*desired.acl_rules {
         parts.add(b"acl");
-        rule.paths
-            .iter()
-            .for_each(|glob| parts.add(glob.as_str().as_bytes()));
+        for glob in &rule.paths {
+            parts.add(glob.as_str().as_bytes());
+        }
         for (principal, permissions) in &rule.grant {
             parts.add(format!("{principal}={permissions}").as_bytes());
         }
     }
-    hashes.for_each(|hash| parts.add(&hash));
+
+    for hash in hashes {
+        parts.add(&hash);
+    }
     hex(&parts.finish())
 }
 

@@ -152,8 +152,12 @@ impl DataPart<'_> {
         if let Some(bytes) = data.strip_prefix(FORMAT_1) {
             return Some(DataPart { acl: None, bytes });
         }
+
         let (sum, rest) = split_line(data.strip_prefix(FORMAT_2)?)?;
-        let (acl, bytes) = split_line(rest).filter(|_| sum == checksum(rest).as_bytes())?;
+        let (acl, bytes) = split_line(rest)?;
+        if sum != checksum(rest).as_bytes() {
+            return None;
+        }
         let acl = Some(serde_json::from_slice(acl).ok()?);
         Some(DataPart { acl, bytes })
     }
@@ -212,6 +216,7 @@ struct Index {
 
 /// Returns the parts that hold these znodes, numbered from `first` on, each of about `part_bytes`; the index is last.
 pub fn lay_out(number: u64, first: usize, originals: &[OriginalZnode], part_bytes: usize) -> Vec<Part> {
+    // A part records one ACL and is protected by one, so only znodes that agree in both can share it.
     let mut groups: BTreeMap<(&Acl, &Acl), Vec<&OriginalZnode>> = BTreeMap::new();
     for original in originals {
         groups
@@ -219,6 +224,7 @@ pub fn lay_out(number: u64, first: usize, originals: &[OriginalZnode], part_byte
             .or_default()
             .push(original);
     }
+
     let mut parts: Vec<(Vec<u8>, Option<Acl>)> = Vec::new();
     let mut located = Vec::with_capacity(originals.len());
     for ((acl, copy_acl), group) in groups {
@@ -239,12 +245,15 @@ pub fn lay_out(number: u64, first: usize, originals: &[OriginalZnode], part_byte
             });
             stream.extend_from_slice(&original.data);
         }
+
+        // A group of empty znodes still needs a part for its ACL.
         let chunks = stream
             .chunks(part_bytes)
             .chain(stream.is_empty().then_some(&[][..]));
         parts.extend(chunks.map(|chunk| (DataPart::encode(acl, chunk), Some(copy_acl.clone()))));
     }
     parts.extend(indexes(located, part_bytes).map(|data| (data, None)));
+
     let named = parts.into_iter().zip(first..).map(|((data, acl), part)| Part {
         name: PartName {
             number,

@@ -173,10 +173,12 @@ impl Owed {
                 (_, step) => self.steps.push(step),
             }
         }
+
         self.sync_ids.retain(|id| !newer.sync_ids.contains(id));
         self.sync_ids.extend(newer.sync_ids);
         self.sync_ids
             .drain(..self.sync_ids.len().saturating_sub(SYNC_IDS_MAX));
+
         Owed {
             kind: newer.kind,
             deploys: self.deploys || newer.deploys,
@@ -228,9 +230,9 @@ fn bounded(mut paths: BTreeSet<ZnodePath>) -> BTreeSet<ZnodePath> {
     let depth = |path: &ZnodePath| path.names().count();
     while paths.iter().map(|path| path.as_str().len()).sum::<usize>() > PATHS_BYTES_MAX {
         let deepest = paths.iter().map(depth).max();
-        let wider = |path: ZnodePath| {
-            let parent = path.parent().filter(|_| Some(depth(&path)) == deepest);
-            parent.unwrap_or(path)
+        let wider = |path: ZnodePath| match path.parent() {
+            Some(parent) if Some(depth(&path)) == deepest => parent,
+            _ => path,
         };
         paths = paths.into_iter().map(wider).collect();
     }
@@ -245,15 +247,18 @@ impl FailureLog {
 
     /// Records that a step has succeeded.
     pub fn close(&mut self, step: &str) {
-        let same = self.failures.iter_mut().filter(|it| it.step == step);
-        same.for_each(|it| it.is_open = false);
+        for failure in &mut self.failures {
+            if failure.step == step {
+                failure.is_open = false;
+            }
+        }
     }
 
     /// Records a failure, replacing the failure of an earlier attempt for the same operations.
     pub fn add(&mut self, failure: StepFailure) {
         self.close(&failure.step);
-        self.failures.retain(|it| {
-            (&it.step, &it.sync_ids, &it.commit) != (&failure.step, &failure.sync_ids, &failure.commit)
+        self.failures.retain(|old| {
+            (&old.step, &old.sync_ids, &old.commit) != (&failure.step, &failure.sync_ids, &failure.commit)
         });
         self.failures.push(failure);
         if self.failures.len() > FAILURES_MAX {
@@ -335,15 +340,16 @@ impl FollowUps {
         if failed.is_some() && owed.refused() == failed {
             return None;
         }
+
         let names: Vec<String> = owed.steps.iter().map(FollowUpStep::name).collect();
         let verb = if names.len() == 1 { "is" } else { "are" };
-        let why = owed.attempt.as_ref().map(|it| {
-            let end = if it.is_last_automatic() {
+        let why = owed.attempt.as_ref().map(|attempt| {
+            let end = if attempt.is_last_automatic() {
                 "; automatic retries have ended, so repeat the rollback"
             } else {
                 ""
             };
-            format!(": {}{end}", printable(&it.reason))
+            format!(": {}{end}", printable(&attempt.reason))
         });
         Some(format!(
             "{} {verb} owed{}",

@@ -155,6 +155,7 @@ impl Inheritance<'_> {
         if self.principals.is_some() && !acl.0.is_empty() {
             return (acl, false);
         }
+
         // The ACLs were set by hand. Users whose digests stay masked can only be admitted by admitting everyone.
         let for_anyone = match hidden {
             0 => 0,
@@ -163,6 +164,8 @@ impl Inheritance<'_> {
             _ => READ,
         };
         let is_widened = for_anyone & !acl.anonymous_permissions() != 0;
+
+        // Unless the ACL already lets our session change the znode, add an entry that does.
         let is_anonymous = self
             .session
             .is_some_and(|all| !all.iter().any(Identity::is_authenticated));

@@ -169,7 +169,7 @@ pub fn number(name: &str) -> Option<u64> {
     let is_number = (DIGITS..=DIGITS_MAX).contains(&name.len()) && name.bytes().all(|b| b.is_ascii_digit());
     // Only shorter numbers have zeros before them.
     let is_ours = is_number && (name.len() == DIGITS || !name.starts_with('0'));
-    is_ours.then(|| name.parse().ok()).flatten()
+    if is_ours { name.parse().ok() } else { None }
 }
 
 /// Returns the number of the next entry. A forged entry at the end of the number range is skipped.

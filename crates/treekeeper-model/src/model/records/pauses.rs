@@ -67,7 +67,10 @@ impl Hold {
 
     /// Returns whether this pause suspends all the self-healing that `other` suspends.
     pub fn covers(&self, other: &Hold) -> bool {
-        let (Hold::Heal { path, .. }, Hold::Heal { path: below, .. }) = (self, other) else {
+        let Hold::Heal { path, .. } = self else {
+            return false;
+        };
+        let Hold::Heal { path: below, .. } = other else {
             return false;
         };
         path.as_ref()
@@ -187,9 +190,11 @@ impl Pauses {
     pub fn with_healing_of(&self, paths: &[ZnodePath], pause: &Pause) -> Pauses {
         let lasting = self.lasting(pause.at).cloned();
         let (mut restored, mut pauses): (Vec<Pause>, Vec<Pause>) = lasting.partition(Pause::is_of_a_restore);
+
+        // A pause covers a subtree, so only the topmost paths need one.
         let all: BTreeSet<&ZnodePath> = paths.iter().collect();
         let is_top = |path: &&&ZnodePath| {
-            !iter::successors(path.parent(), ZnodePath::parent).any(|it| all.contains(&it))
+            !iter::successors(path.parent(), ZnodePath::parent).any(|ancestor| all.contains(&ancestor))
         };
         let until = pause.hold.until().unwrap_or(pause.at);
         restored.extend(
@@ -197,6 +202,7 @@ impl Pauses {
                 .filter(is_top)
                 .map(|path| pause.of_healing((*path).clone(), until)),
         );
+
         let bytes = |all: &[Pause]| all.iter().map(|it| it.path().as_str().len()).sum::<usize>();
         let mut depth = restored
             .iter()
@@ -207,6 +213,7 @@ impl Pauses {
             restored = merged(restored, depth);
             depth = depth.saturating_sub(1);
         }
+
         pauses.append(&mut restored);
         Pauses {
             pauses,

@@ -55,12 +55,12 @@ pub fn is_secret_place(path: &ZnodePath, extra: &SecretNames) -> bool {
     let own = path.name();
     let mut above = path.names().rev().skip(1);
     // `api.key` may be stored as `api/key`.
-    let parent = path
-        .names()
-        .nth_back(1)
-        .filter(|_| own.eq_ignore_ascii_case("key"));
-    let joined = parent.map(|parent| format!("{parent}.key"));
+    let joined = match path.names().nth_back(1) {
+        Some(parent) if own.eq_ignore_ascii_case("key") => Some(format!("{parent}.key")),
+        _ => None,
+    };
     let own = joined.as_deref().unwrap_or(own);
+
     let is_named =
         looks_secret(own, extra) && (!harmless::is_descriptive_file(own) || names::is_configured(own, extra));
     (is_named || above.any(|above| holds_secrets(above, extra))) && !names::is_exempt(path.as_str(), extra)
@@ -139,12 +139,14 @@ pub fn bytes_without_secrets<'a>(
         text.push_str(chunk.valid());
         text.extend(chunk.invalid().iter().map(|_| '_'));
     }
+
     // A byte order mark must not become part of the first key.
     let skipped = text.len() - text.trim_start_matches('_').len();
     let found = secrets_in(&text[skipped..], extra);
     if found.is_empty() {
         return Cow::Borrowed(bytes);
     }
+
     let mut out = Vec::with_capacity(bytes.len());
     let mut end = 0;
     for range in found

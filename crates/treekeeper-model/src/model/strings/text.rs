@@ -82,6 +82,7 @@ impl Text {
                 }
             }
         }
+
         if let Some(first) = high {
             push(&mut bytes, first);
         }

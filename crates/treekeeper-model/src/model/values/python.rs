@@ -119,6 +119,7 @@ pub fn write_repr_text(text: &Text, prefix: Prefix, out: &mut String) {
         }
         return out.push(quote);
     }
+
     let quote = quote(text.as_bytes());
     out.push('u');
     out.push(quote);
@@ -160,6 +161,7 @@ pub fn write_lines(value: &Value, out: &mut String) -> bool {
     let Some(text) = text.filter(is_long).filter(is_plain) else {
         return false;
     };
+
     out.push_str("'''\\\n");
     let mut characters = text.chars().peekable();
     while let Some(character) = characters.next() {

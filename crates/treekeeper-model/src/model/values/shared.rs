@@ -145,7 +145,8 @@ pub struct Chunk(Arc<Vec<u8>>);
 
 impl Chunk {
     /// Returns the bytes of a span that the builder returned.
-    pub fn part(&self, (start, end): Span) -> SharedBytes {
+    pub fn part(&self, span: Span) -> SharedBytes {
+        let (start, end) = span;
         SharedBytes {
             chunk: (start < end).then(|| Arc::clone(&self.0)),
             start,

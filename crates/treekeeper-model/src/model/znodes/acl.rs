@@ -329,22 +329,22 @@ impl Acl {
             let identity = entry.identity();
             let count = grants.len();
             if entry.is_masked() {
-                let is_meant =
-                    |it: &&Identity| it.label() == identity.label() && !it.id.ends_with(MASKED_HASH);
+                let is_meant = |candidate: &&Identity| {
+                    candidate.label() == identity.label() && !candidate.id.ends_with(MASKED_HASH)
+                };
                 grants.extend(
                     known
                         .iter()
                         .filter(is_meant)
-                        .map(|it| (it.clone(), entry.permissions)),
+                        .map(|candidate| (candidate.clone(), entry.permissions)),
                 );
             } else {
                 grants.push((identity, entry.permissions));
             }
-            hidden |= if grants.len() == count {
-                entry.permissions
-            } else {
-                0
-            };
+
+            if grants.len() == count {
+                hidden |= entry.permissions;
+            }
         }
         (Acl::of_grants(grants), hidden)
     }

@@ -194,6 +194,7 @@ impl Walk<'_> {
         if self.known.node(&real)?.is_some() {
             return Ok(real);
         }
+
         let no_node = || LinkError::no_node(real.as_str());
         let properties = self.known.node(&parent)?.ok_or_else(no_node)?;
         let target = match properties.get(&format!("{name} ->")) {
@@ -205,9 +206,11 @@ impl Walk<'_> {
         } else {
             format!("{parent}/{target}")
         };
+
         self.hops = self.hops.saturating_sub(1);
         let found = self.resolve(&target, &with(seen, path.to_owned()));
         found.map_err(|error| match error {
+            // Name the innermost link that leads to the missing znode.
             LinkError::NoNode {
                 path: to,
                 missing,
@@ -221,11 +224,11 @@ impl Walk<'_> {
         })
     }
 
-    /// Returns the property of the node at `resolved`; targets of links are relative to `asked`.
+    /// Returns the property of the node at `resolved`; targets of links are relative to `requested`.
     fn property(
         &mut self,
         resolved: &str,
-        asked: &str,
+        requested: &str,
         key: &str,
         seen: &[String],
     ) -> Result<Value, LinkError> {
@@ -236,14 +239,16 @@ impl Walk<'_> {
         if let Some(value) = properties.get(key) {
             return Ok(value.clone());
         }
+
         let link_key = format!("{key} =>");
         let no_key = || LinkError::NoKey(key.to_owned());
         let link = properties.get(&link_key).ok_or_else(no_key)?;
         let value = match link {
-            Value::String(link) => self.linked_property(link, asked, key, seen),
+            Value::String(link) => self.linked_property(link, requested, key, seen),
             _ => Err(no_key()),
         };
         value.map_err(|error| match error {
+            // A request to read another znode is not a fault of the link.
             need @ LinkError::Need(_) => need,
             cause => LinkError::BadPropertyLink {
                 key: link_key,
@@ -252,22 +257,28 @@ impl Walk<'_> {
         })
     }
 
+    /// Follows a property link, which is a path and optionally the name of a property there.
     fn linked_property(
         &mut self,
         link: &Text,
-        asked: &str,
+        requested: &str,
         key: &str,
         seen: &[String],
     ) -> Result<Value, LinkError> {
         let link = link.to_str_lossy();
         let mut words = link.split_whitespace();
-        let (Some(target), name, None) = (words.next(), words.next().unwrap_or(key), words.next()) else {
+        let Some(target) = words.next() else {
             return Err(LinkError::NoKey(key.to_owned()));
         };
+        let name = words.next().unwrap_or(key);
+        if words.next().is_some() {
+            return Err(LinkError::NoKey(key.to_owned()));
+        }
+
         let target = if target.starts_with('/') {
             target.to_owned()
         } else {
-            format!("{asked}/{target}")
+            format!("{requested}/{target}")
         };
         let resolved = self.resolve(&target, &[])?;
         if seen.contains(&resolved) || self.hops == 0 {
@@ -337,11 +348,8 @@ fn without_parents(path: &str) -> String {
         out.push_str(&rest[..place]);
         let name = &rest[place + 1..];
         let name_length = name.find('/').unwrap_or(name.len());
-        let after = name[name_length..]
-            .strip_prefix("/..")
-            .filter(|_| name_length > 0);
-        match after {
-            Some(after) if after.is_empty() || after.starts_with('/') => {
+        match name[name_length..].strip_prefix("/..") {
+            Some(after) if name_length > 0 && (after.is_empty() || after.starts_with('/')) => {
                 out.push_str(&after[..after.len().min(1)]);
                 rest = &after[after.len().min(1)..];
             }

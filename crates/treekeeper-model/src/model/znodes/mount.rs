@@ -241,6 +241,7 @@ pub enum MountFault {
 impl TryFrom<Keys> for Mount {
     type Error = MountFault;
 
+    /// Validates the configured keys of a mount.
     fn try_from(keys: Keys) -> Result<Mount, MountFault> {
         let at = ZnodePath::parse(&keys.at).map_err(MountFault::At)?;
         if at.is_root() {
@@ -257,19 +258,22 @@ impl TryFrom<Keys> for Mount {
         if keys.ignore.len() > IGNORE_MAX {
             return Err(MountFault::TooManyPatterns(keys.ignore.len()));
         }
-        let is_of_other = match keys.layout {
+
+        let has_keys_of_other_layout = match keys.layout {
             Layout::Files => keys.separator.is_some() || keys.profiles.is_some(),
             Layout::Leaves => !keys.ignore.is_empty() || keys.subdirectory.is_some() || keys.directory_files,
         };
-        if is_of_other {
+        if has_keys_of_other_layout {
             return Err(MountFault::OfOtherLayout);
         }
+
         let is_name = |name: &str| {
             !name.is_empty() && name == name.trim() && !name.contains([',', '!', '&', '|', '(', ')'])
         };
         if let Some(name) = keys.profiles.iter().flatten().find(|name| !is_name(name)) {
             return Err(MountFault::Profile(name.clone()));
         }
+
         let pattern = |text: &String| {
             FilePattern::parse(text).map_err(|fault| MountFault::Pattern(text.clone(), fault))
         };

@@ -158,6 +158,8 @@ impl Ownership {
         if rules.is_empty() {
             return Ownership(None);
         }
+
+        // Build a trie with one edge for each name, so that a walk down a tree matches all rules at once.
         let mut nodes = vec![RuleNode::default()];
         for (place, rule) in rules.iter().enumerate() {
             let base = rule.base.names().map(|name| (name, false));
@@ -171,14 +173,17 @@ impl Ownership {
                     (false, true) => nodes[at].patterns.entry(name.into()).or_insert(new),
                     (false, false) => nodes[at].literal.entry(name.into()).or_insert(new),
                 };
-                nodes.extend((next == new).then(|| RuleNode {
-                    repeats,
-                    ..RuleNode::default()
-                }));
+                if next == new {
+                    nodes.push(RuleNode {
+                        repeats,
+                        ..RuleNode::default()
+                    });
+                }
                 next
             });
             nodes[end].rules.push(place);
         }
+
         let has_ignores = rules.iter().any(|rule| rule.share == Share::Ignore);
         Ownership(Some(Arc::new(Index {
             rules,
@@ -244,21 +249,25 @@ impl Ownership {
     /// Returns the first ignored znodes of a tree, without those below them, each with its rule.
     pub fn ignored_in<T>(&self, tree: &Tree<T>) -> Vec<(ZnodePath, &OwnershipRule)> {
         const FOUND_MAX: usize = 5;
+        if !self.has_ignores() {
+            return Vec::new();
+        }
+
         let mut found = Vec::new();
         let mut open = vec![(tree.root(), self.at(&ZnodePath::root()))];
-        while let Some((id, lookup)) = open
-            .pop()
-            .filter(|_| self.has_ignores() && found.len() < FOUND_MAX)
+        while found.len() < FOUND_MAX
+            && let Some((id, lookup)) = open.pop()
         {
-            match lookup.rule.filter(|_| lookup.is_ignored()) {
-                Some(rule) => found.push((tree.path(id), rule)),
-                None if lookup.reached.is_empty() => {}
-                None => open.extend(
+            match lookup.rule {
+                Some(rule) if lookup.is_ignored() => found.push((tree.path(id), rule)),
+                _ if lookup.reached.is_empty() => {}
+                _ => open.extend(
                     tree.children(id)
                         .map(|child| (child, lookup.child(tree.name(child)))),
                 ),
             }
         }
+
         found.sort_by(|one, other| one.0.cmp(&other.0));
         found
     }
@@ -310,10 +319,14 @@ impl<'a> OwnershipCursor<'a> {
             let node = &index.nodes[*at];
             let matching = node.patterns.iter();
             let matching = matching.filter(|(pattern, _)| name_matches(pattern.as_bytes(), name.as_bytes()));
-            let next = matching.map(|(_, next)| next).chain(node.literal.get(name));
-            next.chain(node.repeats.then_some(at))
-                .for_each(|next| child.reach(*next));
+            for next in matching.map(|(_, next)| next).chain(node.literal.get(name)) {
+                child.reach(*next);
+            }
+            if node.repeats {
+                child.reach(*at);
+            }
         }
+
         child.reached.sort_unstable();
         child.reached.dedup();
         child

@@ -72,12 +72,14 @@ impl AclCheck<'_> {
         let deleted = paths(deletes);
         let parents = creates.iter().chain(deletes).filter_map(|it| it.path().parent());
         let parents: BTreeSet<ZnodePath> = parents.collect();
-        let mut usual = BTreeMap::new();
+
+        // Existing znodes: a difference from the rule is corrected if it is selected, and otherwise reported.
         for (target, found) in self.targets.iter().zip(self.found) {
             let FoundAcl::Present(old) = found else { continue };
             if old.acl.is_same_as(&target.acl) || deleted.contains(&target.path) {
                 continue;
             }
+
             let is_written = written.contains(&target.path);
             let mut change = AclChange {
                 path: target.path.clone(),
@@ -94,11 +96,11 @@ impl AclCheck<'_> {
             change.interim = is_written.then(|| self.interim(old, &target.acl));
             acls.changes.push(change);
         }
-        for path in creates
-            .iter()
-            .map(Change::path)
-            .filter(|_| self.desired.is_some())
-        {
+
+        // New znodes: parents come first, so a child can inherit the ACL that was just chosen.
+        let creates: &[Change] = if self.desired.is_some() { creates } else { &[] };
+        let mut usual = BTreeMap::new();
+        for path in creates.iter().map(Change::path) {
             let without_rules = self.without_rules(path, &mut usual);
             let acl = match self.target(path) {
                 Some(target) => {
@@ -107,12 +109,19 @@ impl AclCheck<'_> {
                 }
                 None => self.inherited(path, &acls),
             };
+
             // Write exactly the ACL that was checked, even if the parent's ACL changes meanwhile.
             let is_pinned = self.default.is_none() && self.secret.has(path) && !without_rules.0.is_empty();
-            let acl = acl.or(is_pinned.then(|| Arc::clone(&without_rules)));
+            let acl = match acl {
+                None if is_pinned => Some(Arc::clone(&without_rules)),
+                acl => acl,
+            };
             faults.extend(self.exposure(path, acl.as_ref().unwrap_or(&without_rules)));
-            acls.created.extend(acl.map(|acl| (path.clone(), acl)));
+            if let Some(acl) = acl {
+                acls.created.insert(path.clone(), acl);
+            }
         }
+
         faults.extend(self.exposures(&acls));
         faults.extend(written.iter().filter_map(|path| self.excess(path, &acls)));
         (acls, faults)
@@ -221,7 +230,10 @@ impl AclCheck<'_> {
 
     /// Returns the ACL that a new znode without a rule inherits, if this plan sets its parent's ACL.
     fn inherited(&self, path: &ZnodePath, acls: &AclPlan) -> Option<Arc<Acl>> {
-        let parent = path.parent().filter(|_| self.default.is_none())?;
+        if self.default.is_some() {
+            return None;
+        }
+        let parent = path.parent()?;
         let changed = || acls.change_at(&parent).map(|change| &change.new);
         acls.created.get(&parent).or_else(changed).cloned()
     }

@@ -100,6 +100,7 @@ impl AclMatcher<'_> {
                 });
             }
         };
+
         for (id, rule) in self.matches(&self.desired.tree, only) {
             let path = self.desired.tree.path(id);
             let is_in_scope = self.is_in_scope(&path);
@@ -111,23 +112,27 @@ impl AclMatcher<'_> {
                 Some(node) => add(path, rule, Some((node.czxid, node.acl_version)), is_in_scope),
             }
         }
-        let trees = [(live, true), (outside, false)];
-        for (tree, is_managed) in trees.into_iter().filter(|_| !self.scope.is_empty()) {
-            for (id, rule) in self.matches(tree, only.filter(|_| is_managed)) {
-                let path = tree.path(id);
-                let node = tree.content(id);
-                let is_other = self.desired.tree.find(&path).is_none()
-                    && self.desired.root_of(&path).is_some() == is_managed;
-                if is_other && node.ephemeral_owner.is_none() && self.is_in_scope(&path) {
-                    add(path, rule, Some((node.czxid, node.acl_version)), true);
+
+        // Within the ACL scope, the rules also cover live znodes that the files do not define.
+        if !self.scope.is_empty() {
+            for (tree, only, is_managed) in [(live, only, true), (outside, None, false)] {
+                for (id, rule) in self.matches(tree, only) {
+                    let path = tree.path(id);
+                    let node = tree.content(id);
+                    let is_other = self.desired.tree.find(&path).is_none()
+                        && self.desired.root_of(&path).is_some() == is_managed;
+                    if is_other && node.ephemeral_owner.is_none() && self.is_in_scope(&path) {
+                        add(path, rule, Some((node.czxid, node.acl_version)), true);
+                    }
                 }
             }
         }
         targets.sort_by(|one, other| one.path.cmp(&other.path));
+
         let is_used = |glob: &Glob| {
-            let mut in_scope = [live, outside].into_iter().filter(|_| !self.scope.is_empty());
+            let matches_live = |tree: &LiveTree| glob.matches_any(tree, |_| true);
             glob.matches_any(&self.desired.tree, |_| true)
-                || in_scope.any(|tree| glob.matches_any(tree, |_| true))
+                || (!self.scope.is_empty() && (matches_live(live) || matches_live(outside)))
         };
         let idle = (0..acls.len()).filter(|rule| !self.desired.acl_rules[*rule].paths.iter().any(is_used));
         (targets, idle.collect())

@@ -62,24 +62,30 @@ impl Differ<'_> {
             if pruned.covers(&path) {
                 continue;
             }
-            let defined = options.base.is_root() && self.desired.root_of(&path).is_some();
-            let Some(id) = self.live.find(&path).filter(|_| !defined) else {
+            let is_defined = options.base.is_root() && self.desired.root_of(&path).is_some();
+            if is_defined {
+                continue;
+            }
+            let Some(id) = self.live.find(&path) else {
                 continue;
             };
             if path.is_reserved() || self.share(id).is_some() {
                 continue;
             }
+
             let is_ephemeral = |id| self.live.content(id).ephemeral_owner.is_some();
-            let stays = match options.prune.contains(name) {
-                _ if self.desired.mounted.iter().any(|it| it.at.is_within(&path)) => OrphanReason::Mounted,
-                _ if self.live.content(id).is_unread() => OrphanReason::Unread,
-                _ if self.live.walk_from(id).any(is_ephemeral) => OrphanReason::InUse,
-                false => OrphanReason::NotRequested,
-                true => {
-                    self.record_losses(Some(name), None, |differ| differ.delete(id));
-                    pruned.insert(path);
-                    continue;
-                }
+            let stays = if self.desired.mounted.iter().any(|mount| mount.at.is_within(&path)) {
+                OrphanReason::Mounted
+            } else if self.live.content(id).is_unread() {
+                OrphanReason::Unread
+            } else if self.live.walk_from(id).any(is_ephemeral) {
+                OrphanReason::InUse
+            } else if !options.prune.contains(name) {
+                OrphanReason::NotRequested
+            } else {
+                self.record_losses(Some(name), None, |differ| differ.delete(id));
+                pruned.insert(path);
+                continue;
             };
             self.plan.orphans.push(Orphan {
                 path,

@@ -17,6 +17,7 @@ impl Differ<'_> {
     /// Returns, for each node of a subtree, the reason to spare it, if any.
     pub(super) fn kept(&self, subtree: &[(NodeId, usize)]) -> Vec<Option<SpareReason>> {
         let mut kept: Vec<Option<SpareReason>> = vec![None; subtree.len()];
+        // Children come first, because a spared znode also keeps its ancestors.
         for place in (0..subtree.len()).rev() {
             let (id, parent) = subtree[place];
             // An ignored `.gitkeep` goes with its directory.
@@ -33,6 +34,7 @@ impl Differ<'_> {
             } else if self.protected(id) == Some(Owner::Others) {
                 kept[place] = Some(SpareReason::Protected);
             }
+
             let reason = match kept[place] {
                 None => continue,
                 Some(SpareReason::HoldsRoleLocks) => SpareReason::HoldsRoleLocks,

@@ -22,11 +22,13 @@ impl Differ<'_> {
         pair: Option<(NodeId, NodeId)>,
         walk: impl FnOnce(&mut Self),
     ) {
+        // The counters cover the whole plan, so this root's share is their growth during the walk.
         let managed = self.plan.managed;
         let sets = self.parts.sets.len();
         let deletes = self.parts.deletes.len();
         let removed = self.removed;
         walk(self);
+
         let znodes = self.parts.deletes.len() - deletes;
         let properties = self.removed - removed;
         let lost = self.parts.deletes[deletes..].first();
@@ -36,6 +38,7 @@ impl Differ<'_> {
         if znodes + properties == 0 {
             return;
         }
+
         let top = change.path().names().next().unwrap_or_default();
         let loss = Loss {
             root: pruned
@@ -45,6 +48,7 @@ impl Differ<'_> {
             znodes,
             znodes_of: self.plan.managed - managed + znodes,
             properties,
+            // Counting all properties takes another walk, and the budget needs no total for a few losses.
             properties_of: match pair {
                 Some((desired, live)) if properties > ROOT_LOSSES_FREE => self.properties(desired, live),
                 _ => 0,

@@ -39,6 +39,7 @@ impl DiffCache {
         if !base.is_root() || *trim != Trim::ByRoot || !live_parents.is_empty() {
             return None;
         }
+
         let before = self.desired.replace(desired.clone());
         let is_alike =
             before.is_some_and(|old| old.mounted == desired.mounted && old.ownership == desired.ownership);
@@ -62,7 +63,7 @@ impl Differ<'_> {
         let node = self.live.content(live);
         // A stamp covers only a znode's descendants, and these two fields affect how the descendants are compared.
         let is_plain = !node.is_unread() && node.ephemeral_owner.is_none();
-        if let Some(memory) = self.memory.as_ref().filter(|_| is_plain) {
+        if is_plain && let Some(memory) = &self.memory {
             let holds = |equal: &&EqualSubtree| {
                 let are_same = self.desired.tree.has_stamp(desired, &equal.desired)
                     && self.live.has_stamp(live, &equal.live);
@@ -74,6 +75,8 @@ impl Differ<'_> {
                 self.plan.spared.extend_from_slice(&equal.spared);
                 return;
             }
+
+            // This step is popped after all descendants, when the subtree's result can be cached.
             stack.push(DiffStep::Leave(Box::new(SubtreeStart {
                 desired,
                 live,
@@ -84,6 +87,7 @@ impl Differ<'_> {
                 noted: self.noted(),
             })));
         }
+
         self.push_children(desired, live, Some(reach), stack);
     }
 

@@ -54,8 +54,12 @@ pub fn write_plan_with(
 ) -> fmt::Result {
     let items_max = about.items_max.unwrap_or(usize::MAX);
     let left_out = |count: usize| count.saturating_sub(items_max);
-    let changed = plan.acls.changes.iter().map(|it| acl_change(it, true));
-    let reported = plan.acls.reported.iter().map(|it| acl_change(it, false));
+    let changed = plan.acls.changes.iter().map(acl_change);
+    let reported = plan.acls.reported.iter().map(|change| types::AclChange {
+        enforced: false,
+        ..acl_change(change)
+    });
+
     let changes = Changes {
         schema: 1,
         counts: counts(plan),
@@ -91,6 +95,7 @@ pub fn write_plan_with(
         protected: plan.protected.iter().take(items_max).map(protected).collect(),
         obstacles: plan.obstacles.iter().take(items_max).map(obstacle).collect(),
     };
+
     format::write_lines(out, &changes)?;
     out.write_str("\n")
 }
@@ -112,6 +117,7 @@ fn counts(plan: &Plan) -> types::Counts {
     }
 }
 
+/// Returns the JSON form of the change at `index`, with its secrets masked.
 fn change<'a>(
     plan: &'a Plan,
     index: usize,
@@ -121,6 +127,7 @@ fn change<'a>(
     let change = &plan.changes[index];
     let path = change.path();
     let secrets = plan.secrets_of(change, secrets);
+
     let (properties, unchanged) = match change {
         Change::Create { data, .. } => {
             let entries = decode(data).into_properties().into_entries();
@@ -138,12 +145,14 @@ fn change<'a>(
         }
         Change::Delete { .. } => (None, None),
     };
+
     let (version, czxid) = match change {
         Change::Create { .. } => (None, None),
         Change::Set { version, czxid, .. } | Change::Delete { version, czxid, .. } => {
             (Some(version.0), Some(czxid.0))
         }
     };
+
     let last_write = about.last_writes.get(index).copied().flatten();
     types::Change {
         action: change.action(),
@@ -164,12 +173,15 @@ fn change<'a>(
     }
 }
 
+/// Returns the JSON form of a property's change.
 fn property(change: &PropertyChange, secrets: Secrets<'_>) -> types::PropertyChange {
     let (action, old, new) = match change {
         PropertyChange::Add(_, new) => ("add", None, Some(new)),
         PropertyChange::Change(_, old, new) => ("change", Some(old), Some(new)),
         PropertyChange::Remove(_, old) => ("remove", Some(old), None),
     };
+
+    // If either value is secret, both are masked.
     let secret = old
         .iter()
         .chain(&new)
@@ -184,7 +196,8 @@ fn property(change: &PropertyChange, secrets: Secrets<'_>) -> types::PropertyCha
         };
         RawJson(json)
     };
-    let hash = |value: Option<&Value>| secrets.hash(value.filter(|_| secret)?);
+    let hash = |value: Option<&Value>| if secret { secrets.hash(value?) } else { None };
+
     types::PropertyChange {
         action,
         key: change.key().to_str_lossy().into_owned(),
@@ -196,12 +209,12 @@ fn property(change: &PropertyChange, secrets: Secrets<'_>) -> types::PropertyCha
     }
 }
 
-fn acl_change(change: &AclChange, enforced: bool) -> types::AclChange<'_> {
+fn acl_change(change: &AclChange) -> types::AclChange<'_> {
     types::AclChange {
         path: change.path.as_str(),
         old: change.old.acl.labels(),
         new: change.new.labels(),
-        enforced,
+        enforced: true,
     }
 }
 

@@ -54,12 +54,14 @@ fn around_difference(text: &str, other: &str, width: usize) -> String {
     if length <= width {
         return text.to_owned();
     }
+
     let same = |(one, other): &(char, char)| one == other;
     let before = text.chars().zip(other.chars()).take_while(same).count();
     let most = length.min(other.chars().count()) - before;
     let backwards = text.chars().rev().zip(other.chars().rev());
     let after = backwards.take(most).take_while(same).count();
     let differing = length - before - after;
+
     // The differing part has priority; the rest of the width is shared by the context on both sides.
     let room = if differing < width {
         (width - differing) / 2
@@ -69,6 +71,7 @@ fn around_difference(text: &str, other: &str, width: usize) -> String {
     let from = before.saturating_sub(room).min(length - width);
     let (start, _) = around_escape(text, offset(text, from));
     let (_, end) = around_escape(text, offset(text, from + width));
+
     let dots = |is_cut: bool| if is_cut { "…" } else { "" };
     format!(
         "{}{}{}",

@@ -28,6 +28,7 @@ pub enum ItemChange {
 
 /// Returns how `new` differs from `old`, in the order of the lists.
 pub fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
+    // Alignment is expensive: skip the common prefix and suffix, and compare a long rest by position.
     let first = old.iter().zip(new).take_while(|(old, new)| old == new).count();
     let same = old[first..].iter().rev().zip(new[first..].iter().rev());
     let last = same.take_while(|(old, new)| old == new).count();
@@ -39,6 +40,7 @@ pub fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
             .filter(|change| !matches!(change, ItemChange::Changed(place, _) if old[*place] == new[*place]))
             .collect();
     }
+
     let mut numbers = HashMap::new();
     let old_numbers = numbered(&old[before.clone()], &mut numbers);
     let new_numbers = numbered(&new[after.clone()], &mut numbers);
@@ -49,6 +51,8 @@ pub fn item_changes(old: &[Value], new: &[Value]) -> Vec<ItemChange> {
         places.sort_unstable();
         places
     };
+
+    // The alignment shows a moved item as removed and added; report it once, at its old position.
     let mut changes = Vec::new();
     for operation in operations.iter().filter(|it| !matches!(it, DiffOp::Equal { .. })) {
         let mut removed = Vec::new();
@@ -95,6 +99,8 @@ fn replaced(old: &[Value], removed: &[usize], new: &[Value], added: &[usize], ch
     } else {
         Vec::new()
     };
+
+    // The items between similar pairs are matched by position. A pair past the end covers the last of them.
     pairs.push((removed.len(), added.len()));
     let mut before = 0;
     let mut after = 0;
@@ -142,6 +148,7 @@ fn alike(old: &[Value], removed: &[usize], new: &[Value], added: &[usize]) -> Ve
         .flat_map(|before| added.iter().map(|after| likeness(&old[*before], &new[*after])))
         .collect();
     let weight = |before: usize, after: usize| weights[before * added.len() + after];
+
     // The best total similarity of the items from each pair of indexes on.
     let mut best = vec![0; (removed.len() + 1) * width];
     for before in (0..removed.len()).rev() {
@@ -151,6 +158,8 @@ fn alike(old: &[Value], removed: &[usize], new: &[Value], added: &[usize]) -> Ve
             best[before * width + after] = paired.max(skipped);
         }
     }
+
+    // Follow the choices that gave the best total.
     let mut before = 0;
     let mut after = 0;
     let mut pairs = Vec::new();

@@ -26,6 +26,7 @@ impl PropertyView<'_> {
         let old = masked(old);
         let new = masked(new);
         let mut found = self.difference(&old, &new);
+
         // Without hashes, lines that differ only in their secrets compare equal.
         if self.secrets.hash(&Value::Null).is_none() && old.secrets != new.secrets {
             found.content.push("a secret in it has changed".to_owned());
@@ -36,6 +37,7 @@ impl PropertyView<'_> {
         } else {
             line_ends(&old, &new, &mut found.formatting);
         }
+
         let only = if found.content.is_empty() { "only " } else { "" };
         found.content.append(&mut found.formatting);
         let words = if found.content.is_empty() {
@@ -45,18 +47,21 @@ impl PropertyView<'_> {
             found.content.join("; ")
         };
         lines.push(PropertyLine::Changed(format!("{label}: {only}{words}")));
+
         let last = found.lines.iter().map(|line| line.number).max();
         let width = last.map_or(0, |number| number.to_string().len());
-        let mut context = None;
+        let mut context: Option<usize> = None;
         for line in &found.lines {
             // Hunks meet in their context lines.
-            let previous = std::mem::replace(&mut context, (line.sign == Sign::Same).then_some(line.number));
-            if previous
-                .zip(context)
-                .is_some_and(|(previous, next)| next > previous + 1)
-            {
-                lines.push(PropertyLine::OfText(Sign::Same, "...".to_owned()));
+            if line.sign == Sign::Same {
+                if context.is_some_and(|previous| line.number > previous + 1) {
+                    lines.push(PropertyLine::OfText(Sign::Same, "...".to_owned()));
+                }
+                context = Some(line.number);
+            } else {
+                context = None;
             }
+
             let text = format!("{:>width$}  {}", line.number, self.line(line));
             lines.push(PropertyLine::OfText(line.sign, text.trim_end().to_owned()));
         }
@@ -68,6 +73,7 @@ impl PropertyView<'_> {
         let exact = line_diff(old, new, Equality::Exact, context).lines;
         let mut found = Difference::default();
         let is_cut = self.width.is_some() && exact.len() >= LINES_MAX;
+
         if has_changed_blanks(&exact) {
             let loose = line_diff(old, new, Equality::WithoutBlanks, context);
             if loose.lines.is_empty() {
@@ -87,6 +93,7 @@ impl PropertyView<'_> {
                 found.lines = loose.lines;
             }
         }
+
         if found.lines.is_empty() {
             found.lines = exact;
         }

@@ -55,6 +55,7 @@ impl SavedPlan {
     /// Nodes that were absent may have been prepared for a first sync, which does not count as a difference.
     pub fn stale_cluster(&self, cluster: &ClusterReading) -> Vec<StaleItem> {
         let mut stale = Vec::new();
+
         let hosts = hosts_base(cluster);
         let is_ready = |hosts: &HostsBase| hosts.data_version == 0 && hosts.version == INITIAL_VERSION;
         let is_same = match (&self.hosts, &hosts) {
@@ -68,6 +69,7 @@ impl SavedPlan {
                 hosts_words(&hosts),
             ));
         }
+
         let state = state_base(cluster);
         let is_unused = cluster.state.state().is_none_or(|state| {
             state.generation == 0 && state.phase == Phase::Clean && state.commit.is_none()
@@ -106,6 +108,7 @@ impl SavedPlan {
             .iter()
             .map(|change| (change.path().as_str(), change))
             .collect();
+
         let mut stale = Vec::new();
         for operation in &self.operations {
             match now.remove(operation.path.as_str()) {
@@ -117,10 +120,13 @@ impl SavedPlan {
                         }),
                     );
                 }
+                // An earlier batch has already made this change.
                 None if remaining == Remaining::Rest => {}
                 None => stale.push(gone(operation, live)),
             }
         }
+
+        // The remaining changes are not in the saved plan.
         stale.extend(now.into_values().map(|change| added(change, live)));
         stale.extend(self.stale_acls(plan, remaining));
         stale.sort_by(|left, right| left.path.cmp(&right.path));
@@ -131,22 +137,30 @@ impl SavedPlan {
     fn stale_acls(&self, plan: &Plan, remaining: Remaining) -> Vec<StaleItem> {
         const NONE: &str = "no ACL to set";
         let words = |labels: &[String], version: Option<i32>| {
-            let version = version.filter(|_| remaining == Remaining::Whole);
-            let over = version.map(|version| format!(" over ACL version {version}"));
-            format!("{} to set{}", labels.join(" "), over.unwrap_or_default())
+            let over = match version {
+                Some(version) if remaining == Remaining::Whole => format!(" over ACL version {version}"),
+                _ => String::new(),
+            };
+            format!("{} to set{over}", labels.join(" "))
         };
         let saved = self.acls.iter();
         let mut saved: BTreeMap<&str, String> = saved
             .map(|it| (&*it.path, words(&it.acl, it.acl_version)))
             .collect();
+
         let mut stale = Vec::new();
         for (path, acl, version) in saved_acls(plan) {
             let expected = saved.remove(path.as_str()).unwrap_or_else(|| NONE.to_owned());
             let found = words(&acl.labels(), version);
-            stale.extend((expected != found).then(|| StaleItem::new(path.as_str(), expected, found)));
+            if expected != found {
+                stale.push(StaleItem::new(path.as_str(), expected, found));
+            }
         }
-        let gone = saved.into_iter().filter(|_| remaining == Remaining::Whole);
-        stale.extend(gone.map(|(path, expected)| StaleItem::new(path, expected, NONE)));
+        if remaining == Remaining::Whole {
+            for (path, expected) in saved {
+                stale.push(StaleItem::new(path, expected, NONE));
+            }
+        }
         stale
     }
 
@@ -163,11 +177,15 @@ impl SavedPlan {
         if operation.action != change.action() || found != expected {
             return Some(stale(operation, live));
         }
+
+        // A new znode has no version to compare, so check that its parent is still the same znode.
         let parent = change.path().parent();
         let czxid = parent.as_ref().and_then(|parent| parents.get(parent));
         let is_create = matches!(change, Change::Create { .. });
-        if let (true, Some(parent), Some(expected), Some(Zxid(czxid))) =
-            (is_create, &parent, operation.parent_czxid, czxid)
+        if is_create
+            && let Some(parent) = &parent
+            && let Some(expected) = operation.parent_czxid
+            && let Some(Zxid(czxid)) = czxid
             && expected != *czxid
         {
             return Some(StaleItem::new(
@@ -176,6 +194,7 @@ impl SavedPlan {
                 format!("one created by 0x{czxid:x}: it was deleted and recreated"),
             ));
         }
+
         let data = change.data().map(|data| self.key.short(data));
         (data != operation.data).then(|| {
             StaleItem::new(
@@ -207,22 +226,25 @@ impl SavedPlan {
             };
             serde_json::from_str(&text).ok() == operation.properties
         };
+
         let alone = Secrets::Hashed(secret_names, &self.key);
         // Release 0.2.0 did not mask values because of their neighbors, nor in data that are not UTF-8 text.
         let is_binary = data.contains(&0) || std::str::from_utf8(data).is_err();
         let masked = plan.secrets_of(change, alone);
-        let mut maskings = [masked, alone.at(change.path(), &[data])]
-            .into_iter()
-            .chain(is_binary.then_some(Secrets::Shown));
-        let is_true = |shown| self.has_other_masks && super::masks::matches_masked(shown, data, &self.key);
-        (!maskings.any(is_shown_by) && !operation.properties.as_ref().is_some_and(is_true)).then(|| {
-            StaleItem::new(
-                change.path().as_str(),
-                "the properties that the plan shows",
-                "different properties: the plan was edited, or the names in [secrets] have \
-                 changed",
-            )
-        })
+        let matches_masked = |shown| super::masks::matches_masked(shown, data, &self.key);
+        if is_shown_by(masked)
+            || is_shown_by(alone.at(change.path(), &[data]))
+            || (is_binary && is_shown_by(Secrets::Shown))
+            || (self.has_other_masks && operation.properties.as_ref().is_some_and(matches_masked))
+        {
+            return None;
+        }
+
+        Some(StaleItem::new(
+            change.path().as_str(),
+            "the properties that the plan shows",
+            "different properties: the plan was edited, or the names in [secrets] have changed",
+        ))
     }
 }
 
@@ -241,20 +263,17 @@ fn at<'a>(path: &str, live: &'a LiveTree) -> Option<&'a LiveNode> {
     Some(live.content(live.find(&path)?))
 }
 
-fn expected_words(operation: &SavedOperation, with_creation: bool) -> String {
-    match (operation.version, operation.czxid) {
-        (Some(version), Some(czxid)) if with_creation => {
-            format!("data version {version} of the znode created by 0x{czxid:x}")
-        }
-        (Some(version), _) => format!("data version {version}"),
-        _ => "no znode".to_owned(),
+fn expected_words(operation: &SavedOperation) -> String {
+    match operation.version {
+        Some(version) => format!("data version {version}"),
+        None => "no znode".to_owned(),
     }
 }
 
 /// Returns the difference between a live znode and the state that an operation expects.
 fn stale(operation: &SavedOperation, live: &LiveTree) -> StaleItem {
     let Some(node) = at(&operation.path, live) else {
-        return StaleItem::new(&operation.path, expected_words(operation, false), "no znode");
+        return StaleItem::new(&operation.path, expected_words(operation), "no znode");
     };
     let is_recreated = operation.czxid.is_some_and(|czxid| czxid != node.czxid.0);
     let found = if is_recreated {
@@ -265,7 +284,13 @@ fn stale(operation: &SavedOperation, live: &LiveTree) -> StaleItem {
     } else {
         format!("data version {}", node.version.0)
     };
-    StaleItem::new(&operation.path, expected_words(operation, is_recreated), found)
+    let expected = match (operation.version, operation.czxid) {
+        (Some(version), Some(czxid)) if is_recreated => {
+            format!("data version {version} of the znode created by 0x{czxid:x}")
+        }
+        _ => expected_words(operation),
+    };
+    StaleItem::new(&operation.path, expected, found)
 }
 
 /// Returns why an operation is no longer planned.

@@ -14,10 +14,11 @@ const ENDS_MAX: usize = 256;
 /// Returns whether `shown` holds the properties of `data`, with any parts replaced by their correct keyed hashes.
 pub(super) fn matches_masked(shown: &Json, data: &[u8], key: &HashKey) -> bool {
     let properties = decode(data).into_properties().into_entries();
-    is_true(shown, &Value::Object(properties), key)
+    matches_value(shown, &Value::Object(properties), key)
 }
 
-fn is_true(shown: &Json, value: &Value, key: &HashKey) -> bool {
+/// Returns whether `shown` is `value`, with any of its parts replaced by their keyed hashes.
+fn matches_value(shown: &Json, value: &Value, key: &HashKey) -> bool {
     let mut clear = String::new();
     // Writing to a String cannot fail.
     let _ = write_value(&mut clear, value, Secrets::Shown);
@@ -27,27 +28,31 @@ fn is_true(shown: &Json, value: &Value, key: &HashKey) -> bool {
     {
         return true;
     }
+
+    // The value is neither entirely clear nor entirely masked, so compare its parts.
     match (shown, value) {
-        (Json::String(shown), Value::String(text)) => is_true_text(shown, &text.to_str_lossy(), key),
+        (Json::String(shown), Value::String(text)) => matches_text(shown, &text.to_str_lossy(), key),
         (Json::Object(shown), Value::Bytes(bytes)) => {
-            let shown = shown
-                .get("bytes")
-                .and_then(Json::as_str)
-                .filter(|_| shown.len() == 1);
-            let both = shown.zip(std::str::from_utf8(bytes).ok());
-            both.is_some_and(|(shown, text)| is_true_text(shown, text, key))
+            if shown.len() == 1
+                && let Some(shown) = shown.get("bytes").and_then(Json::as_str)
+                && let Ok(text) = std::str::from_utf8(bytes)
+            {
+                matches_text(shown, text, key)
+            } else {
+                false
+            }
         }
         (Json::Array(shown), Value::Array(items)) => {
             shown.len() == items.len()
                 && shown
                     .iter()
                     .zip(items)
-                    .all(|(shown, item)| is_true(shown, item, key))
+                    .all(|(shown, item)| matches_value(shown, item, key))
         }
         (Json::Object(shown), Value::Object(entries)) => {
             let is_shown = |(name, item): &(Text, Value)| {
                 let shown = shown.get(&*name.to_str_lossy());
-                shown.is_some_and(|shown| is_true(shown, item, key))
+                shown.is_some_and(|shown| matches_value(shown, item, key))
             };
             shown.len() == entries.len() && entries.iter().all(is_shown)
         }
@@ -55,7 +60,8 @@ fn is_true(shown: &Json, value: &Value, key: &HashKey) -> bool {
     }
 }
 
-fn is_true_text(shown: &str, text: &str, key: &HashKey) -> bool {
+/// Returns whether `shown` is `text`, with any of its parts replaced by a mask and their keyed hash.
+fn matches_text(shown: &str, text: &str, key: &HashKey) -> bool {
     let mut parts = shown.split(MASK).peekable();
     let mut rest = text.strip_prefix(parts.next().unwrap_or_default());
     while let (Some(text), Some(part)) = (rest, parts.next()) {
@@ -69,6 +75,8 @@ fn is_true_text(shown: &str, text: &str, key: &HashKey) -> bool {
                 .as_deref()
                 == Some(digits)
         };
+
+        // The secret's length is unknown: try the places where the clear text after the mask occurs.
         let end = match parts.peek() {
             Some(_) => text
                 .match_indices(after)

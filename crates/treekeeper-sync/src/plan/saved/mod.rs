@@ -263,6 +263,8 @@ impl SavedPlan {
         let not_a_plan = |error: serde_json::Error| {
             SavedFault::NotAPlan(format!("line {}, column {}", error.line(), error.column()))
         };
+
+        // Read the head alone first, so that a file of another kind or schema is reported as such.
         let head: Head = serde_json::from_str(text).map_err(not_a_plan)?;
         if head.kind != KIND {
             return Err(SavedFault::NotAPlan(format!(
@@ -276,10 +278,12 @@ impl SavedPlan {
         if digest_of(text).as_deref() != Some(head.digest.as_str()) {
             return Err(SavedFault::Digest);
         }
+
         let file: File = serde_json::from_str(text).map_err(not_a_plan)?;
         if !file.counts.are_those_of(&file.operations) {
             return Err(SavedFault::Digest);
         }
+
         let commit = |text: &str| Revision::parse(text).ok_or(SavedFault::Digest);
         Ok(SavedPlan {
             created: file.created,

@@ -52,10 +52,12 @@ pub fn write(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) 
         canonical: Canonical::default(),
     };
     head(&mut out, plan, saving)?;
+
     let parents: BTreeMap<&ZnodePath, Zxid> = plan.parents.iter().map(|(path, zxid)| (path, *zxid)).collect();
     list(&mut out, "operations", &plan.changes, |out, change| {
         operation(out, plan, change, &parents, saving)
     })?;
+
     let acls = saved_acls(plan);
     if !acls.is_empty() {
         list(&mut out, "acls", &acls, |out, (path, acl, version)| {
@@ -63,18 +65,21 @@ pub fn write(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) 
             string(out, path.as_str())?;
             out.write_str(",\"acl\":")?;
             write_item(out, &acl.labels())?;
-            version
-                .iter()
-                .try_for_each(|it| write!(out, ",\"acl_version\":{it}"))?;
+            if let Some(version) = version {
+                write!(out, ",\"acl_version\":{version}")?;
+            }
             out.write_str("}")
         })?;
     }
-    list(&mut out, "spared", &plan.spared, |out, it| {
-        write_item(out, &spared(it))
+
+    list(&mut out, "spared", &plan.spared, |out, znode| {
+        write_item(out, &spared(znode))
     })?;
-    list(&mut out, "orphans", &plan.orphans, |out, it| {
-        write_item(out, &orphan(it))
+    list(&mut out, "orphans", &plan.orphans, |out, znode| {
+        write_item(out, &orphan(znode))
     })?;
+
+    // The digest covers everything before it, so it bypasses the hashing writer.
     let digest = out.canonical.finish();
     write!(out.out, ",\n{DIGEST}:\"{digest}\"}}\n")
 }
@@ -88,6 +93,7 @@ pub(super) fn saved_acls(plan: &Plan) -> Vec<(&ZnodePath, &Acl, Option<i32>)> {
         .collect()
 }
 
+/// Writes the fields before the operations: the plan's origin, its options and the state that it expects.
 fn head(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) -> fmt::Result {
     let base = saving.base;
     write!(out, "{{\n\"kind\":\"{KIND}\",\n\"schema\":{SCHEMA}")?;
@@ -100,6 +106,7 @@ fn head(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) -> fm
     field(out, "zookeeper", saving.zookeeper)?;
     field(out, "repository", base.repository.as_str())?;
     field(out, "commit", saving.revision.as_str())?;
+
     out.write_str(",\n\"options\":{\"path\":")?;
     string(out, saving.path)?;
     write!(
@@ -114,6 +121,8 @@ fn head(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) -> fm
     }
     out.write_str("}")?;
     field(out, "key", &saving.key.hex())?;
+
+    // The plan is stale once either of these znodes has changed.
     out.write_str(",\n\"hosts\":")?;
     match &base.hosts {
         None => out.write_str("null")?,
@@ -132,6 +141,7 @@ fn head(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) -> fm
             state.data_version, state.czxid
         )?,
     }
+
     let counts = plan.counts();
     write!(
         out,
@@ -163,6 +173,7 @@ fn field(out: &mut impl Write, name: &str, value: &str) -> fmt::Result {
     string(out, value)
 }
 
+/// Writes one change, with the versions that it expects and a keyed hash of its data.
 fn operation(
     out: &mut impl Write,
     plan: &Plan,
@@ -172,6 +183,7 @@ fn operation(
 ) -> fmt::Result {
     write!(out, "{{\"action\":\"{}\",\"path\":", change.action())?;
     string(out, change.path().as_str())?;
+
     match change {
         Change::Create { path, .. } => {
             let parent = path.parent().and_then(|parent| parents.get(&parent).copied());
@@ -183,6 +195,7 @@ fn operation(
             write!(out, ",\"version\":{},\"czxid\":{}", version.0, czxid.0)?;
         }
     }
+
     if let Some(data) = change.data() {
         write!(out, ",\"data\":\"{}\",\"properties\":", saving.key.short(data))?;
         let secrets = plan.secrets_of(change, Secrets::Hashed(saving.secret_names, &saving.key));

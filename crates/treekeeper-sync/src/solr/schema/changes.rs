@@ -206,11 +206,13 @@ fn of_requests(old: &Field, new: &Field) -> Option<SchemaChange> {
     })
 }
 
+/// Returns the effects of the changes to `copyField` rules and to their destinations.
 fn of_copies(old: &Schema, new: &Schema) -> Vec<SchemaChange> {
     let has_source = |schema: &Schema, source: &str| {
         schema.lookup(source).is_some()
             || (source.contains('*') && schema.names().any(|name| is_match(source, name)))
     };
+
     let mut changes = Vec::new();
     for (source, destination) in new.copies.difference(&old.copies) {
         // No old document has a field that is new itself.
@@ -222,6 +224,7 @@ fn of_copies(old: &Schema, new: &Schema) -> Vec<SchemaChange> {
             ));
         }
     }
+
     for (source, destination) in old.copies.difference(&new.copies) {
         if has_source(new, source) && new.written(destination).is_some() {
             changes.push(SchemaChange::new(
@@ -231,6 +234,7 @@ fn of_copies(old: &Schema, new: &Schema) -> Vec<SchemaChange> {
             ));
         }
     }
+
     for destination in overfilled(new).difference(&overfilled(old)) {
         changes.push(SchemaChange::new(
             Effect::RefusesSeveralValues,

@@ -260,6 +260,7 @@ impl SchemaCheck {
             .collect()
     }
 
+    /// Records, for each change, the collections whose indexes hold or may hold affected data.
     fn add_holders(&self, indexes: &Indexes, held: &mut BTreeMap<SchemaChange, Holders>) {
         if !self.needs_indexes() {
             return;
@@ -333,6 +334,7 @@ impl SchemaCheck {
     }
 }
 
+/// Returns the changes to `solrconfig.xml` that can break requests or have an unknown effect.
 fn config_changes(old: &SolrConfig<'_>, new: &SolrConfig<'_>) -> Vec<SchemaChange> {
     let mut changes = changes::of_gaps("the handlers", &old.xml.gaps, &new.xml.gaps);
     for name in old.removed_handlers(new) {

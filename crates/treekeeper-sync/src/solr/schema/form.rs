@@ -51,6 +51,7 @@ impl Form {
             "Dsrs" => DocValues::SortedSet,
             _ => return None,
         };
+
         let postings = match (letters.get(..1)?, letters.get(7..10)?) {
             ("-", _) => Postings::None,
             ("I", "F--") => Postings::Documents,
@@ -59,6 +60,7 @@ impl Form {
             ("I", "--H") => Postings::Offsets,
             _ => return None,
         };
+
         Some(Form {
             postings,
             doc_values,

@@ -136,8 +136,9 @@ impl Index {
                 self.fields.entry(name.clone()).or_default().insert(form);
             }
         }
-        count
-            .is_none_or(|count| count <= segments.len() as u64)
-            .then_some(())
+        if count.is_some_and(|count| count > segments.len() as u64) {
+            return None;
+        }
+        Some(())
     }
 }

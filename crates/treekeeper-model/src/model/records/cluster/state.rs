@@ -338,25 +338,28 @@ impl StateReading {
         struct Schema {
             schema: u32,
         }
+
         if data.len() > OWN_NODE_BYTES_MAX {
             return damaged(format!(
                 "it has {} bytes; the limit is {OWN_NODE_BYTES_MAX}",
                 data.len()
             ));
         }
-        let other = |schema: u32| {
+
+        let other_schema = |schema: u32| {
             damaged(format!(
                 "its schema is {schema}, but this release reads {STATE_SCHEMA}"
             ))
         };
         match serde_json::from_slice::<ClusterState>(data) {
-            Ok(state) if state.schema != STATE_SCHEMA => other(state.schema),
+            Ok(state) if state.schema != STATE_SCHEMA => other_schema(state.schema),
             Ok(mut state) => {
                 state.created = Some(created);
                 Observed::Known(StateNode::Present(Box::new(state), version))
             }
+            // A state of another schema may not parse, and its schema explains more than the parser's error.
             Err(error) => match serde_json::from_slice::<Schema>(data) {
-                Ok(Schema { schema }) if schema != STATE_SCHEMA => other(schema),
+                Ok(Schema { schema }) if schema != STATE_SCHEMA => other_schema(schema),
                 _ => damaged(error.to_string()),
             },
         }

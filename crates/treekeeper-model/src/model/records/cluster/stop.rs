@@ -90,7 +90,11 @@ impl FailedDeploy {
     /// Returns a cluster's failed deploy: a host has raised ALL STOP for a failure, or reports an error and lacks the
     /// commit.
     pub fn of(cluster: &ClusterReading) -> Option<FailedDeploy> {
-        let commit = cluster.deployed().filter(|_| !cluster.state.is_applying())?;
+        let commit = cluster.deployed()?;
+        if cluster.state.is_applying() {
+            return None;
+        }
+
         let lacks_it = |host: &&Host| !host.known_version().is_some_and(|version| version.is(&commit));
         let lagging: Vec<&Host> = cluster.hosts.iter().filter(lacks_it).collect();
         let is_retrying = |host: &Host| matches!(host.state.as_deref(), Some("deploying" | "waiting"));
@@ -103,6 +107,7 @@ impl FailedDeploy {
             let note = cluster.stop_note().filter(|note| note.is_failure)?;
             hosts.push(printable(&note.by).into_owned());
         }
+
         let last_good = failing
             .chain(&lagging)
             .find_map(|host| host.known_version()?.revision());

@@ -41,11 +41,14 @@ pub(super) fn is_credential(name: &str, value: &str, extra: &SecretNames) -> boo
     if !may_name_credential(name) || extra.is_word_list || is_exempt(name, extra) {
         return false;
     }
+
     let value = default_of(value.trim());
     let is_code = value.starts_with(['{', '[', '<', '|', '>', '&', '*', '$', '#']) || value.contains('(');
     if is_code || value.contains(char::is_whitespace) || value.contains("://") || is_harmless(name, value) {
         return false;
     }
+
+    // The last word of the name decides which values count as credentials.
     let spelled = NameWords::new(name);
     let words: Vec<&str> = spelled.words().map(|(_, word)| word).collect();
     match (&words[..], value.split_once(':')) {

@@ -67,10 +67,13 @@ pub(super) fn is_harmless(name: &str, value: &str) -> bool {
     if value.len() > VALUE_BYTES_MAX {
         return false;
     }
+
     let value = default_of(value);
     if value.is_empty() || is_in(SWITCHES, value) || is_file(name, value) {
         return true;
     }
+
+    // Other values are harmless only if they fit the name, such as an address under a name for a location.
     let spelled = NameWords::new(name);
     let words: Vec<&str> = spelled.words().map(|(_, word)| word).collect();
     let last = words.last().copied().unwrap_or_default();

@@ -43,6 +43,7 @@ pub fn find(text: &str, extra: &SecretNames, found: &mut Vec<Range<usize>>) {
     if extra.names.is_empty() && !may_hold_keys(text.as_bytes()) {
         return;
     }
+
     let mut scan = Scan {
         text,
         bytes: text.as_bytes(),
@@ -61,6 +62,7 @@ pub fn find(text: &str, extra: &SecretNames, found: &mut Vec<Range<usize>>) {
     if extra.is_word_list {
         return scan.assignments();
     }
+
     let mut at = scan.begin_line(0);
     while let Some(length) = scan.bytes[at..]
         .iter()
@@ -157,17 +159,20 @@ impl<'a> Scan<'a> {
             is_exempt(name, self.extra)
                 || (is_harmless(name, unquoted(value)) && !is_configured(name, self.extra))
         };
+
         let (first, below) = value.split_once('\n').unwrap_or((value, ""));
         let is_object = first.starts_with('{') && value.ends_with('}') && !first.starts_with("{{");
         if !is_object && !scalar(name, first) {
             return false;
         }
+
         let entries = if is_object {
             &value[1..value.len() - 1]
         } else {
             below
         };
-        let mut entries = entries.split(|it| it == '\n' || (is_object && ",{}".contains(it)));
+        let mut entries =
+            entries.split(|character| character == '\n' || (is_object && ",{}".contains(character)));
         entries.all(|entry| {
             let entry = entry.trim().trim_start_matches("- ");
             let pair = entry
@@ -197,6 +202,7 @@ impl<'a> Scan<'a> {
         let Some(key) = self.key(sign) else {
             return sign + 1;
         };
+
         if self.looks_secret(key.name)
             || self.is_of_two_words(&key)
             || self.is_nested_key(&key)
@@ -216,6 +222,8 @@ impl<'a> Scan<'a> {
             self.found.push(value.clone());
             return value.end;
         }
+
+        // One pair can name the secret that another holds, in either order: `name: password`, `value: x`.
         let name = key
             .name
             .rsplit(['.', ':'])
@@ -228,8 +236,8 @@ impl<'a> Scan<'a> {
             if self.looks_secret(named) {
                 self.named = Some((value.start, named));
                 // Only within the same object.
-                let between = |it: &Range<usize>| self.text.get(it.end..key.start).unwrap_or_default();
-                let beside = |it: &Range<usize>| !between(it).contains(['{', '}', '<']);
+                let between = |value: &Range<usize>| self.text.get(value.end..key.start).unwrap_or_default();
+                let beside = |value: &Range<usize>| !between(value).contains(['{', '}', '<']);
                 if let Some(value) = self.value.take().filter(beside) {
                     self.add(named, value);
                 }
@@ -249,7 +257,11 @@ impl<'a> Scan<'a> {
     /// Returns the value of a key if it is a credential, although the key alone does not say so.
     fn credential(&self, key: &Key<'_>, sign: usize) -> Option<Range<usize>> {
         const VALUE_BYTES_MAX: usize = 2_000;
-        let rest = Some(&self.text[sign + 1..]).filter(|_| may_name_credential(key.name))?;
+        if !may_name_credential(key.name) {
+            return None;
+        }
+
+        let rest = &self.text[sign + 1..];
         let rest = rest[..rest.floor_char_boundary(VALUE_BYTES_MAX)].lines().next()?;
         let inside = rest.trim_start_matches([' ', '\t', '"', '\'', '\\']);
         let value = inside
@@ -268,6 +280,7 @@ impl<'a> Scan<'a> {
         let before = self.text[..sign].trim_end_matches([' ', '\t', '+', '?', ':', '!', '|']);
         // `settings['password'] = 'x'`
         let before = before.strip_suffix(']').unwrap_or(before);
+
         let first = before.len().saturating_sub(KEY_BYTES_MAX);
         let quote = before
             .bytes()
@@ -291,6 +304,7 @@ impl<'a> Scan<'a> {
                 (start.map_or(first, |place| first + place + 1), before.len())
             }
         };
+
         let name = self.text.get(start..end)?;
         (!name.is_empty()).then_some(Key {
             name,
@@ -363,6 +377,7 @@ impl<'a> Scan<'a> {
         let Some(quote @ (b'"' | b'\'' | b'`')) = self.bytes.get(start).copied() else {
             return inside;
         };
+
         let end = self.bytes.len().min(start + 1 + KEY_BYTES_MAX);
         let length = memchr::memchr2(quote, b'\n', &self.bytes[start + 1..end]);
         let called = self
@@ -374,6 +389,8 @@ impl<'a> Scan<'a> {
             self.found.push(value);
             return end;
         }
+
+        // Otherwise the first argument may name the second.
         let Some(name) = length.and_then(|length| self.text.get(start + 1..start + 1 + length)) else {
             return inside;
         };
@@ -382,16 +399,13 @@ impl<'a> Scan<'a> {
         if self.bytes.get(comma) != Some(&b',') || !self.looks_secret(name) {
             return inside;
         }
-        let start = start + 1;
-        let is_quoted = true;
-        let value = self.value(
-            &Key {
-                name,
-                start,
-                is_quoted,
-            },
-            comma,
-        );
+
+        let key = Key {
+            name,
+            start: start + 1,
+            is_quoted: true,
+        };
+        let value = self.value(&key, comma);
         self.add(name, value).unwrap_or(inside)
     }
 

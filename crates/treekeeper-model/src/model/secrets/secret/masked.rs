@@ -25,11 +25,16 @@ pub fn mask_tree(tree: &mut LiveTree, extra: &SecretNames, decrypted: &SecretPat
         let is_secret = is_secret_data(&path, data, extra) || neighbors.make_secret(&[data], extra);
         let entries = masked_entries(
             decode(data).into_properties().into_entries(),
-            is_secret,
+            if is_secret {
+                MaskedValues::All
+            } else {
+                MaskedValues::Secrets
+            },
             extra.at(&path),
         );
         (id, encode(&Properties::from_entries(entries)).unwrap_or_default())
     };
+
     let masked: Vec<_> = tree
         .walk()
         .filter(|id| !tree.content(*id).data.is_empty())
@@ -70,8 +75,12 @@ pub fn has_secrets(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> bool {
 pub fn first_secret(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Option<(usize, String)> {
     const SHOWN_BYTES_MAX: usize = 50;
     let text = String::from_utf8_lossy(data);
-    let first = secrets_in(&text, extra.at(path)).into_iter().next();
-    let before = &text[..first.filter(|_| !is_secret_data(path, data, extra))?.start];
+    let first = secrets_in(&text, extra.at(path)).into_iter().next()?;
+    if is_secret_data(path, data, extra) {
+        return None;
+    }
+
+    let before = &text[..first.start];
     let line = before.rsplit('\n').next().unwrap_or_default().trim_start();
     let shown = &line[line.ceil_char_boundary(line.len().saturating_sub(SHOWN_BYTES_MAX))..];
     Some((1 + before.matches('\n').count(), format!("{shown}{MASK}")))
@@ -79,24 +88,38 @@ pub fn first_secret(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Optio
 
 fn masked(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Properties {
     let entries = decode(data).into_properties().into_entries();
-    Properties::from_entries(masked_entries(
-        entries,
-        is_secret_data(path, data, extra),
-        extra.at(path),
-    ))
+    let values = if is_secret_data(path, data, extra) {
+        MaskedValues::All
+    } else {
+        MaskedValues::Secrets
+    };
+    Properties::from_entries(masked_entries(entries, values, extra.at(path)))
 }
 
-/// Returns the entries of a znode or of a value with the secrets in them masked; all of them if `hides_all`.
-fn masked_entries(entries: Vec<(Text, Value)>, hides_all: bool, extra: &SecretNames) -> Vec<(Text, Value)> {
+/// The values that are masked among the entries of a znode or of an object.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum MaskedValues {
+    All,
+    Secrets,
+}
+
+/// Returns the entries of a znode or of an object with these `values` masked.
+fn masked_entries(
+    entries: Vec<(Text, Value)>,
+    values: MaskedValues,
+    extra: &SecretNames,
+) -> Vec<(Text, Value)> {
     let beside = secret_sibling_keys(&entries, extra);
     let mask = |(key, value): (Text, Value)| {
         let name = key.to_str_lossy();
         let is_link = name.ends_with(" ->") || name.ends_with(" =>");
         let is_labelled = is_one_of(&name, beside) && is_secret_if_named(&name, &value, extra);
-        let value = match is_link {
-            true => value,
-            false if hides_all || is_labelled || is_secret(&name, &value, extra) => hidden(&value),
-            false => within(value, extra),
+        let value = if is_link {
+            value
+        } else if values == MaskedValues::All || is_labelled || is_secret(&name, &value, extra) {
+            hidden(&value)
+        } else {
+            within(value, extra)
         };
         (key, value)
     };
@@ -135,7 +158,7 @@ fn within(value: Value, extra: &SecretNames) -> Value {
             };
             Value::Array(items.into_iter().enumerate().map(item).collect())
         }
-        Value::Object(entries) => Value::Object(masked_entries(entries, false, extra)),
+        Value::Object(entries) => Value::Object(masked_entries(entries, MaskedValues::Secrets, extra)),
         plain => plain,
     }
 }

@@ -336,6 +336,7 @@ impl NameWords {
                 && rest != "ed"
                 && !OTHER_WORDS.iter().any(|other| rest.starts_with(other))
         };
+
         // Preparing a search costs more than scanning a short name.
         let may_occur = |secret: &&&str| {
             self.letters

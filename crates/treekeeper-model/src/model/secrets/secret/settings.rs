@@ -33,18 +33,18 @@ pub struct SecretNames {
     pub(super) is_word_list: bool,
 }
 
-static BUILT_IN: SecretNames = SecretNames::empty(false);
-static WORD_LIST: SecretNames = SecretNames::empty(true);
+static BUILT_IN: SecretNames = SecretNames {
+    names: Vec::new(),
+    not_secret: Vec::new(),
+    is_word_list: false,
+};
+static WORD_LIST: SecretNames = SecretNames {
+    names: Vec::new(),
+    not_secret: Vec::new(),
+    is_word_list: true,
+};
 
 impl SecretNames {
-    const fn empty(is_word_list: bool) -> SecretNames {
-        SecretNames {
-            names: Vec::new(),
-            not_secret: Vec::new(),
-            is_word_list,
-        }
-    }
-
     /// Returns the built-in rules alone.
     pub const fn built_in() -> &'static SecretNames {
         &BUILT_IN

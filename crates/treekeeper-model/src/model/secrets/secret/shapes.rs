@@ -119,6 +119,7 @@ fn length_of_encoded(bytes: &[u8]) -> usize {
         "Public-",
         "Version:",
     ];
+
     let is_of_key = |line: &[u8]| {
         let line = line.trim_ascii();
         let text = &line[..line
@@ -130,6 +131,7 @@ fn length_of_encoded(bytes: &[u8]) -> usize {
                 .iter()
                 .all(|byte| byte.is_ascii_alphanumeric() || b"+/\\\"'".contains(byte))
     };
+
     let lines = bytes.split(|byte| *byte == b'\n').enumerate();
     let lines = lines.take_while(|(number, line)| *number == 0 || is_of_key(line));
     lines
@@ -166,6 +168,7 @@ fn word_with_at(text: &str, word: Range<usize>, found: &mut Vec<Range<usize>>) {
     let Some(first) = first else {
         return without_scheme(text, word, found);
     };
+
     let mut scheme = &text[word.start..word.start + first];
     let mut start = word.start + first + 3;
     while start <= word.end {
@@ -181,6 +184,7 @@ fn word_with_at(text: &str, word: Range<usize>, found: &mut Vec<Range<usize>>) {
             None if has_password => url.rfind('@'),
             at => at,
         };
+
         // An ssh user name is not a secret.
         let is_ssh = scheme.ends_with("ssh") || scheme.ends_with("sftp");
         let is_secret = |at: &usize| match url[..*at].split_once(':') {
@@ -193,6 +197,7 @@ fn word_with_at(text: &str, word: Range<usize>, found: &mut Vec<Range<usize>>) {
         {
             found.push(start..start + at);
         }
+
         scheme = url;
         start = end + 3;
     }
@@ -204,20 +209,26 @@ fn without_scheme(text: &str, word: Range<usize>, found: &mut Vec<Range<usize>>)
     let Some((user, host)) = word_text.rsplit_once('@') else {
         return;
     };
+
+    // Oracle's JDBC addresses have the form `jdbc:oracle:thin:user/password@host`.
     let oracle = ["thin:", "oci:"]
         .iter()
         .find_map(|driver| Some(user.find(driver)? + driver.len()));
     if let Some(start) = oracle {
         return found.push(word.start + start..word.start + user.len());
     }
+
     // A value may be written to its key without a blank.
     let start = user.rfind(['=', ',', ';', '{', '[']).map_or(0, |place| place + 1);
     // The colon in `${USER:me@example.com}` introduces a default.
-    let default = user[start..].find(':').filter(|_| user[..start].ends_with("${"));
-    let start = default.map_or(start, |colon| start + colon + 1);
+    let start = match user[start..].find(':') {
+        Some(colon) if user[..start].ends_with("${") => start + colon + 1,
+        _ => start,
+    };
     let Some((name, password)) = user[start..].split_once(':') else {
         return;
     };
+
     let is_address = ["mailto", "sip", "sips", "xmpp", "acct", "cid", "urn"].contains(&name);
     // A container's image may name a registry's port or a tag, and its digest.
     let is_image = password.contains('/') || host.starts_with("sha");
@@ -260,6 +271,7 @@ fn token(word: &[u8]) -> Option<Range<usize>> {
         rest.take_while(|byte| in_token(**byte) || in_hash(**byte))
             .count()
     };
+
     for scheme in [&b"Bearer "[..], b"Basic ", b"bearer ", b"basic "] {
         if word.starts_with(scheme) {
             let end = scheme.len() + length(scheme.len());
@@ -271,6 +283,7 @@ fn token(word: &[u8]) -> Option<Range<usize>> {
             return (credentials.len() >= 8 && is_coded).then_some(scheme.len()..end);
         }
     }
+
     let (start, least) = TOKENS
         .iter()
         .find(|(start, _)| start.as_bytes()[0] == word[0] && word.starts_with(start.as_bytes()))?;

@@ -61,6 +61,7 @@ pub fn secret_argument_indexes(items: &[Value], extra: &SecretNames) -> Vec<usiz
     if !items.iter().any(is_option) {
         return Vec::new();
     }
+
     // Join the items into a command line as in a file, and record where each item ends.
     let mut command = String::new();
     let mut ends = Vec::with_capacity(items.len());
@@ -69,6 +70,7 @@ pub fn secret_argument_indexes(items: &[Value], extra: &SecretNames) -> Vec<usiz
         command.push_str(&format!("\"{word}\", "));
         ends.push(command.len());
     }
+
     let found = secrets_in(&command, extra);
     let places = found
         .iter()

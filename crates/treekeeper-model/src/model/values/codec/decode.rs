@@ -148,6 +148,7 @@ impl<'a> Reader<'a> {
         self.at - start
     }
 
+    /// Parses a JSON number; an integer that is too large keeps its digits.
     fn number(&mut self) -> Option<Value> {
         let start = self.at;
         let _ = self.take(b'-');
@@ -156,6 +157,7 @@ impl<'a> Reader<'a> {
         if digits == 0 || (leading_zero && digits > 1) {
             return None;
         }
+
         let mut float = false;
         if self.take(b'.').is_some() {
             float = true;
@@ -173,6 +175,7 @@ impl<'a> Reader<'a> {
                 return None;
             }
         }
+
         let text = std::str::from_utf8(&self.text[start..self.at]).ok()?;
         if float {
             return text.parse().ok().map(Value::Float);

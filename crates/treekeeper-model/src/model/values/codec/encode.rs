@@ -30,6 +30,7 @@ pub fn encode_entries<'a>(
     entries: impl ExactSizeIterator<Item = (&'a Text, &'a Value)>,
     out: &mut Vec<u8>,
 ) -> Result<(), EncodeError> {
+    // A lone `string_value` stands for raw data, which are stored without JSON around them.
     let is_lone = entries.len() == 1;
     let mut entries = entries.peekable();
     if let Some((_, value)) = entries.next_if(|entry| is_lone && *entry.0 == "string_value") {
@@ -42,6 +43,7 @@ pub fn encode_entries<'a>(
             _ => Err(EncodeError::StringValueNotBytes),
         };
     }
+
     out.push(b'{');
     entries.try_fold(b"".as_slice(), |comma, (key, value)| {
         out.extend_from_slice(comma);

@@ -72,13 +72,16 @@ impl<T> Tree<T> {
             if self.is_same_below(older, pair) {
                 continue;
             }
+
             for (_, pair) in self.pairs(older, pair) {
                 let Some(new) = pair.new else { continue };
                 let is_same = |old| {
                     older.content(old) == self.content(new)
                         && older.children(old).is_empty() == self.children(new).is_empty()
                 };
-                changed.extend((!pair.old.is_some_and(is_same)).then_some(new));
+                if !pair.old.is_some_and(is_same) {
+                    changed.push(new);
+                }
                 stack.push(pair);
             }
         }

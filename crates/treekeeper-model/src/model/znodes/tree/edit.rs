@@ -54,10 +54,13 @@ impl<T: Clone> Tree<T> {
     /// Removes a node and its descendants from its parent; its id stays valid.
     pub fn detach(&mut self, id: NodeId) {
         let parent = self.parent(id);
-        let place = self.place(parent, self.name(id)).ok();
-        let Some(place) = place.filter(|_| self.find(&self.path(id)) == Some(id)) else {
+        let Ok(place) = self.place(parent, self.name(id)) else {
             return;
         };
+        if self.find(&self.path(id)) != Some(id) {
+            return;
+        }
+
         let count = self.walk_from(id).count();
         let pages = Arc::make_mut(&mut self.0);
         pages.attached -= count;
@@ -140,7 +143,11 @@ impl<T: Clone> Pages<T> {
 
     /// Gives a node and its ancestors branches of their own, without digests.
     fn renew(&mut self, id: NodeId) {
-        let mut next = Some(id).filter(|_| *self.is_seen.get_mut());
+        if !*self.is_seen.get_mut() {
+            return;
+        }
+
+        let mut next = Some(id);
         while let Some(id) = next {
             let node = self.node_mut(id);
             if let Some(branch) = &mut node.branch {

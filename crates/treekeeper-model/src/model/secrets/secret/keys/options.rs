@@ -57,13 +57,16 @@ impl Scan<'_> {
             .take_while(|byte| **byte == b'-')
             .count();
         let start = place + dashes;
+        // A hyphen inside a word begins no option.
         if place > 0 && self.bytes[place - 1].is_ascii_alphanumeric() {
             return start;
         }
+
         let in_name = |byte: &&u8| byte.is_ascii_alphanumeric() || matches!(byte, b'_' | b'-' | b'.');
         let rest = self.bytes[start..].iter().take(KEY_BYTES_MAX);
         let end = start + rest.take_while(in_name).count();
         let name = &self.text[start..end];
+
         // `-p'x'`, but not `'-p'`
         let is_quoted = |at: usize| matches!(self.bytes.get(at), Some(b'"' | b'\''));
         let is_attached = name.len() > 1 || (is_quoted(end) && !(place > 0 && is_quoted(place - 1)));
@@ -81,6 +84,7 @@ impl Scan<'_> {
         } else {
             self.password_of_login(place, name, end)
         };
+
         let Some(value) = value else { return start };
         let end = value.end;
         self.found.push(value);
@@ -93,6 +97,7 @@ impl Scan<'_> {
         if !PASSWORD_OPTIONS.iter().any(|(_, option, _)| *option == letter) {
             return false;
         }
+
         let command = &self.bytes[place.saturating_sub(COMMAND_BYTES_MAX)..place];
         // A command may extend over lines that end in a backslash.
         let is_end = |(at, byte): (usize, &u8)| *byte == b'\n' && (at == 0 || command[at - 1] != b'\\');
@@ -101,6 +106,7 @@ impl Scan<'_> {
             .enumerate()
             .rposition(is_end)
             .map_or(0, |end| end + 1);
+
         let words =
             command[start..].rsplit(|byte| !(byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')));
         // Its `-p` is a port, and `sshpass` calls it.
@@ -164,6 +170,8 @@ impl Scan<'_> {
                     .take_while(|byte| is_skipped(byte))
                     .count()
         };
+
+        // Skip the closing quote of a quoted option, as in `["--password", "x"]`.
         let mut start = end;
         let own_quote = place
             .checked_sub(1)
@@ -173,6 +181,7 @@ impl Scan<'_> {
             start = skip(start, &|byte| *byte == b'\\');
             start += usize::from(self.bytes.get(start).copied() == own_quote);
         }
+
         let next = skip(start, &|byte| {
             byte.is_ascii_whitespace() || matches!(byte, b',' | b'\\')
         });
@@ -182,6 +191,7 @@ impl Scan<'_> {
         if gap.contains(&b'\n') && !is_item && !gap.contains(&b',') && !gap.contains(&b'\\') {
             return None;
         }
+
         let next = if is_item { next + 2 } else { next };
         match self.bytes.get(next)? {
             b'-' | b']' | b'}' | b')' => None,

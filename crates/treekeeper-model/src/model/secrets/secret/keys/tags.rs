@@ -13,11 +13,13 @@ impl<'a> Scan<'a> {
         if !name.starts_with(char::is_alphabetic) {
             return place + 1;
         }
+
         // Tags do not nest: another `<` means that this tag is unclosed.
         let end = memchr::memchr2(b'>', b'<', &self.bytes[place + 1..]).map(|length| place + 1 + length);
         let Some(end) = end.filter(|end| self.bytes[*end] == b'>' && self.bytes[end - 1] != b'/') else {
             return name_end;
         };
+
         let start = end + 1;
         let content = start..start + self.text[start..].find('<').unwrap_or(self.text.len() - start);
         if self.looks_secret(name) {
@@ -29,12 +31,15 @@ impl<'a> Scan<'a> {
             let close = close.unwrap_or_else(|| self.end_of_unclosed(start));
             return self.add(name, start..close).unwrap_or(name_end);
         }
+
         let local = name.rsplit(':').next().unwrap_or(name).to_ascii_lowercase();
         let text = self.text[content.clone()].trim();
         if is_credential(name, text, self.extra) {
             self.found.push(content.clone());
             return content.end;
         }
+
+        // One element can name the secret that the next holds: `<name>password</name><value>x</value>`.
         if NAMES.contains(&local.as_str()) && !text.is_empty() {
             self.named = self.looks_secret(text).then_some((content.start, text));
             return content.end;
@@ -89,10 +94,13 @@ impl<'a> Scan<'a> {
             self.named = None;
             return place + 1;
         }
+
         let end = self.text[place + 1..].find('<');
         let end = end.map_or_else(|| self.end_of_unclosed(place + 1), |length| place + 1 + length);
         if self.text[place + 1..end].trim().is_empty() {
-            self.named.take_if(|_| self.text[end..].starts_with("</"));
+            if self.text[end..].starts_with("</") {
+                self.named = None;
+            }
             return end;
         }
         self.named = None;

@@ -21,6 +21,7 @@ impl Scan<'_> {
             .iter()
             .take_while(|byte| is_blank(byte))
             .count();
+
         let rest = &self.bytes[start..];
         // Python's prefixes of strings.
         let prefix = usize::from(matches!(rest, [b'u' | b'b' | b'r', b'"' | b'\'', ..]));
@@ -48,6 +49,7 @@ impl Scan<'_> {
             let end = memchr::memmem::find(&rest[2..], &[quote; 3]);
             return end.map_or_else(|| self.end_of_unclosed(start + 2), |length| start + 2 + length);
         }
+
         let mut run = 0;
         let mut is_first_line = true;
         for (length, byte) in rest.iter().enumerate() {
@@ -61,7 +63,10 @@ impl Scan<'_> {
                     }
                     return start + length - slashes;
                 }
-                _ => (run, is_first_line) = (0, is_first_line && *byte != b'\n'),
+                _ => {
+                    run = 0;
+                    is_first_line &= *byte != b'\n';
+                }
             }
         }
         self.end_of_unclosed(start)
@@ -154,6 +159,7 @@ impl Scan<'_> {
                     .unwrap_or(rest.len())
         };
         let word = before.trim_end().bytes().next_back();
+
         // `-H 'Authorization: Bearer x'`
         if !key.is_quoted
             && let Some(quote @ (b'"' | b'\'' | b'`')) = self.bytes[line..key.start].last().copied()
@@ -161,6 +167,8 @@ impl Scan<'_> {
             let end = until(&|byte| byte == quote);
             return self.next_pair(start..end).unwrap_or(end);
         }
+
+        // The separator before the key tells which syntax this is, and so which bytes end the value.
         let begins_line = before
             .trim_matches([' ', '\t', '-', '#', '/', '+', '*', '!'])
             .is_empty()

@@ -43,6 +43,7 @@ impl Scan<'_> {
         if self.extra.names.is_empty() && !may_be_secret(line.as_bytes()) {
             return start;
         }
+
         let mut before = [""; 4];
         let mut place = 0;
         let mut at = 0;
@@ -52,6 +53,7 @@ impl Scan<'_> {
             let text = &line[at + gap..at + gap + length];
             at += gap + length;
             let rest = line[at..].trim_ascii();
+
             let word = Word {
                 text,
                 place,
@@ -64,6 +66,7 @@ impl Scan<'_> {
                 at = from + length;
                 self.add(text, start + from + quote..start + at);
             }
+
             before = [text, before[0], before[1], before[2]];
             place += 1;
         }
@@ -76,6 +79,7 @@ impl Scan<'_> {
         if rest.is_empty() || rest.starts_with([':', '=']) || rest.starts_with("}}") {
             return None;
         }
+
         let first = rest
             .find(|it: char| it.is_ascii_whitespace())
             .unwrap_or(rest.len());
@@ -84,12 +88,15 @@ impl Scan<'_> {
             Some(quote) => rest[1..].find(quote).map_or(rest.len(), |length| 1 + length),
             None => first,
         };
+
         let is = |word: &str, one_of: &[&str]| one_of.iter().any(|it| word.eq_ignore_ascii_case(it));
         let is_sql = is(word.text, &["by", "as"]) && word.before.iter().any(|it| is(it, &["identified"]));
         // `IDENTIFIED BY PASSWORD 'x'`
         if is_sql && !is(&rest[..length], &["password"]) {
             return Some(length);
         }
+
+        // Without `=` or `:`, only quotes or the word's position tell a setting from a sentence.
         let name = word.text.trim_matches(['"', '\'']);
         let is_name = |name: &str| {
             !name.starts_with(['-', '#', '<'])
@@ -105,10 +112,9 @@ impl Scan<'_> {
             || is_set
             || is(word.before[1], &BEFORE_LOGIN)
             || (is_last && (word.place == 0 || (word.place == 1 && is_identifier())));
-        (may_be_followed && is_name(name) && self.looks_secret(name)).then_some(if is_set {
-            rest.len()
-        } else {
-            length
-        })
+        if !may_be_followed || !is_name(name) || !self.looks_secret(name) {
+            return None;
+        }
+        Some(if is_set { rest.len() } else { length })
     }
 }

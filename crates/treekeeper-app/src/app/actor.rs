@@ -29,7 +29,11 @@ fn user() -> String {
         let id = rustix::process::getuid().as_raw();
         let users = "/etc/passwd";
         let is_small = std::fs::metadata(users).is_ok_and(|found| found.len() <= USERS_BYTES_MAX);
-        let users = is_small.then(|| std::fs::read_to_string(users).ok()).flatten();
+        let users = if is_small {
+            std::fs::read_to_string(users).ok()
+        } else {
+            None
+        };
         users
             .and_then(|users| name_in(&users, id))
             .unwrap_or_else(|| format!("uid-{id}"))

@@ -51,6 +51,7 @@ pub(super) struct EncryptedKeys {
 
 /// Returns the ACL rules, or the error of the first invalid rule.
 pub(super) fn acl_rules(keys: AclKeys) -> Result<Vec<AclRule>, Fault> {
+    // The limits apply to all rules together.
     let mut globs = 0;
     let mut broad = 0;
     let mut glob = |text: &Spanned<String>| {
@@ -69,11 +70,13 @@ pub(super) fn acl_rules(keys: AclKeys) -> Result<Vec<AclRule>, Fault> {
             Ok(glob)
         }
     };
+
     let grant = |(name, letters): (String, Spanned<String>)| {
         let wrong = || format!("the permissions of {} must be letters from cdrwa", quoted(&name));
         let granted = permissions(letters.get_ref()).ok_or_else(|| (wrong(), letters.span()))?;
         Ok((name, granted))
     };
+
     let rule = |RuleKeys { paths, grant: grants }| {
         if paths.get_ref().is_empty() || !(1..=PRINCIPALS_MAX).contains(&grants.len()) {
             let message = format!(
@@ -114,6 +117,7 @@ pub(super) fn encrypted(
                 suffix.span(),
             ));
         }
+
         let pattern = |text: &Spanned<String>| {
             FilePattern::parse(text.get_ref()).map_err(|fault| (format!("in `files`: {fault}"), text.span()))
         };

@@ -14,6 +14,8 @@ pub(super) async fn warn_if_backup_denied(session: &Session, receipt: &mut Recei
     let Some(backup) = receipt.backup.as_mut().filter(|backup| backup.znodes > 0) else {
         return;
     };
+
+    // The first backup creates the directory, and later ones create znodes inside it.
     let path = match zk::list_backups(session).await {
         Ok(None) => ZnodePath::fixed(BACKUPS_PATH),
         _ => ZnodePath::fixed(BACKUPS_PATH).join("part"),
@@ -25,6 +27,7 @@ pub(super) async fn warn_if_backup_denied(session: &Session, receipt: &mut Recei
         }],
         ..Plan::default()
     };
+
     if let Some(denial) = zk::denied(session, &probe).await.unwrap_or_default().first() {
         backup.not_saved += std::mem::take(&mut backup.znodes);
         backup.reason = Some(Unsaved::Unwritable(format!("ZooKeeper denies {denial}")));

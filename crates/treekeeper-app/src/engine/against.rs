@@ -18,6 +18,7 @@ pub fn run_against(job: Job, snapshot: &Snapshot, on_event: &mut dyn FnMut(&Even
         mut repository,
         ..
     } = job;
+
     let mut answer = Answer::Done;
     let mut rules_read = Arc::default();
     loop {
@@ -34,6 +35,7 @@ pub fn run_against(job: Job, snapshot: &Snapshot, on_event: &mut dyn FnMut(&Even
                 return *receipt;
             }
             Request::ReadFiles { ref rules, .. } => {
+                // The deployed commit is read with the same rules at the end.
                 rules_read = Arc::clone(rules);
                 perform(&request, snapshot, repository.as_mut()).unwrap_or_else(Answer::Failed)
             }
@@ -42,6 +44,7 @@ pub fn run_against(job: Job, snapshot: &Snapshot, on_event: &mut dyn FnMut(&Even
     }
 }
 
+/// Answers a request from the snapshot and git; fails for a request that needs a server.
 fn perform(
     request: &Request,
     snapshot: &Snapshot,
@@ -101,13 +104,18 @@ fn show_deployed_values(
         .changes
         .iter()
         .any(|change| matches!(change, Change::Set { .. }));
-    let Some(deployed) = snapshot.cluster.deployed().filter(|_| has_sets) else {
+    if !has_sets {
+        return;
+    }
+    let Some(deployed) = snapshot.cluster.deployed() else {
         return;
     };
+
     let read = repository.read_desired(&deployed, rules, &Arc::default());
     let Ok(Answer::Desired { desired, .. }) = read else {
         return;
     };
+
     for change in &mut plan.changes {
         if let Change::Set { path, old, .. } = change
             && let Some(id) = desired.tree.find(path)

@@ -24,6 +24,7 @@ pub(super) async fn approve(approval: &ApprovalRequest) -> Answer {
     let mut json = String::new();
     // Writing to a String cannot fail.
     let _ = write_json(&mut json, &approval.receipt, &view);
+
     for hook in &approval.hooks {
         let program = Program {
             words: &hook.run,
@@ -35,6 +36,8 @@ pub(super) async fn approve(approval: &ApprovalRequest) -> Answer {
         let Err(error) = program.run().await else {
             continue;
         };
+
+        // The command's output is withheld if it checked a secret znode, because it may quote the data.
         let program = hook.run.first().map_or("", String::as_str);
         let is_secret = |plan| hook.changed(plan).any(|path| plan.secret.has(path));
         let (how, output) = match &error {

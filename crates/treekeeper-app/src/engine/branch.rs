@@ -32,7 +32,7 @@ pub async fn branch(
             mirror.ancestors(&tip, COMMITS_MAX).map_err(failure)?,
         )))
     };
-    GitThread::new(source).ask_until(fetch, cancel).await
+    GitThread::new(source).run_until_cancelled(fetch, cancel).await
 }
 
 /// Returns the commits of the branch up to a tip that is in the mirror, without contacting the remote.
@@ -47,7 +47,7 @@ pub async fn branch_at(
     let list =
         move |source: &mut RepositorySource| source.mirror()?.ancestors(&tip, COMMITS_MAX).map_err(failure);
     GitThread::new(source)
-        .ask_until(list, cancel)
+        .run_until_cancelled(list, cancel)
         .await
         .map(Branch::new)
 }

@@ -129,6 +129,7 @@ impl CommitReader<'_> {
     pub fn read_in_full(&mut self) -> Result<CommitTree, CommitTreeError> {
         let (files, settings) = read_files_and_settings(self.mirror, self.revision, &self.limits)?;
         let settings = settings.with_configured(self.rules);
+
         let mut vault = self.decrypters.vault(&settings.encrypted);
         let with_values = self.with_values(&files, &mut vault)?;
         let mut desired = layer::evaluate(files, with_values.as_ref().unwrap_or(self.rules))?;
@@ -139,9 +140,12 @@ impl CommitReader<'_> {
                 mounted(desired, mounts, self.rules, &mut files, &mut vault).map_err(failure)??;
         }
         let desired = vault.open(desired, &self.rules.layer_limits)?;
+
+        // Take the count before `checks` reads the schemas and resets it.
         let bytes_below = self.mirror.take_bytes_below();
         let checks = self.checks(&settings)?;
         self.validate(&desired, &settings, &checks)?;
+
         let listed = self
             .mirror
             .list_files(self.revision, &self.limits)
@@ -163,9 +167,9 @@ impl CommitReader<'_> {
     pub fn with_values(&mut self, files: &[SourceFile], vault: &mut Vault) -> Result<Option<Rules>, Failure> {
         let mut below = CommitFiles::new(self.mirror, self.revision, &self.limits);
         let mut with_values = with_file_values(self.rules, files.iter(), &mut below).map_err(failure)?;
-        with_values
-            .iter_mut()
-            .for_each(|rules| vault.replace_encrypted_values(&mut rules.files));
+        if let Some(rules) = &mut with_values {
+            vault.replace_encrypted_values(&mut rules.files);
+        }
         Ok(with_values)
     }
 }

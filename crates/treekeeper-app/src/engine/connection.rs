@@ -88,7 +88,9 @@ impl Connection {
             && cache.rescan(after)
         {
             // The cached comparisons would keep the old tree in memory beside the new one.
-            self.diff_cache.iter_mut().for_each(DiffCache::forget_live);
+            if let Some(diff_cache) = &mut self.diff_cache {
+                diff_cache.forget_live();
+            }
         }
     }
 
@@ -109,6 +111,7 @@ impl Connection {
         if request.connect != self.options.session.connect || self.zxid().is_none() {
             return;
         }
+
         let recalling = async {
             // A reply arrives after the watch events of all earlier writes.
             self.session.get(OWN_PATH).await.ok()?;
@@ -134,14 +137,19 @@ impl Connection {
         let session = &self.session;
         let method = self.options.read_method;
         let expected = ExpectedChildren::default();
-        desired.inspect(|desired| expected.complete(&desired.tree));
+        if let Some(desired) = desired {
+            expected.complete(&desired.tree);
+        }
+
         match &mut self.live {
             LiveTreeSource::Cached(cache) => cache.observe(session, scope, method, &expected).await,
             LiveTreeSource::Borrowed(cache, zxid) if self.lock.candidates.is_empty() => {
-                if let Some((tree, at)) = cache.ask(&self.options.session.connect, scope, desired).await {
+                if let Some((tree, at)) = cache.read(&self.options.session.connect, scope, desired).await {
                     *zxid = at;
                     return Ok(Some(tree));
                 }
+
+                // The owner of the cache is busy or has no tree, so read from the servers.
                 let empty = Tree::new(LiveNode::unread());
                 let tree = zk::observe_more(session, empty, scope, method, &expected).await?;
                 *zxid = tree.contents().map(|node| node.mzxid).max();

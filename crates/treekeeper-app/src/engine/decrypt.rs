@@ -102,6 +102,7 @@ impl Decrypt for CommitDecrypter {
         if let Some(why) = self.failed.get(&blob).or(self.broken.get(with)) {
             return Err(why.clone());
         }
+
         match section.run(ciphertext) {
             Ok(plaintext) => {
                 if kept.bytes > KEPT_BYTES_MAX {
@@ -113,6 +114,7 @@ impl Decrypt for CommitDecrypter {
             Err(error) => {
                 let program = &section.run[0];
                 let why = printable(&format!("{program} {}", error.without_output(program))).into_owned();
+                // A program that cannot start or that hangs is not run again for other files.
                 match error {
                     ProgramError::NotStarted(_) | ProgramError::TooLong(_) => {
                         self.broken.insert(blob.0, why.clone())

@@ -43,6 +43,7 @@ pub async fn drive(
     cancel: &CancellationToken,
 ) -> Receipt {
     let mut operation = job.operation;
+    // The operation borrows the comparisons of earlier operations, and returns them at the end.
     if let Some(plans) = &mut connection.diff_cache {
         operation = operation.with_cache(std::mem::take(plans));
     }
@@ -63,6 +64,7 @@ pub async fn drive(
         last_reading: LastReading::default(),
         is_cleaning_up: false,
     };
+
     let mut answer = Answer::Done;
     let mut holds_trees = false;
     let mut receipt = loop {
@@ -82,6 +84,7 @@ pub async fn drive(
             }
         };
     };
+
     if let Some(plans) = &mut driver.connection.diff_cache {
         *plans = operation.take_memory().unwrap_or_default();
     }
@@ -128,7 +131,7 @@ enum CancelPolicy {
     Grace,
 }
 
-fn patience(request: &Request) -> CancelPolicy {
+fn cancel_policy(request: &Request) -> CancelPolicy {
     match request {
         Request::Commit(_) | Request::Barrier | Request::Reopen | Request::Release => CancelPolicy::Grace,
         _ => CancelPolicy::None,
@@ -155,24 +158,26 @@ fn without(paths: &[ZnodePath], known: &[ZnodePath]) -> Vec<ZnodePath> {
 impl Driver<'_> {
     /// Performs a request and reports its progress; abandons it when the operation is cancelled.
     async fn perform_or_cancel(&mut self, request: Request) -> Answer {
-        let patience = if self.is_cleaning_up {
+        let policy = if self.is_cleaning_up {
             CancelPolicy::Grace
         } else {
-            patience(&request)
+            cancel_policy(&request)
         };
-        let left = abandoned(&request);
+        let answer_if_abandoned = abandoned(&request);
         let takes_lock = matches!(request, Request::AcquireLock(..));
-        if self.cancel.is_cancelled() && patience == CancelPolicy::None {
-            return left;
+        if self.cancel.is_cancelled() && policy == CancelPolicy::None {
+            return answer_if_abandoned;
         }
+
         self.show_progress(&request);
         let updates = self.updates;
         let cancel = self.cancel;
         let cancelled = Arc::clone(&self.cancelled);
         let ended = async {
             cancel.cancelled().await;
+            // All remaining requests share one grace period.
             let since = *cancelled.get_or_init(Instant::now);
-            if patience == CancelPolicy::Grace {
+            if policy == CancelPolicy::Grace {
                 tokio::time::sleep_until((since + CANCEL_GRACE).into()).await;
             }
         };
@@ -184,13 +189,14 @@ impl Driver<'_> {
                 () = ended => None,
             }
         };
+
         answer.unwrap_or_else(|| {
             if let Some(git) = &self.git {
                 git.halt();
             }
             // The session may own a lock candidate that we do not know of.
-            self.connection.must_close |= takes_lock || patience == CancelPolicy::Grace;
-            left
+            self.connection.must_close |= takes_lock || policy == CancelPolicy::Grace;
+            answer_if_abandoned
         })
     }
 
@@ -203,6 +209,7 @@ impl Driver<'_> {
         }
     }
 
+    /// Performs one request of the operation with git, ZooKeeper, Solr or a configured command.
     async fn perform(&mut self, request: Request) -> Result<Answer, Failure> {
         let session = &self.connection.session;
         Ok(match request {
@@ -210,7 +217,7 @@ impl Driver<'_> {
             Request::Fetch { known, prefetch } => self.fetch(known, prefetch).await?,
             Request::Relate { deployed, target } => {
                 let relate = move |source: &mut RepositorySource| source.relation(&deployed, &target);
-                Answer::Relation(self.git()?.ask(relate).await?)
+                Answer::Relation(self.git()?.run(relate).await?)
             }
             Request::ListBetween {
                 deployed,
@@ -218,7 +225,7 @@ impl Driver<'_> {
                 commits_max,
             } => {
                 self.git()?
-                    .ask(move |it| it.between(&deployed, &target, commits_max))
+                    .run(move |source| source.between(&deployed, &target, commits_max))
                     .await?
             }
             Request::ReadFiles {
@@ -265,6 +272,7 @@ impl Driver<'_> {
             }
             Request::Reopen => Answer::Cluster(self.connection.reopen().await?),
             Request::Release => {
+                // If the release fails or is abandoned, only closing the session frees the lock.
                 self.connection.must_close = true;
                 self.connection.lock.release(session).await?;
                 self.connection.must_close = false;
@@ -291,6 +299,7 @@ impl Driver<'_> {
         {
             return answer;
         }
+
         let (answer, restricted) = zk::commit(session, commitment, connection, &self.halt()).await;
         self.restricted = restricted;
         answer
@@ -300,6 +309,7 @@ impl Driver<'_> {
         // An earlier prefetch may be older than the commit that is fetched here.
         self.prefetch = None;
         self.read_ahead(prefetch);
+
         let git = self.git()?;
         let named = git.idle().filter(|source| !source.is_of_branch);
         let answer = match named.and_then(|source| source.cached_commit_and_root(&known)) {
@@ -308,8 +318,9 @@ impl Driver<'_> {
                 repository,
                 branch: None,
             },
-            None => git.ask(move |source| source.fetch_target(&known)).await?,
+            None => git.run(move |source| source.fetch_target(&known)).await?,
         };
+
         if let Answer::Fetched { revision, .. } = &answer {
             self.fetched = Some(revision.clone());
         }
@@ -332,6 +343,7 @@ impl Driver<'_> {
         } else {
             Arc::default()
         };
+
         let is_target = self.fetched.as_ref() == Some(&revision);
         let git = self.git.as_mut().ok_or_else(no_repository)?;
         let known = match path {
@@ -345,17 +357,21 @@ impl Driver<'_> {
         let read = async {
             match known {
                 Some(known) => Ok(known),
-                None => git.ask(read).await,
+                None => git.run(read).await,
             }
         };
-        let foreseen = async {
+
+        // An operation that may write uses the wait for git to read ACLs.
+        let prefetch_acls = async {
             if self.takes_lock {
                 self.connection.session.prefetch_acls().await;
             }
         };
-        let (read, ()) = tokio::join!(read, foreseen);
+        let (read, ()) = tokio::join!(read, prefetch_acls);
         let read = read?;
-        if let (Answer::Desired { desired, .. }, true) = (&read, is_target) {
+
+        // An operation can read other commits too, but the live tree is compared with the target.
+        if is_target && let Answer::Desired { desired, .. } = &read {
             self.expected_children.complete(&desired.tree);
             self.desired = Some((**desired).clone());
         }
@@ -406,11 +422,11 @@ impl Driver<'_> {
         };
         if let (Outcome::Applied, Some(branch)) = (&receipt.outcome, receipt.branch.clone()) {
             let _ = git
-                .ask(move |source| Ok(source.mirror()?.prefer_branch(Some(&branch))))
+                .run(move |source| Ok(source.mirror()?.prefer_branch(Some(&branch))))
                 .await;
         } else if needs_annotation(receipt) {
             let mut copy = Box::new(receipt.clone());
-            let annotating = git.ask(move |source| {
+            let annotating = git.run(move |source| {
                 annotate(&mut copy, source.mirror()?);
                 Ok(copy)
             });
@@ -454,6 +470,7 @@ impl Driver<'_> {
         if let Some(tree) = self.connection.recall(scope, self.desired.as_ref()).await? {
             return Ok(tree);
         }
+
         let read = match self.prefetch.take() {
             Some(prefetch) => prefetch.finish().await,
             None => None,
@@ -465,13 +482,15 @@ impl Driver<'_> {
                 .iter()
                 .filter(|path| !known.subtrees.contains(path));
             needed.any(|path| {
-                let overlaps =
-                    |it: &ZnodePath| path.is_within(it) || (!known.nodes.is_empty() && it.is_within(path));
+                let overlaps = |subtree: &ZnodePath| {
+                    path.is_within(subtree) || (!known.nodes.is_empty() && subtree.is_within(path))
+                };
                 known.subtrees.iter().any(overlaps)
             })
         };
         let read = read.filter(|(known, _)| !is_part(known));
         let (known, tree) = read.unwrap_or_else(|| (Scope::default(), Tree::new(LiveNode::unread())));
+
         let missing = Scope::new(
             without(&scope.subtrees, &known.subtrees),
             without(&scope.nodes, &known.nodes),
@@ -502,11 +521,13 @@ impl Driver<'_> {
             ..
         } = &mut *self.connection;
         let busy = zk::acquire(session, style.unwrap_or(options.lock), &options.owner, wait, lock).await?;
+
         if busy.is_none()
             && let Err(error) = session.create_agent_directories().await
         {
             tracing::debug!("the agents will create their directories: {error}");
         }
+
         Ok(Answer::Lock(match busy {
             Some(holder) => LockAnswer::Busy(holder),
             None => LockAnswer::Held {

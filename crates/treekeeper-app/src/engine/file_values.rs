@@ -30,6 +30,7 @@ pub fn with_file_values<'f>(
     if named.is_empty() {
         return Ok(None);
     }
+
     let paths: Vec<&str> = if named.len() > PATHS_MAX {
         vec!["."]
     } else {
@@ -40,6 +41,7 @@ pub fn with_file_values<'f>(
         .keys()
         .map(|name| (name.strip_prefix("./").unwrap_or(name).as_bytes(), name))
         .collect();
+
     let allowed = rules.layer_limits.node_data_bytes;
     let mut found = BTreeMap::new();
     let mut readable = Vec::new();
@@ -52,6 +54,7 @@ pub fn with_file_values<'f>(
             None => readable.push(((*name).clone(), entry)),
         }
     }
+
     let (names, entries): (Vec<String>, Vec<Entry>) = readable.into_iter().unzip();
     let data = read_data(entries, below)?.into_iter().map(Ok);
     found.extend(names.into_iter().zip(data));
@@ -73,7 +76,11 @@ fn refuse_repeated(
     let bytes: u64 = repeated()
         .filter_map(|(name, count)| Some(size(name)? * count))
         .sum();
-    for (name, &count) in repeated().filter(|_| bytes > allowed) {
+    if bytes <= allowed {
+        return;
+    }
+
+    for (name, &count) in repeated() {
         if let Some(file @ Ok(_)) = found.get_mut(name) {
             *file = Err(NotReadable::Repeated {
                 count,

@@ -21,7 +21,7 @@ pub struct GitThread {
     /// The repository, until git is first needed. Cached results need no thread.
     idle: Option<RepositorySource>,
     /// `None` before the thread starts, and once it is being dropped.
-    questions: Option<Sender<GitTask>>,
+    tasks: Option<Sender<GitTask>>,
     thread: Option<JoinHandle<()>>,
     halt: Halt,
 }
@@ -32,7 +32,7 @@ impl GitThread {
         GitThread {
             halt: source.halt().clone(),
             idle: Some(source),
-            questions: None,
+            tasks: None,
             thread: None,
         }
     }
@@ -43,12 +43,16 @@ impl GitThread {
     }
 
     fn start(&mut self, mut source: RepositorySource) -> Result<(), Failure> {
-        let (questions, waiting) = mpsc::channel::<GitTask>();
+        let (tasks, waiting) = mpsc::channel::<GitTask>();
         let thread = thread::Builder::new()
             .name("git".to_owned())
-            .spawn(move || waiting.iter().for_each(|question| question(&mut source)))
+            .spawn(move || {
+                for task in waiting {
+                    task(&mut source);
+                }
+            })
             .map_err(|error| Failure::new(format!("cannot start a thread for git: {error}")))?;
-        self.questions = Some(questions);
+        self.tasks = Some(tasks);
         self.thread = Some(thread);
         Ok(())
     }
@@ -57,34 +61,36 @@ impl GitThread {
     ///
     /// # Errors
     /// Returns the task's error, or fails if the thread can't be started or has died.
-    pub async fn ask<T: Send + 'static>(
+    pub async fn run<T: Send + 'static>(
         &mut self,
-        question: impl FnOnce(&mut RepositorySource) -> Result<T, Failure> + Send + 'static,
+        task: impl FnOnce(&mut RepositorySource) -> Result<T, Failure> + Send + 'static,
     ) -> Result<T, Failure> {
         if let Some(source) = self.idle.take() {
             self.start(source)?;
         }
+
         let (answer, answered) = oneshot::channel();
-        let question: GitTask = Box::new(move |source| {
+        let task: GitTask = Box::new(move |source| {
             // The caller may no longer be waiting.
-            let _ = answer.send(question(source));
+            let _ = answer.send(task(source));
         });
+
         let died = || Failure::new("the thread that runs git has died");
-        let thread = self.questions.as_ref().ok_or_else(died)?;
-        thread.send(question).map_err(|_| died())?;
+        let thread = self.tasks.as_ref().ok_or_else(died)?;
+        thread.send(task).map_err(|_| died())?;
         answered.await.map_err(|_| died())?
     }
 
-    /// Like [`GitThread::ask`], but cancellation stops git.
+    /// Like [`GitThread::run`], but cancellation stops git.
     ///
     /// # Errors
-    /// See [`GitThread::ask`]. Also fails if the call is cancelled.
-    pub async fn ask_until<T: Send + 'static>(
+    /// See [`GitThread::run`]. Also fails if the call is cancelled.
+    pub async fn run_until_cancelled<T: Send + 'static>(
         mut self,
-        question: impl FnOnce(&mut RepositorySource) -> Result<T, Failure> + Send + 'static,
+        task: impl FnOnce(&mut RepositorySource) -> Result<T, Failure> + Send + 'static,
         cancel: &CancellationToken,
     ) -> Result<T, Failure> {
-        let answer = cancel.run_until_cancelled(self.ask(question)).await;
+        let answer = cancel.run_until_cancelled(self.run(task)).await;
         answer.unwrap_or_else(|| {
             self.halt();
             Err(Failure::interrupted_before_writing())
@@ -99,7 +105,7 @@ impl GitThread {
 
 impl Drop for GitThread {
     fn drop(&mut self) {
-        self.questions = None;
+        self.tasks = None;
         if let Some(thread) = self.thread.take()
             && self.halt.is_halted()
         {

@@ -13,7 +13,7 @@ use crate::zk::LiveCache;
 /// The maximum number of requests that wait for the owner of a cache.
 const WAITING_MAX: usize = 4;
 /// How long the owner may be busy; after that the tree is read from the servers.
-const PATIENCE: Duration = Duration::from_secs(1);
+const OWNER_WAIT_MAX: Duration = Duration::from_secs(1);
 
 /// A connection's source of the live tree.
 pub(super) enum LiveTreeSource {
@@ -46,7 +46,7 @@ impl CacheClient {
 
     /// Returns the live tree of `scope` and a zxid that it includes; `None` if the owner is busy, or has no cache of
     /// this cluster.
-    pub(super) async fn ask(
+    pub(super) async fn read(
         &self,
         connect: &str,
         scope: &Scope,
@@ -60,6 +60,6 @@ impl CacheClient {
             answer,
         };
         self.0.try_send(request).ok()?;
-        tokio::time::timeout(PATIENCE, answered).await.ok()?.ok()
+        tokio::time::timeout(OWNER_WAIT_MAX, answered).await.ok()?.ok()
     }
 }

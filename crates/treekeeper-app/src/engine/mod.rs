@@ -85,7 +85,7 @@ pub async fn open(
 pub async fn resolve(source: RepositorySource, cancel: &CancellationToken) -> Result<Revision, Failure> {
     let fetch = |source: &mut RepositorySource| source.fetch(&KnownCommits::default());
     Ok(git_thread::GitThread::new(source)
-        .ask_until(fetch, cancel)
+        .run_until_cancelled(fetch, cancel)
         .await?
         .0)
 }

@@ -47,15 +47,18 @@ pub(super) fn read_mounted(
     if !refused.is_empty() {
         return Ok(Err(refused));
     }
+
     let from: Vec<&str> = declared.iter().map(|one| one.mount.from.as_str()).collect();
     let mut entries = only.map_or_else(|| files.list(&from), Ok)?;
     entries.sort_by(|one, other| one.name.cmp(&other.name));
+
     let mut wrong = Vec::new();
     // The index of each file among the entries, and its path in the mount.
     let mut mounts = Vec::new();
-    for one in declared {
-        let from = one.mount.from.as_bytes();
+    for declaration in declared {
+        let from = declaration.mount.from.as_bytes();
         let prefix = if from == b"." { b"" } else { from };
+        // The entries are sorted, so those that begin with the mount's path are adjacent.
         let start = entries.partition_point(|entry| &entry.name[..] < prefix);
         let near = (start..)
             .zip(&entries[start..])
@@ -69,12 +72,14 @@ pub(super) fn read_mounted(
             Some((place, listed))
         });
         let (places, listed): (Vec<usize>, Vec<MountEntry<'_>>) = below.unzip();
-        match layer::select(one, &listed, &rules.layer_limits) {
+
+        match layer::select(declaration, &listed, &rules.layer_limits) {
             Err(found) => wrong.extend(found),
             Ok(chosen) => {
                 let name = |place: usize| {
                     let file = String::from_utf8_lossy(listed[place].path);
-                    one.mount
+                    declaration
+                        .mount
                         .without_subdirectory(&file)
                         .unwrap_or_default()
                         .into_owned()
@@ -87,6 +92,8 @@ pub(super) fn read_mounted(
     if !wrong.is_empty() {
         return Ok(Err(wrong));
     }
+
+    // Read each file once, even if several mounts include it.
     let mut wanted: Vec<usize> = mounts
         .iter()
         .flat_map(|files| files.iter().map(|(place, _)| *place))
@@ -99,6 +106,7 @@ pub(super) fn read_mounted(
         .enumerate()
         .filter(|(place, _)| places.next_if_eq(&place).is_some());
     let data = read_data(chosen.map(|(_, entry)| entry).collect(), files)?;
+
     let file = |(place, path): (usize, String)| MountedFile {
         path,
         data: wanted

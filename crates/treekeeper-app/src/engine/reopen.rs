@@ -19,6 +19,7 @@ impl Connection {
         // The caches were valid only for the lost session.
         self.live = LiveTreeSource::Read;
         self.diff_cache = None;
+
         let granted = self.session.timeout();
         let limit = granted * 2 + self.options.session.request_timeout;
         let deadline = Instant::now() + limit;
@@ -45,12 +46,15 @@ impl Connection {
         };
         // This drops the old session's client, which asks the server to end it.
         self.session = Session::open(&options).await?;
+
+        // Once the old candidates are gone, no fenced transaction of the lost session can still apply.
         let left = deadline.saturating_duration_since(Instant::now());
         let style = self.options.lock;
         let candidates = &self.lock.candidates;
         if !zk::wait_for_departure(&self.session, style, candidates, left).await? {
             return Ok(None);
         }
+
         let cluster = zk::read_cluster(&self.session, Depth::Hosts).await?;
         self.lock.candidates.clear();
         Ok(Some(cluster))

@@ -31,12 +31,14 @@ impl CommitReader<'_> {
         let bytes: u64 = entries.iter().filter_map(|file| file.bytes).sum();
         progress.begin("reading tree files (bytes)", Amount::Known(bytes as usize));
         let texts = self.mirror.contents(self.revision, entries, &self.limits)?;
+
         let (settings, texts) = texts
             .into_iter()
             .partition(|it| is_settings_file(it.name.as_bytes()));
         let settings = settings_of(settings, self.revision)
             .ok()?
             .with_configured(self.rules);
+
         let mut vault = self.decrypters.vault(&settings.encrypted);
         let mut edits = Edits {
             files: self.evaluate_each(texts, &mut vault, progress)?,
@@ -53,6 +55,7 @@ impl CommitReader<'_> {
             };
             edits.mounts = written.into_iter().map(edit).enumerate().collect();
         }
+
         let assembly = Assembly::new(&settings.mounts).revised(edits, self.rules, vault)?;
         let listing = Listing::new(listed, &settings.mounts);
         let bytes = bytes + self.mirror.take_bytes_below();
@@ -65,9 +68,11 @@ impl CommitReader<'_> {
         let assembly = known.assembly.as_ref()?;
         let settings = &known.settings;
         let changes = self.mirror.in_directory(all_changes);
+        // The settings affect how every file is read.
         if changes.iter().any(|it| is_settings_file(&it.entry.name)) {
             return None;
         }
+
         let changed: BTreeSet<&str> = changes.iter().map(|it| it.entry.text()).collect();
         let (listing, texts) =
             self.changed_texts(known, &changes, &assembly.with_values(&changed).collect())?;
@@ -83,19 +88,19 @@ impl CommitReader<'_> {
             self.rules,
             vault,
         )?;
+
         // The sizes of replaced values and mounted files are not known, so they still count.
         let bytes = known.bytes - known.listing.bytes() + listing.bytes() + self.mirror.take_bytes_below();
-        let has_schemas = !all_changes
+        if bytes > self.limits.total_bytes_max {
+            return None;
+        }
+
+        // After a change to a schema, the unchanged znodes have to be validated again too.
+        let has_changed_schema = all_changes
             .iter()
-            .any(|it| known.checks.is_of_schema(it.entry.text()));
-        (bytes <= self.limits.total_bytes_max).then_some(())?;
-        self.finish(
-            assembly,
-            Arc::clone(settings),
-            listing,
-            bytes,
-            has_schemas.then_some(known),
-        )
+            .any(|change| known.checks.is_of_schema(change.entry.text()));
+        let passed = if has_changed_schema { None } else { Some(known) };
+        self.finish(assembly, Arc::clone(settings), listing, bytes, passed)
     }
 
     /// Validates the tree; `passed` has the same rules and schemas.
@@ -111,12 +116,17 @@ impl CommitReader<'_> {
             Some(passed) => passed.checks.clone(),
             None => self.checks(&settings).ok()?,
         };
+
         let desired = assembly.desired().clone();
         let passed = passed.map(|it| &it.desired);
         let is_valid = checks
             .violations(&desired, passed, &self.rules.secret_names)
             .is_empty();
-        is_valid.then(|| CommitTree {
+        if !is_valid {
+            return None;
+        }
+
+        Some(CommitTree {
             validated: checks.validated(&desired, &settings.warnings),
             desired,
             settings,
@@ -134,11 +144,13 @@ impl CommitReader<'_> {
         changes: &[Changed],
         others: &BTreeSet<&str>,
     ) -> Option<(Listing, Vec<SourceFile>)> {
+        // The known listing stays valid unless a file was added or removed.
         let mut listing = known.listing.clone();
         if changes.iter().any(|changed| changed.how != EntryChange::Modified) {
             let listed = self.mirror.list_files(self.revision, &self.limits).ok()?;
             listing = Listing::new(listed, &known.settings.mounts);
         }
+
         let mut places = BTreeSet::new();
         for Changed { entry, .. } in changes {
             if let Some(place) = listing.places.get(&entry.name) {
@@ -151,6 +163,7 @@ impl CommitReader<'_> {
                 .iter()
                 .filter_map(|name| listing.places.get(name.as_bytes())),
         );
+
         let entries = places.iter().map(|place| Entry::clone(&listing.files[*place]));
         let texts = self
             .mirror
@@ -176,14 +189,18 @@ impl CommitReader<'_> {
                 let Some(path) = path.as_deref().and_then(|file| declared.path_of_file(file)) else {
                     continue;
                 };
+                // A modified file is removed and then written again.
                 let removed = &mut edits.entry(place).or_default().removed;
-                removed.extend((*how != EntryChange::Added).then(|| path.into_owned()));
+                if *how != EntryChange::Added {
+                    removed.push(path.into_owned());
+                }
                 if *how != EntryChange::Removed {
                     with_files.insert(place);
                     entries.insert(&entry.name, entry.clone());
                 }
             }
         }
+
         let mut entries: Vec<Entry> = entries.into_values().collect();
         self.mirror.add_sizes(&mut entries).ok()?;
         let declared: Vec<DeclaredMount> = with_files.iter().map(|place| mounts[*place].clone()).collect();
@@ -206,12 +223,15 @@ impl CommitReader<'_> {
     ) -> Option<Vec<EvaluatedFile>> {
         let with_values = self.with_values(&texts, vault).ok()?;
         let rules: &Rules = with_values.as_ref().unwrap_or(self.rules);
+
         let bytes: usize = texts.iter().map(|text| text.bytes.len()).sum();
         let processors = thread::available_parallelism().map_or(1, NonZero::get);
         let threads = processors
             .min(THREADS_MAX)
             .min(texts.len())
             .min(bytes / THREAD_BYTES_MIN);
+
+        // The threads, including this one, take the files from one queue.
         let waiting = Mutex::new(texts.into_iter());
         let work = || -> Option<Vec<_>> {
             let texts = std::iter::from_fn(|| waiting.lock().unwrap_or_else(PoisonError::into_inner).next());

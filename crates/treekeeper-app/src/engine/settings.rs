@@ -150,11 +150,13 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
     let text = std::str::from_utf8(&file.bytes).map_err(|_| whole("it is not UTF-8"))?;
     let settings: Settings = toml::from_str(text)
         .map_err(|error| SettingsFault::new(&error.message().replace('\n', "; "), error.span()))?;
+
     let protect = settings.delete.protect;
     check_size(protect.iter().map(|text| text.get_ref().len())).map_err(|message| whole(&message))?;
     let parse = |text: &Spanned<String>| {
         glob(text.get_ref()).map_err(|message| SettingsFault::new(&message, Some(text.span())))
     };
+
     if settings.mount.len() > MOUNTS_MAX {
         let mounts = settings.mount.len();
         return Err(whole(&format!("{mounts} mounts; the limit is {MOUNTS_MAX}")));
@@ -163,6 +165,7 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
         let start = mount.span().start;
         DeclaredMount::new(mount.into_inner(), Arc::clone(file), start)
     };
+
     let mut ownership = settings.ownership.rules()?;
     let mounts = settings.mount.iter().map(Spanned::get_ref);
     ownership.extend(mounts.flat_map(|it| OwnershipRule::of_mount(it, RuleSource::Repository)));
@@ -200,6 +203,7 @@ pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<Reposi
             on_drift,
             warnings,
         } = of_one(file, revision)?;
+
         all.on_drift = all.on_drift.max(on_drift);
         all.ownership = all.ownership.with(&ownership);
         let beside = directory.as_deref().unwrap_or_default();

@@ -182,28 +182,29 @@ impl RepositorySource {
         if let Some(here) = self.cached_commit_and_root(known) {
             return Ok(here);
         }
-        let shared = self
-            .cache
-            .clone()
-            .filter(|it| it.is_shared() && self.asks_mirror_first);
-        let Some((shared, commit)) = shared.zip(self.revision.as_deref().and_then(Revision::parse)) else {
-            return self.ask_git(known);
+
+        // The clusters of a fleet share a cache, so that git looks up a commit's ancestry only once.
+        let shared = match &self.cache {
+            Some(cache) if cache.is_shared() && self.asks_mirror_first => cache.clone(),
+            _ => return self.fetch_uncached(known),
+        };
+        let Some(commit) = self.revision.as_deref().and_then(Revision::parse) else {
+            return self.fetch_uncached(known);
         };
         let (root, relation) = shared.surveyed(known, &commit, || {
-            Ok((
-                self.ask_git(known)?.1,
-                self.related.as_ref().map(|(.., relation)| *relation),
-            ))
+            let (_, root) = self.fetch_uncached(known)?;
+            Ok((root, self.related.as_ref().map(|(.., relation)| *relation)))
         })?;
         self.related = known
             .deployed
             .clone()
             .zip(relation)
-            .map(|(from, it)| (from, commit.clone(), it));
+            .map(|(from, relation)| (from, commit.clone(), relation));
         Ok((commit, root))
     }
 
-    fn ask_git(&mut self, known: &KnownCommits) -> Result<(Revision, Revision), Failure> {
+    /// Resolves the revision and the root commit with git, and fetches only if that is necessary.
+    fn fetch_uncached(&mut self, known: &KnownCommits) -> Result<(Revision, Revision), Failure> {
         self.is_unfetched = false;
         self.related = None;
 
@@ -248,6 +249,8 @@ impl RepositorySource {
         if let Some(root) = known.root_of(&revision) {
             return Ok((revision, root.clone()));
         }
+
+        // The survey also relates the commit to the deployed one, which the gates ask for later.
         let deployed = known.deployed.as_ref();
         let root = deployed.and_then(|deployed| known.root_of(deployed));
         let (root, relation) = mirror.survey(&revision, deployed, root).map_err(failure)?;
@@ -259,7 +262,11 @@ impl RepositorySource {
 
     /// Returns the named commit and the repository's root commit from the cache, without running git.
     pub(super) fn cached_commit_and_root(&self, known: &KnownCommits) -> Option<(Revision, Revision)> {
-        let (revision, root) = known.root.as_ref().filter(|_| self.asks_mirror_first)?;
+        if !self.asks_mirror_first {
+            return None;
+        }
+
+        let (revision, root) = known.root.as_ref()?;
         let is_named = self.revision.as_deref() == Some(revision.as_str());
         let is_known = self.cache.as_ref()?.has(revision, &self.options.path);
         (is_named && is_known).then(|| (revision.clone(), root.clone()))
@@ -316,14 +323,18 @@ impl RepositorySource {
         rules: &Arc<Rules>,
         progress: &Progress,
     ) -> Result<Answer, Failure> {
+        // Clusters that share the cache take turns, so that the later ones find the commit in it.
         let shared = self
             .cache
             .clone()
-            .filter(|it| it.is_shared() && !it.has(revision, &self.options.path));
+            .filter(|cache| cache.is_shared() && !cache.has(revision, &self.options.path));
         let _turn = shared.as_ref().map(|shared| shared.reading.lock());
         if let Some(known) = self.cached_tree(revision, rules) {
             return Ok(known);
         }
+
+        // Try the cheapest method first: the changes since a cached commit, then all files in parallel.
+        // Only the full read reports errors.
         let path = self.options.path.clone();
         let nearest = self
             .cache
@@ -339,9 +350,12 @@ impl RepositorySource {
             Ok(tree) => tree,
             Err(no_tree) => return no_tree.answer(),
         };
+
         let answer = tree.answer();
         // A tree that could not be decrypted is not cached: the key may be available for the next attempt.
-        if let Some(known) = self.cache.as_ref().filter(|_| tree.desired.is_decrypted()) {
+        if let Some(known) = &self.cache
+            && tree.desired.is_decrypted()
+        {
             let revision = revision.clone();
             let rules = Arc::clone(rules);
             self.evicted = known.keep(CachedCommit {

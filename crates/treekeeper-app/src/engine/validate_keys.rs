@@ -36,6 +36,7 @@ pub(super) fn rules(
             extra.paths.span(),
         ));
     }
+
     let label = |span| Label {
         source: Arc::clone(file),
         span,
@@ -44,6 +45,7 @@ pub(super) fn rules(
     let glob = |key: &str, text: &Spanned<String>| {
         Glob::parse(text.get_ref()).map_err(|error| (format!("in `{key}`: {error}"), text.span()))
     };
+
     let rule = |RuleKeys {
                     paths,
                     exclude,
@@ -59,10 +61,13 @@ pub(super) fn rules(
                 extra.span(),
             ));
         }
-        if let Some(schema) = schema.as_ref().filter(|_| !format.has_values()) {
+        if let Some(schema) = &schema
+            && !format.has_values()
+        {
             let message = "`schema` applies only to the formats json, yaml and properties";
             return Err((message.to_owned(), schema.span()));
         }
+
         Ok(Rule {
             paths: paths
                 .get_ref()

@@ -26,6 +26,8 @@ impl CommitReader<'_> {
             .iter()
             .map(|rule| rule.clone().below(&directory));
         let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits).at_the_top();
+
+        // A failure of git is kept apart, so that it is not reported as an error in the commit.
         let mut failed = None;
         let checks = Checks::compile(rules.collect(), &mut |path| {
             let file = schema_file(path, &mut files).map_err(|error| failed = Some(error));
@@ -50,6 +52,8 @@ impl CommitReader<'_> {
         if findings.is_empty() {
             return Ok(());
         }
+
+        // The diagnostics quote the files, so read them again.
         let (tree_files, _) = read_files_and_settings(self.mirror, self.revision, &self.limits)?;
         let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits);
         let sources = Sources {

@@ -46,8 +46,9 @@ pub fn graft(source: SourceFile, base: &ZnodePath, rules: &Rules) -> Result<Graf
         Ok(_) => return Err(diagnostics),
         Err(more) => return Err(layer::joined_diagnostics(diagnostics, more)),
     };
-    let scopes = Arc::make_mut(&mut graft.desired.roots).values_mut();
-    scopes.for_each(|scope| *scope = RootScope::Trim);
+    for scope in Arc::make_mut(&mut graft.desired.roots).values_mut() {
+        *scope = RootScope::Trim;
+    }
     Ok(graft)
 }
 
@@ -220,6 +221,7 @@ pub fn setting(text: &str, secret_names: &SecretNames) -> Result<PropertyAssignm
     } else {
         quoted(text)
     };
+
     let Some((key, source)) = text.split_once('=') else {
         return Err(Problem::usage(format!("{shown} is not of the form KEY=EXPR")));
     };
@@ -227,6 +229,7 @@ pub fn setting(text: &str, secret_names: &SecretNames) -> Result<PropertyAssignm
     if key.is_empty() || key.contains(char::is_whitespace) {
         return Err(Problem::usage(format!("{shown} has no key before the =")));
     }
+
     let value = expression::evaluate(source.trim()).and_then(|value| value.to_property_value(key));
     let value = value.map_err(|error| {
         if looks_secret(key, secret_names) {

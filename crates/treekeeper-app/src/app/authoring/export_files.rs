@@ -42,6 +42,7 @@ pub fn write(files: &[(String, SharedBytes)], place: &Path) -> Result<(), Proble
                 )),
         );
     }
+
     let is_new = !place.exists();
     write_all(files, place).map_err(|error| {
         // A partial export would be mounted as if it were complete.
@@ -53,10 +54,12 @@ pub fn write(files: &[(String, SharedBytes)], place: &Path) -> Result<(), Proble
     })
 }
 
+/// Creates the files with their directories. A file with an empty path replaces `place` itself.
 fn write_all(files: &[(String, SharedBytes)], place: &Path) -> io::Result<()> {
     // The files may hold secrets, as the tree does.
     let mut directories = DirBuilder::new();
     directories.recursive(true).mode(0o700);
+
     let mut last = PathBuf::new();
     for (path, data) in files {
         let file = match path.as_str() {
@@ -66,6 +69,7 @@ fn write_all(files: &[(String, SharedBytes)], place: &Path) -> io::Result<()> {
             }
             path => place.join(path),
         };
+
         let above = file.parent().unwrap_or(place);
         if last != above {
             if !above.as_os_str().is_empty() {
@@ -73,6 +77,7 @@ fn write_all(files: &[(String, SharedBytes)], place: &Path) -> io::Result<()> {
             }
             last = above.to_owned();
         }
+
         let mut options = OpenOptions::new();
         options.write(true).create_new(true).mode(0o600);
         options.open(&file)?.write_all(data)?;
@@ -90,7 +95,10 @@ pub fn path_below(path: &Path, directory: &Path) -> Option<String> {
     let path = plain(path);
     let path = path.strip_prefix(plain(directory)).ok()?;
     let is_inside = path.components().all(|part| matches!(part, Component::Normal(_)));
-    path.to_str().filter(|_| is_inside).map(file_path::spelled)
+    if !is_inside {
+        return None;
+    }
+    path.to_str().map(file_path::spelled)
 }
 
 /// Returns the mount for these files. It is meant to be declared in the working directory, which holds the tree files.
@@ -108,9 +116,12 @@ pub fn mount_of(at: &ZnodePath, files: &Path, layout: Layout) -> Result<Mount, P
                  subdirectory",
         )
     })?;
+
+    // Parsing the declaration applies the same checks as reading it from the repository file.
     let text = declaration(at, from, layout);
     let mount: Mount =
         toml::from_str(&text).map_err(|error| Problem::usage(printable(error.message()).into_owned()))?;
+
     if let Some(root) = mount.run_time_root() {
         return Err(Problem::refused(format!(
             "{root} is the runtime state of a running system, and syncing it from git would \
@@ -138,6 +149,7 @@ pub fn declare(mount: &Mount) -> Result<(), Problem> {
         )
         .into_owned(),
     };
+
     let declared = mounts(&bytes)?;
     if declared.iter().any(|known| known.mount == *mount) {
         return Ok(());
@@ -150,11 +162,14 @@ pub fn declare(mount: &Mount) -> Result<(), Problem> {
                 .with_hint("remove that mount, or correct its `from`"),
         );
     }
+
     if !bytes.is_empty() {
         bytes.extend_from_slice(if bytes.ends_with(b"\n") { b"\n" } else { b"\n\n" });
     }
     bytes.extend_from_slice(b"[[mount]]\n");
     bytes.extend_from_slice(declaration(&mount.at, &mount.from, mount.layout).as_bytes());
+
+    // Never write a file that cannot be parsed again.
     mounts(&bytes)?;
     replace_with_mode(path, &bytes, SETTINGS_MODE).map_err(|error| FileError::writing(path, error).into())
 }

@@ -73,6 +73,7 @@ pub fn check_files(
         .collect())
 }
 
+/// Reads the named files and the tree files of the named directories. Standard input has no path.
 fn read(
     paths: &[PathBuf],
     mut standard_input: impl Read,
@@ -94,6 +95,7 @@ fn read(
             files.extend(found.map(|source| (Some(path.clone()), source)));
         }
     }
+
     for (path, source) in &mut files {
         // Files in different directories may share a name, so use the full path.
         if let Some(path) = path {

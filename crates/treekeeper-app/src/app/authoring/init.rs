@@ -108,6 +108,7 @@ pub fn write(repository: &Repository, directory: &Path, progress: &Progress) -> 
         ))
         .with_hint("adopt its subtrees one by one with `export --layout`, or use a chroot")
     })?;
+
     let is_there = |name: &str| directory.join(name).symlink_metadata().is_ok();
     let own = own_files(repository, directory);
     let places = repository.created.iter();
@@ -118,6 +119,7 @@ pub fn write(repository: &Repository, directory: &Path, progress: &Progress) -> 
     if let Some(name) = names.iter().find(|name| is_there(name)) {
         return Err(exists(&directory.join(name)));
     }
+
     progress.begin("writing files", Amount::Known(repository.files.len()));
     let counted = repository.files.iter().inspect(|_| progress.advance(1));
     if let Err(error) = write_files(counted.chain(&own), directory) {
@@ -127,6 +129,7 @@ pub fn write(repository: &Repository, directory: &Path, progress: &Progress) -> 
         }
         return Err(Problem::from(error).with_code(Code::FILE_SYSTEM));
     }
+
     let mut files: Vec<_> = repository
         .files
         .iter()
@@ -145,12 +148,12 @@ pub fn write(repository: &Repository, directory: &Path, progress: &Progress) -> 
 fn own_files(repository: &Repository, directory: &Path) -> Vec<(String, SharedBytes)> {
     let is_there = |name: &str| directory.join(name).symlink_metadata().is_ok();
     let mut own = vec![(SETTINGS_FILE.to_owned(), bytes(&repository.settings))];
-    own.extend((!is_there("README.md")).then(|| {
-        (
-            "README.md".to_owned(),
-            bytes(&format!("{}{NEXT_STEPS}", repository.readme)),
-        )
-    }));
+    if !is_there("README.md") {
+        let readme = format!("{}{NEXT_STEPS}", repository.readme);
+        own.push(("README.md".to_owned(), bytes(&readme)));
+    }
+
+    // The attributes must not affect files that the directory already has.
     let directories = repository.directories.iter();
     if is_there(".gitattributes") {
         own.extend(directories.map(|name| {
@@ -167,7 +170,7 @@ fn own_files(repository: &Repository, directory: &Path) -> Vec<(String, SharedBy
             .map(|name| format!("/{name}/** {ATTRIBUTES}\n"))
             .collect();
         let has_others = fs::read_dir(directory)
-            .is_ok_and(|mut all| all.any(|it| it.is_ok_and(|it| it.file_name() != ".git")));
+            .is_ok_and(|mut all| all.any(|entry| entry.is_ok_and(|entry| entry.file_name() != ".git")));
         own.push((
             ".gitattributes".to_owned(),
             bytes(if has_others { &of_mounts } else { &text }),

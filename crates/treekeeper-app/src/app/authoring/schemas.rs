@@ -27,6 +27,7 @@ pub fn compile(
         let beside = absolute(&beside);
         rule.below(&beside.strip_prefix(top).unwrap_or(&beside).to_string_lossy())
     };
+
     let here = absolute(Path::new(""));
     let mut files = AsCommitted(
         DirectoryFiles {
@@ -37,6 +38,7 @@ pub fn compile(
     );
     Checks::compile(rules.into_iter().map(from_top).collect(), &mut |path| {
         let place = top.join(path);
+        // Reject paths that lead through a symbolic link.
         if place.canonicalize().is_ok_and(|real| real != place) {
             return Err("is not a regular file".to_owned());
         }

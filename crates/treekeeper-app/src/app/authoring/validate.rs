@@ -51,10 +51,9 @@ impl TreeFiles {
         match paths.iter().filter(|path| path.is_dir()).count() {
             0 => {
                 let files = git::read_files(paths, limits)?;
-                paths
-                    .iter()
-                    .zip(files)
-                    .for_each(|(path, file)| read.add(path, ".", file));
+                for (path, file) in paths.iter().zip(files) {
+                    read.add(path, ".", file);
+                }
             }
             directories if directories == paths.len() => {
                 let common_root = common(paths);
@@ -77,8 +76,10 @@ impl TreeFiles {
 
     fn add_directory(&mut self, directory: &Path, layer_directory: &str) -> Result<(), Problem> {
         let limits = self.limits.clone();
-        let settings = git::read_settings(directory, &limits)?
-            .filter(|_| !self.committed.ignores(&directory.join(SETTINGS_FILE)));
+        let mut settings = git::read_settings(directory, &limits)?;
+        if settings.is_some() && self.committed.ignores(&directory.join(SETTINGS_FILE)) {
+            settings = None;
+        }
         let files = match git::read_committed(directory, &limits, &self.committed) {
             // A repository of mounts alone has no tree files.
             Err(GitError::NoTreeFiles { .. }) if mounts_anything(settings.as_ref()) => Vec::new(),
@@ -120,6 +121,7 @@ impl TreeFiles {
             encrypted,
             mut warnings,
         } = settings;
+
         let mut source = self.below(Path::new(""));
         // The names of tree files are relative to the working directory, and so are the names of their value files.
         let files = self.files.iter().map(|file| &**file);
@@ -128,11 +130,12 @@ impl TreeFiles {
             .iter()
             .map(|it| it.clone().below(directory_of(&it.declared.source.name)));
         let mut vault = decrypters.vault(&of_values.collect::<Vec<_>>());
-        with_values
-            .iter_mut()
-            .for_each(|rules| vault.replace_encrypted_values(&mut rules.files));
+        if let Some(rules) = &mut with_values {
+            vault.replace_encrypted_values(&mut rules.files);
+        }
         vault.rules = encrypted.into();
         let rules = &with_values.unwrap_or(rules);
+
         let (desired, found) = layer::read(&self.files, rules);
         diagnostics.splice(0..0, found);
         mounts.extend(rules.mounts.iter().map(DeclaredMount::configured));
@@ -151,7 +154,10 @@ impl TreeFiles {
             },
             None => None,
         };
-        if let Some(desired) = desired.as_ref().filter(|_| diagnostics.is_empty()) {
+
+        if let Some(desired) = &desired
+            && diagnostics.is_empty()
+        {
             warnings.extend(layer::dangling_links(&self.files, desired, rules));
             warnings.extend(
                 owners
@@ -163,6 +169,7 @@ impl TreeFiles {
             warnings.extend(warned);
             diagnostics.extend(wrong);
         }
+
         let shown = |path: &PathBuf| printable(&path.to_string_lossy()).into_owned();
         let from: Vec<&str> = mounts
             .iter()
@@ -204,9 +211,12 @@ impl TreeFiles {
             Ok(checks) => checks,
             Err(wrong) => return wrong,
         };
+
         let mut findings = checks.violations(desired, None, &rules.secret_names);
         findings.extend(checks.content_warnings(desired, &rules.secret_names));
         findings.extend(solr::contradictions(desired, &rules.secret_names));
+
+        // The findings name znodes, while a diagnostic must point into a file.
         let sources = Sources {
             tree_files: self.files.clone(),
             mounts,
@@ -236,12 +246,12 @@ impl TreeFiles {
         rules: &Rules,
         mut vault: Vault,
     ) -> Result<engine::MountResult, Problem> {
-        let mounted = match self.directory.as_ref().filter(|_| !mounts.is_empty()) {
-            Some(directory) => {
+        let mounted = match &self.directory {
+            Some(directory) if !mounts.is_empty() => {
                 let mut files = self.below(directory);
                 engine::mounted(desired, mounts, rules, &mut files, &mut vault)?
             }
-            None => Ok((desired, Vec::new())),
+            _ => Ok((desired, Vec::new())),
         };
         let encrypted = Arc::clone(&vault.rules);
         Ok(mounted.and_then(|(desired, mut warnings)| {
@@ -263,6 +273,7 @@ impl TreeFiles {
                     continue;
                 }
             };
+
             all.owners.push((file, settings.ownership));
             all.protect.extend(settings.protect);
             all.warnings.extend(settings.warnings);

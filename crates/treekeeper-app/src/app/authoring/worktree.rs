@@ -29,6 +29,7 @@ impl Worktree {
         let absolute = fs::read_dir(directory).and_then(|_| directory.canonicalize());
         let absolute = absolute.map_err(|error| FileError::reading(directory, error))?;
         let top = git::top_of_clone(&absolute).unwrap_or(&absolute);
+
         let configured = settings.meaning().path;
         let layers: Vec<PathBuf> = configured
             .split(':')
@@ -36,6 +37,7 @@ impl Worktree {
             .collect();
         let own = nearest_tree(&absolute)
             .filter(|own| !layers.iter().any(|layer| layer == own) && (*own != top || configured == "."));
+
         let shown = |path: &Path| printable(&path.to_string_lossy()).into_owned();
         if own.is_none() && !layers.iter().any(|layer| has_tree(layer)) {
             return Err(Problem::error(format!(
@@ -45,6 +47,7 @@ impl Worktree {
             .with_code(Code::CONFIGURATION)
             .with_hint("run it in a clone of the repository, or create one with `treekeeper init`"));
         }
+
         let snapshot = Snapshot::of(top)
             .map_err(|error| Problem::error(format!("cannot read {}: {error}", shown(top))))?;
         let path = own.and_then(|own| own.strip_prefix(top).ok());

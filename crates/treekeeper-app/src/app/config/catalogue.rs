@@ -104,6 +104,7 @@ fn section(name: String, schema: &Value) -> Vec<Section> {
             schema => keys.push(entry(key, schema)),
         }
     }
+
     let own = Section {
         name,
         about: paragraph(schema, 0).unwrap_or_default(),

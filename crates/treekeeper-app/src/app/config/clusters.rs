@@ -48,14 +48,14 @@ impl Sources {
     ///
     /// # Errors
     /// Fails if the name is unknown, or is missing although there are several clusters.
-    pub fn selected(&self, asked: Option<&str>) -> Result<Option<&str>, Problem> {
+    pub fn selected(&self, requested: Option<&str>) -> Result<Option<&str>, Problem> {
         let names: Vec<&str> = self.shared.clusters.keys().map(String::as_str).collect();
-        let message = match (asked, &names[..]) {
+        let message = match (requested, &names[..]) {
             (None, [] | [_]) => return Ok(names.first().copied()),
-            (Some(asked), []) if self.shared.cluster.as_deref() == Some(asked) => return Ok(None),
-            (Some(asked), _) => match names.iter().find(|name| **name == asked) {
+            (Some(requested), []) if self.shared.cluster.as_deref() == Some(requested) => return Ok(None),
+            (Some(requested), _) => match names.iter().find(|name| **name == requested) {
                 Some(name) => return Ok(Some(name)),
-                None => format!("the configuration has no cluster {}", quoted(asked)),
+                None => format!("the configuration has no cluster {}", quoted(requested)),
             },
             (None, _) => format!(
                 "the configuration has {} clusters, and this command works on one",
@@ -103,6 +103,7 @@ impl Sources {
         let mut table = self.shared.clusters[name].clone();
         table.remove("stage");
         check(&table, "").map_err(|why| wrong(name, &why))?;
+
         let owner = self
             .layers
             .iter()
@@ -111,6 +112,7 @@ impl Sources {
             .unwrap_or_else(|| unreachable!("a cluster comes from a layer"))
             .source
             .clone();
+
         let has_probe = table
             .get("health")
             .is_some_and(|health| health.get("run").or(health.get("url")).is_some());
@@ -120,10 +122,10 @@ impl Sources {
                 .table
                 .iter()
                 .filter(is_shared)
-                .map(|(key, it)| (key.clone(), it.clone()))
+                .map(|(key, value)| (key.clone(), value.clone()))
                 .collect();
             // A cluster's `url` replaces a default `run`, and the other way around.
-            if let Some(Value::Table(health)) = table.get_mut("health").filter(|_| has_probe) {
+            if has_probe && let Some(Value::Table(health)) = table.get_mut("health") {
                 health.retain(|key, _| key != "run" && key != "url");
             }
             Layer {
@@ -148,13 +150,13 @@ fn check(table: &Table, section: &str) -> Result<(), String> {
         if is_shared {
             return Err(format!("{key} cannot be set for one cluster"));
         }
-        if let Some(below) = value
-            .as_table()
-            .filter(|_| sections().iter().any(|it| it.name == key))
+        if let Some(below) = value.as_table()
+            && sections().iter().any(|section| section.name == key)
         {
             check(below, &format!("{key}."))?;
             continue;
         }
+
         let mut alone = Table::new();
         environment::insert(&mut alone, &key, value.clone());
         if let Err(error) = Config::from_table(&alone) {

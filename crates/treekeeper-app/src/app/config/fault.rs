@@ -22,6 +22,7 @@ pub fn redacted_sentence(message: &str, key: &str) -> String {
 
 /// Returns the error message for users, given the parser's message and the full name of the key.
 pub fn sentence(message: &str, key: &str) -> String {
+    // serde puts the offending name in backticks, followed by the names that it expects.
     let quoted: Vec<&str> = message.split('`').skip(1).step_by(2).collect();
     let (name, others) = quoted
         .split_first()
@@ -34,6 +35,7 @@ pub fn sentence(message: &str, key: &str) -> String {
     let wrong_type = ["invalid type: ", "invalid value: "]
         .iter()
         .find_map(|start| message.strip_prefix(start)?.split_once(", expected "));
+
     if message.starts_with("unknown field") {
         return match elsewhere(name) {
             None if name == "validate" => "`validate` belongs in the repository file (treekeeper.toml in git), not in the machine configuration".to_owned(),

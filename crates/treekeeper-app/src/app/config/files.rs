@@ -165,6 +165,7 @@ fn wrong(path: &Path, text: &str, error: &toml::de::Error) -> Problem {
     let line = before.matches('\n').count() + 1;
     let column = before[line_start..].chars().count() + 1;
     let place = format!("{}:{line}:{column}", printable(&shown));
+
     let whole_line = text[line_start..].lines().next().unwrap_or_default();
     let header = text[..line_start]
         .lines()
@@ -181,6 +182,7 @@ fn wrong(path: &Path, text: &str, error: &toml::de::Error) -> Problem {
     let shows_a_value = !names_a_key.iter().any(|words| error.message().starts_with(words));
     let section = secret_section(whole_line).or_else(|| header.and_then(secret_section));
     let section = section.or(whole_line.contains(fault::SECRET_KEY).then_some("serve.oidc"));
+
     let is_of_auth = section == Some("auth");
     if is_of_auth && whole_line.trim_start().starts_with("acl") {
         return Problem::configuration(format!("{place}: invalid value for acl")).with_hint(ACL_HINT);
@@ -188,10 +190,14 @@ fn wrong(path: &Path, text: &str, error: &toml::de::Error) -> Problem {
     if is_of_auth && whole_line.trim_start().starts_with("tls") {
         return Problem::configuration(format!("{place}: tls must be a table")).with_hint(TLS_HINT);
     }
+
     let is_word = fault::WORDS
         .iter()
         .any(|key| whole_line.trim_start().starts_with(key));
-    if let Some(section) = section.filter(|_| shows_a_value && !is_word) {
+    if let Some(section) = section
+        && shows_a_value
+        && !is_word
+    {
         let problem = Problem::configuration(format!(
             "{place}: invalid value in [{section}]; it is not shown because it may be a secret"
         ));
@@ -205,6 +211,7 @@ fn wrong(path: &Path, text: &str, error: &toml::de::Error) -> Problem {
             ))
         };
     }
+
     let message = fault::sentence(error.message(), &key(header, whole_line));
     Problem::configuration(format!("{place}: {}", printable(&message)))
 }

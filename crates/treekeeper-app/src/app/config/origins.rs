@@ -103,6 +103,7 @@ pub fn report(
     };
     // Invalid values are reported as by any other command.
     files::joined(&layers)?;
+
     let optional = sections().iter().filter(|it| !it.is_harmless);
     let has = |name: &str| layers.iter().any(|layer| found(layer, name).is_some());
     let file = |path: PathBuf| FileReport {
@@ -121,6 +122,7 @@ pub fn report(
         };
         value(key, overrides, &flag_of, layers)
     };
+
     Ok(ConfigReport {
         optional: optional.map(|it| (it.name.as_str(), has(&it.name))).collect(),
         values: keys().map(value).collect(),
@@ -128,6 +130,7 @@ pub fn report(
     })
 }
 
+/// Returns the effective value of a key, without secrets, and where it was set.
 fn value(
     key: &'static KeyEntry,
     overrides: &Overrides,
@@ -145,6 +148,7 @@ fn value(
         Some((value, source)) => (Some(value), source),
         None => (key.default.clone(), Origin::Default),
     };
+
     let value =
         value.map(|value| without_argument_secrets(key.key.rsplit('.').next().unwrap_or_default(), value));
     ValueReport {
@@ -254,7 +258,9 @@ fn without_cluster_secrets(value: toml::Value) -> toml::Value {
         return value;
     };
     let shown = |(key, mut value): (String, toml::Value)| {
-        if let Some(url) = value.get_mut("url").filter(|_| key == "git") {
+        if key == "git"
+            && let Some(url) = value.get_mut("url")
+        {
             *url = without_password(url);
         }
         let value = match &key[..] {

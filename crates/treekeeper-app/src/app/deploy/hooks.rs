@@ -44,11 +44,13 @@ pub fn after_sync(sections: &[HookKeys], is_chosen: fn(&&HookKeys) -> bool) -> R
         .collect()
 }
 
+/// Builds a hook from its section; `default_paths` apply if it sets no `paths`.
 fn hook(section: &str, keys: &HookKeys, default_paths: &[String]) -> Result<Hook, Problem> {
     let wrong = |message: &str| {
         let message = format!("the machine configuration: [[{section}]]: {}", printable(message));
         Problem::error(message).with_code(Code::CONFIGURATION)
     };
+
     let paths = if keys.paths.is_empty() {
         default_paths
     } else {
@@ -62,6 +64,7 @@ fn hook(section: &str, keys: &HookKeys, default_paths: &[String]) -> Result<Hook
         };
         return Err(wrong(&format!("it requires {and}`run` with a program")));
     }
+
     let timeout = keys
         .timeout
         .as_ref()

@@ -40,9 +40,11 @@ pub fn write(
     shape: PlanSettings<'_>,
     now: Timestamp,
 ) -> Result<(), Problem> {
-    let (Some(plan), Some(base), Some(revision)) = (&receipt.plan, &receipt.base, &receipt.revision) else {
-        return Err(Problem::error("there is no plan to save"));
-    };
+    let no_plan = || Problem::error("there is no plan to save");
+    let plan = receipt.plan.as_ref().ok_or_else(no_plan)?;
+    let base = receipt.base.as_ref().ok_or_else(no_plan)?;
+    let revision = receipt.revision.as_ref().ok_or_else(no_plan)?;
+
     // A saved plan names its commit, so `apply` could not repeat this check.
     if let Some(blocker) = receipt
         .blockers
@@ -71,6 +73,7 @@ pub fn write(
         key: random_key(),
         secret_names: &syncer.policy.secret_names,
     };
+
     let mut text = String::new();
     // Writing to a String cannot fail.
     let _ = saved::write(&mut text, plan, &saving);

@@ -70,6 +70,7 @@ impl SyncPolicy {
         lock_wait: Duration,
         connection: &SessionOptions,
     ) -> Result<SyncPolicy, Problem> {
+        // The chroot and the ACL are part of the requests, so they count toward a transaction's size.
         let (_, chroot) = zk::split(&connection.connect)?;
         let acl = connection.new_acl.fixed().unwrap_or_else(Acl::open);
         let acl = acl
@@ -80,10 +81,12 @@ impl SyncPolicy {
             chroot_bytes: chroot.len(),
             acl_bytes: WireSizes::acl_bytes(acl),
         };
+
         if config.repair && config.on_drift.is_some_and(|mode| mode != OnDrift::Overwrite) {
             let message = "`repair = true` overwrites drift, so `on_drift` can only be \"overwrite\"";
             return Err(Problem::configuration(message));
         }
+
         Ok(SyncPolicy {
             lock,
             lock_wait,
@@ -123,20 +126,20 @@ impl SyncPolicy {
         })
     }
 
-    /// Adapts the policy to a daemon with this drift mode; `asked` overrides the configuration.
-    pub fn for_daemon(&mut self, drift: Drift, asked: Option<OnDrift>) {
+    /// Adapts the policy to a daemon with this drift mode; `requested` overrides the configuration.
+    pub fn for_daemon(&mut self, drift: Drift, requested: Option<OnDrift>) {
         if drift == Drift::Report {
             self.default_on_drift = OnDrift::Keep;
         }
-        self.repair = self.repairs(asked);
-        self.on_drift = asked.or(self.on_drift);
+        self.repair = self.repairs(requested);
+        self.on_drift = requested.or(self.on_drift);
         self.backup.is_required = true;
     }
 
     /// Returns whether every sync is a repair: `repair` is configured, and no flag selects another drift mode than
     /// overwriting.
-    fn repairs(&self, asked: Option<OnDrift>) -> bool {
-        self.repair && asked.is_none_or(|asked| asked == OnDrift::Overwrite)
+    fn repairs(&self, requested: Option<OnDrift>) -> bool {
+        self.repair && requested.is_none_or(|requested| requested == OnDrift::Overwrite)
     }
 
     /// Returns the drift mode of a sync, given the mode that the repository file sets.
@@ -157,8 +160,8 @@ impl SyncPolicy {
     }
 
     /// Returns whether roots are pruned, by request or by configuration.
-    pub fn prunes_roots(&self, asked: bool) -> bool {
-        asked || self.prune_roots
+    pub fn prunes_roots(&self, requested: bool) -> bool {
+        requested || self.prune_roots
     }
 
     /// Returns the identity and limits of one operation by `actor`.

@@ -19,6 +19,13 @@ impl From<BackupFault> for Problem {
     }
 }
 
+/// Whether a restore writes the znodes or only plans that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestoreMode {
+    Apply,
+    DryRun,
+}
+
 /// Reads the znodes of a backup that are at or below `paths`; without paths, all of them.
 ///
 /// # Errors
@@ -34,8 +41,9 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
             .with_code(Code::NO_WAY_BACK)
             .with_hint("`treekeeper history` shows which operations saved znodes"));
     }
-    let is_within = |it: &BackupIndexEntry, path: &ZnodePath| {
-        ZnodePath::of_server(&it.path).is_some_and(|it| it.is_within(path))
+
+    let is_within = |entry: &BackupIndexEntry, path: &ZnodePath| {
+        ZnodePath::of_server(&entry.path).is_some_and(|saved| saved.is_within(path))
     };
     if let Some(path) = paths
         .iter()
@@ -48,8 +56,11 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
         .with_code(Code::NO_NODE)
         .with_hint(format!("`treekeeper history show {number}` lists its znodes")));
     }
-    let is_asked = |path: &ZnodePath| paths.is_empty() || paths.iter().any(|asked| path.is_within(asked));
-    let is_needed = |path: ZnodePath| is_asked(&path) || paths.iter().any(|asked| asked.is_within(&path));
+
+    let is_requested =
+        |path: &ZnodePath| paths.is_empty() || paths.iter().any(|requested| path.is_within(requested));
+    let is_needed =
+        |path: ZnodePath| is_requested(&path) || paths.iter().any(|requested| requested.is_within(&path));
     located.retain(|it| ZnodePath::of_server(&it.path).is_none_or(is_needed));
     let originals = zk::read_backup(session, &stored, number, &located).await?;
     if originals
@@ -58,7 +69,8 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
     {
         return Err(BackupFault::Damaged(number).into());
     }
-    let (znodes, parents): (Vec<_>, _) = originals.into_iter().partition(|it| is_asked(&it.path));
+
+    let (znodes, parents): (Vec<_>, _) = originals.into_iter().partition(|it| is_requested(&it.path));
     Ok(Restore {
         number,
         znodes,
@@ -66,10 +78,10 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
     })
 }
 
-/// Returns the job that restores the znodes, or only plans that with `dry_run`.
-pub fn restore(syncer: &Syncer, restore: Restore, dry_run: bool) -> Job {
+/// Returns the job that restores the znodes, or only plans that.
+pub fn restore(syncer: &Syncer, restore: Restore, mode: RestoreMode) -> Job {
     let edit = EditOptions {
-        dry_run,
+        dry_run: mode == RestoreMode::DryRun,
         policy: syncer.policy.of_edit(None),
         base: ZnodePath::root(),
         edit: Edit::Restore(restore.into()),

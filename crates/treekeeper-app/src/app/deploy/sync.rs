@@ -74,6 +74,7 @@ pub fn heal(
     })
 }
 
+/// Returns a job that compares the tree with the deployed commit, or applies that commit again.
 fn again(
     syncer: &Syncer,
     repository: &Repository,
@@ -93,6 +94,7 @@ fn again(
         // A heal never changes the version of the hosts.
         options.bump = Bump::Tree;
     }
+
     let mut repository = repository.clone();
     // Read the commit with the settings of the sync that deployed it, which may differ from this machine's.
     if let Some(meaning) = &deployed.meaning {
@@ -101,6 +103,7 @@ fn again(
         options.rules.overlay = meaning.overlay;
         options.rules.mounts.clone_from(&meaning.mounts);
     }
+
     let context = syncer.context();
     syncer.job(
         Operation::sync(options, context),
@@ -127,7 +130,7 @@ fn apply(
     // A mode that keeps drift has determined the saved operations; `refuse` only checks them.
     options.on_drift = match (saved.options.on_drift, request.on_drift) {
         (saved, _) if saved.keeps() => saved,
-        (_, Some(asked)) => asked,
+        (_, Some(requested)) => requested,
         (_, None) if options.on_drift == OnDrift::Refuse => OnDrift::Refuse,
         (saved, None) => saved,
     };

@@ -59,7 +59,9 @@ impl Syncer {
     pub fn remember(&self, receipt: &mut Receipt) {
         let is_deployed = matches!(receipt.outcome, Outcome::Applied);
         if let (Some(memory), Some(generation)) = (&self.memory, receipt.generation) {
-            receipt.warnings.extend(memory.look(generation, is_deployed));
+            receipt
+                .warnings
+                .extend(memory.note_generation(generation, is_deployed));
         }
     }
 }

@@ -262,6 +262,7 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
             "`treekeeper lock show` lists it; if it is no longer needed, remove it with `lock break`",
         );
     }
+
     if let Some(other) = nodes.iter().find(|queue| !is_taken(queue)) {
         return Finding::warning(
             "syncers",
@@ -275,6 +276,8 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
              afterwards",
         );
     }
+
+    // treekeeper's own candidates record a process id.
     let other_client = |contender: &&Contender| !contender.data.contains("\"pid\"");
     match contenders.iter().find(other_client) {
         Some(contender) => Finding::warning(

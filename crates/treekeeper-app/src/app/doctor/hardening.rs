@@ -34,6 +34,7 @@ pub(super) async fn findings(
     let Some(hardening) = hardening else {
         return Ok(Vec::from_iter(gaps(own)));
     };
+
     let report = match Hardener::new(session, hardening.clone(), lock).await {
         Ok(hardener) => hardener.compare().await?,
         Err(problem) => {
@@ -44,6 +45,7 @@ pub(super) async fn findings(
             )]);
         }
     };
+
     let finding = if report.is_hardened() {
         Finding::ok(SUBJECT, format!("all {} znodes have their ACLs", own.len()))
     } else {

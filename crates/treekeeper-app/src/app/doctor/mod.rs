@@ -77,21 +77,24 @@ pub fn repository(
         );
         return (vec![git, missing], Vec::new());
     };
+
     let mut roots = Vec::new();
     let mut sealed = None;
-    let looked = repository.and_then(|repository| {
+    let inspected = repository.and_then(|repository| {
         let mut source = repository.source(None).with_quick_fetch();
         let started = Instant::now();
         let (revision, _) = source.fetch(&KnownCommits::default())?;
         let took = started.elapsed();
+
         let (files, settings) = source.read(&revision)?;
         let files: Vec<_> = files.into_iter().map(Arc::new).collect();
         let mut with_values = source.with_file_values(&revision, files.iter().map(|file| &**file), rules)?;
         let mut vault = layer::Vault::new((), &settings.encrypted);
-        with_values
-            .iter_mut()
-            .for_each(|rules| vault.replace_encrypted_values(&mut rules.files));
+        if let Some(rules) = &mut with_values {
+            vault.replace_encrypted_values(&mut rules.files);
+        }
         let (desired, errors) = layer::read(&files, with_values.as_ref().unwrap_or(rules));
+
         let defined = desired.iter().flat_map(|desired| desired.roots.keys());
         roots.extend(defined.map(|root| ZnodePath::root().join(root)));
         roots.extend(settings.mounts.iter().map(|declared| declared.mount.at.clone()));
@@ -100,7 +103,8 @@ pub fn repository(
         }
         Ok((revision, took, (files.len(), settings.mounts.len()), errors.len()))
     });
-    let repository = sealed.unwrap_or_else(|| match looked {
+
+    let repository = sealed.unwrap_or_else(|| match inspected {
         Err(problem) => finding_of("repository", &problem),
         Ok((revision, _, (0, 0), _)) => Finding::warning(
             "repository",
@@ -161,6 +165,7 @@ pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
         .iter()
         .map(|(address, answer)| verdict::server(address, answer, options.tls.is_some()))
         .collect();
+
     let started = Instant::now();
     let session = match Session::open(&options).await {
         Ok(session) => session,
@@ -174,17 +179,18 @@ pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
         options.session_timeout,
         session.timeout(),
     ));
-    let looked = look(subject, &options, &session, &mut findings).await;
-    if let Err(problem) = looked {
+
+    if let Err(problem) = check_on_session(subject, &options, &session, &mut findings).await {
         findings.push(finding_of("session", &problem));
     }
     session.close().await;
+
     findings.push(large_requests(subject.transaction_bytes_max, &options).await);
     findings
 }
 
 /// Runs the checks that need only this session.
-async fn look(
+async fn check_on_session(
     subject: &DoctorOptions<'_>,
     options: &SessionOptions,
     session: &Session,
@@ -202,6 +208,7 @@ async fn look(
         Err(error @ ZkError::LocalSessions) => findings.push(finding_of("ephemerals", &error.into())),
         other => other?,
     }
+
     let rules = ServiceRules {
         lock: subject.lock,
         ..ServiceRules::default()
@@ -215,10 +222,14 @@ async fn look(
     for fault in observation.record_faults() {
         findings.push(finding_of("records", &fault.into()));
     }
-    let generation = cluster.state.state().map(|state| state.generation);
-    let rewound = subject.memory.as_ref().zip(generation);
-    let rewound = rewound.and_then(|(memory, generation)| memory.look(generation, false));
-    findings.extend(rewound.map(cluster::rewound));
+
+    if let Some(memory) = &subject.memory
+        && let Some(state) = cluster.state.state()
+        && let Some(warning) = memory.note_generation(state.generation, false)
+    {
+        findings.push(cluster::rewound(warning));
+    }
+
     let mut managed = cluster::managed(cluster);
     managed.extend(subject.roots.iter().cloned());
     managed.sort();
@@ -227,6 +238,7 @@ async fn look(
     let places = [&[ZnodePath::root()][..], &managed].concat();
     findings.push(cluster::new_acls(zk::restricted_in(session, &places).await));
     findings.push(quotas(options, session.chroot(), &managed).await);
+
     let contenders = zk::contenders(session, LockStyle::Both).await?;
     findings.push(cluster::lock_style(cluster, subject.lock));
     findings.push(cluster::syncers(
@@ -234,6 +246,7 @@ async fn look(
         &contenders,
         zk::lock_nodes(session).await?,
     ));
+
     let newest = zk::newest_write_ms(session).await?;
     findings.push(verdict::clock(newest, (subject.clock)().as_millisecond()));
     if let Some(solr) = &subject.solr {
@@ -262,6 +275,7 @@ async fn permissions(
             .iter()
             .map(|queue| ZnodePath::fixed(queue.directory())),
     );
+
     let mut reach = zk::reach(session, &nodes).await?;
     let own = zk::own_znodes(session, cluster.hosts_path.path()).await?;
     hardening::add_open(&mut reach.open, &own);
@@ -273,31 +287,36 @@ async fn permissions(
     });
     findings.extend(cluster::unreadable_hosts(cluster));
     findings.push(cluster::open_acls(&reach, subject.connection.is_authenticated()));
+
     // Only a syncer can read every ACL.
-    let configured = subject.hardening.as_ref().filter(|_| !is_reader);
+    let configured = if is_reader {
+        None
+    } else {
+        subject.hardening.as_ref()
+    };
     findings.extend(hardening::findings(configured, subject.lock, session, &own).await?);
     Ok(findings)
 }
 
 /// Quotas are above every chroot, so reading them needs a session without one.
 async fn quotas(options: &SessionOptions, chroot: &str, managed: &[ZnodePath]) -> Finding {
-    let asked = async {
+    let request = async {
         let session = Session::open(&options.without_chroot()).await?;
         let found = zk::quotas(&session, chroot, managed).await;
         session.close().await;
         found
     };
-    cluster::quotas(asked.await)
+    cluster::quotas(request.await)
 }
 
 /// Sends a request that is as large as the largest transaction and is built to be refused. It uses a separate session,
 /// because the server may drop the connection.
 async fn large_requests(bytes: usize, options: &SessionOptions) -> Finding {
-    let asked = async {
+    let request = async {
         let session = Session::open(options).await?;
         let taken = zk::accepts_request_size(&session, bytes).await;
         session.close().await;
         taken
     };
-    verdict::large_requests(bytes, asked.await)
+    verdict::large_requests(bytes, request.await)
 }

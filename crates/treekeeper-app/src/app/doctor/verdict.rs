@@ -59,6 +59,7 @@ pub fn server(address: &str, answer: &ServerAnswer, tls: bool) -> Finding {
             return Finding::warning("server", text, fix);
         }
     };
+
     let mode = match facts.mode.as_str() {
         "" => String::new(),
         mode => format!(" ({mode})"),
@@ -86,6 +87,7 @@ fn fault(release: &str) -> Option<Fault> {
             "use Apache ZooKeeper for data that must persist",
         ));
     }
+
     let number = |text: &str| {
         text.split(|end: char| !end.is_ascii_digit())
             .next()?
@@ -94,6 +96,7 @@ fn fault(release: &str) -> Option<Fault> {
     };
     let mut parts = release.split('.').map(number);
     let numbers = (parts.next()??, parts.next()??, parts.next()??);
+
     let upgrade_8 = "upgrade to 3.8.6 or newer";
     let upgrade_9 = "upgrade to 3.9.5 or newer";
     match numbers {
@@ -122,18 +125,18 @@ fn fault(release: &str) -> Option<Fault> {
 }
 
 /// Checks the session timeout.
-pub fn session(took: Duration, asked: Duration, granted: Duration) -> Finding {
+pub fn session(took: Duration, requested: Duration, granted: Duration) -> Finding {
     let text = format!(
         "opened in {}, times out after {} s",
         time(took),
         granted.as_secs_f64()
     );
-    if granted < SESSION_MIN.min(asked) {
+    if granted < SESSION_MIN.min(requested) {
         let fix = "raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer \
              loses its lock";
         return Finding::warning(
             "session",
-            format!("{text}, although {} s were requested", asked.as_secs_f64()),
+            format!("{text}, although {} s were requested", requested.as_secs_f64()),
             fix,
         );
     }
@@ -164,6 +167,7 @@ pub fn features(multi_read: bool, watches: PersistentWatches) -> Finding {
             "remove zookeeper.watchManagerName from the options of every server",
         );
     }
+
     let absent: Vec<&str> = [
         (multi_read, "multi-reads"),
         (watches == PersistentWatches::Supported, "persistent watches"),

@@ -32,6 +32,7 @@ pub fn source_file(
     } else {
         path.to_string_lossy().into_owned()
     };
+
     let bytes_max = limits.file_bytes_max;
     let check = |bytes: u64| {
         if bytes > bytes_max {
@@ -44,6 +45,7 @@ pub fn source_file(
             Ok(())
         }
     };
+
     let mut bytes = Vec::new();
     // The size of a pipe's input is unknown until it is read.
     let room = bytes_max.saturating_add(1);

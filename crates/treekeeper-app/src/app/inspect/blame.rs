@@ -41,33 +41,40 @@ pub struct BlameOptions<'a> {
 /// # Errors
 /// Fails if the files cannot be read or are invalid, or if the znode or property is neither in the files nor live.
 pub fn blame(
-    looked: &BlameInput,
+    input: &BlameInput,
     source: RepositorySource,
     key: Option<&str>,
     reading: &BlameOptions<'_>,
 ) -> Result<BlameReport, Problem> {
-    let path = &looked.path;
+    let path = &input.path;
     let mut repository = source.with_quick_fetch();
     let (revision, _) = repository.fetch(&KnownCommits::default())?;
     let (files, desired, mounts) = parsed(reading.rules, &mut repository, &revision)?;
     let owner = desired.ownership.at(path).rule().map(OwnerReport::of);
-    looked.check_readable(&desired.ownership)?;
+    input.check_readable(&desired.ownership)?;
+
     let Some(found) = layer::origins(&files, reading.rules, path) else {
-        let read = (reading.rules, &revision);
         return match mount_of(path, &desired, &mounts) {
-            Some(mount) if key.is_none() => of_mount(looked, &desired, mount, read, &mut repository),
-            _ => not_in_files(looked, &revision, owner),
+            Some(mount) if key.is_none() => {
+                of_mount(input, &desired, mount, reading.rules, &revision, &mut repository)
+            }
+            _ => not_in_files(input, &revision, owner),
         };
     };
-    let live = looked.live_properties();
+
+    let live = input.live_properties();
     let text_key = key.map(Text::from);
     let Some((origin, overridden, property)) = origin_of(&found, text_key.as_ref()) else {
         return no_such_property(path, key.unwrap_or_default(), &revision, live.as_ref());
     };
+
     let mut blamed = repository.blame(&revision, &origin.source.name, origin.line())?;
     let mut place_of_value = place(&origin);
     let mut others = overridden.iter().map(place).collect::<Vec<_>>();
-    if let Some(file) = property.as_ref().and_then(|_| file_of_value(&origin)) {
+    // A value that is read from a file changes with that file too, so the later change counts.
+    if property.is_some()
+        && let Some(file) = file_of_value(&origin)
+    {
         let of_file = repository.last_change(&revision, &file)?;
         if repository.is_behind(&blamed.commit, &of_file.commit)? {
             blamed = of_file;
@@ -79,9 +86,10 @@ pub fn blame(
         };
         others.insert(0, std::mem::replace(&mut place_of_value, value));
     }
-    let both = ZnodeComparison::new(looked, &desired, live, reading.secret_names);
+
+    let both = ZnodeComparison::new(input, &desired, live, reading.secret_names);
     Ok(BlameReport::Defined(Box::new(DefinedReport {
-        deployed: deployed(&looked.cluster, &looked.history, &mut repository, &blamed)?,
+        deployed: deployed(&input.cluster, &input.history, &mut repository, &blamed)?,
         live: both.compared(text_key.as_ref()),
         owner: owner.filter(OwnerReport::has_data),
         besides: both.besides(
@@ -117,16 +125,19 @@ fn parsed(
         Problem::error(format!("the tree files of {revision:.12} have {shown}"))
             .with_remedy(Inspect::Files(format!("{revision:.12}")))
     };
+
     let mut with_values = repository.with_file_values(revision, files.iter().map(|file| &**file), rules)?;
     let mut vault = repository.decrypters().vault(&settings.encrypted);
-    with_values
-        .iter_mut()
-        .for_each(|rules| vault.replace_encrypted_values(&mut rules.files));
+    if let Some(rules) = &mut with_values {
+        vault.replace_encrypted_values(&mut rules.files);
+    }
     let rules = with_values.as_ref().unwrap_or(rules);
-    let read = layer::read(&files, rules);
-    let (Some(desired), true) = (read.0, read.1.is_empty()) else {
-        return Err(invalid(read.1.len()));
+
+    let desired = match layer::read(&files, rules) {
+        (Some(desired), errors) if errors.is_empty() => desired,
+        (_, errors) => return Err(invalid(errors.len())),
     };
+
     let RepositorySettings {
         mounts, ownership, ..
     } = settings.with_configured(rules);
@@ -140,6 +151,7 @@ fn parsed(
     let desired = vault
         .open(desired, &rules.layer_limits)
         .map_err(|found| invalid(found.len()))?;
+
     let parse = |file| treefile::parse_with(file, &rules.parse_limits, &rules.files).0;
     Ok((
         files.into_iter().map(parse).collect(),
@@ -168,6 +180,7 @@ fn place_in_mount(
     if let Some(Encrypted { file, .. }) = desired.encrypted.get(path) {
         return Ok((file.clone(), 1, repository.last_change(revision, file)?));
     }
+
     let rest = path.as_str()[mount.at.as_str().len()..].trim_start_matches('/');
     if mount.layout == Layout::Leaves {
         let file = Arc::new(repository.mounted_file(revision, &mount.from)?);
@@ -180,6 +193,8 @@ fn place_in_mount(
         let blamed = repository.blame(revision, &mount.from, line)?;
         return Ok((mount.from.clone(), line, blamed));
     }
+
+    // A znode with both data and children is a directory, with its data in a file inside it.
     let id = desired.tree.find(path);
     let has_file = id
         .is_some_and(|id| !desired.tree.content(id).data.is_empty() && !desired.tree.children(id).is_empty());
@@ -204,16 +219,17 @@ fn place_in_mount(
 
 /// Returns where a mounted znode comes from.
 fn of_mount(
-    looked: &BlameInput,
+    input: &BlameInput,
     desired: &DesiredTree,
     mount: &Mount,
-    (rules, revision): (&Rules, &Revision),
+    rules: &Rules,
+    revision: &Revision,
     repository: &mut RepositorySource,
 ) -> Result<BlameReport, Problem> {
-    let path = &looked.path;
+    let path = &input.path;
     let (file, line, blamed) = place_in_mount(path, desired, mount, rules, revision, repository)?;
     let data = desired.tree.find(path).map(|id| &desired.tree.content(id).data);
-    let live = looked
+    let live = input
         .live
         .as_ref()
         .map(|live| decode(&live.data).into_properties());
@@ -222,9 +238,10 @@ fn of_mount(
         line,
         layer: LayerWord::Base,
     };
+
     Ok(BlameReport::Defined(Box::new(DefinedReport {
-        deployed: deployed(&looked.cluster, &looked.history, repository, &blamed)?,
-        live: match &looked.live {
+        deployed: deployed(&input.cluster, &input.history, repository, &blamed)?,
+        live: match &input.live {
             None => LiveWord::Missing,
             Some(_) if is_sealed(desired, path) => LiveWord::NotCompared,
             Some(live) if Some(&live.data) == data => LiveWord::Same,
@@ -237,7 +254,7 @@ fn of_mount(
             .map(OwnerReport::of)
             .filter(OwnerReport::has_data),
         properties: Vec::new(),
-        besides: ZnodeComparison::new(looked, desired, live, &rules.secret_names).besides(|_| false, &place),
+        besides: ZnodeComparison::new(input, desired, live, &rules.secret_names).besides(|_| false, &place),
         path: path.as_str().to_owned(),
         key: None,
         commit: revision.as_str().to_owned(),
@@ -278,12 +295,16 @@ fn deployed(
     repository: &mut RepositorySource,
     blamed: &BlamedCommit,
 ) -> Result<Option<DeployedReport>, Problem> {
-    let (Some(revision), Some(state)) = (cluster.deployed(), cluster.state.state()) else {
+    let Some(revision) = cluster.deployed() else {
+        return Ok(None);
+    };
+    let Some(state) = cluster.state.state() else {
         return Ok(None);
     };
     if !repository.is_behind(&blamed.commit, &revision)? {
         return Ok(None);
     }
+
     let deployed_by = |commit: &Revision, by: &str, at: &str| DeployedReport {
         commit: commit.to_string(),
         by: escape(by),
@@ -304,18 +325,19 @@ fn deployed(
 
 /// Returns why the znode is in no file.
 fn not_in_files(
-    looked: &BlameInput,
+    input: &BlameInput,
     revision: &Revision,
     owner: Option<OwnerReport>,
 ) -> Result<BlameReport, Problem> {
-    let BlameInput { path, cluster, .. } = looked;
-    if owner.is_some() && (looked.is_denied || looked.live.is_some()) {
+    let BlameInput { path, cluster, .. } = input;
+    if owner.is_some() && (input.is_denied || input.live.is_some()) {
         let report = UndefinedZnode::of(path.as_str(), revision, UndefinedWord::Application, None);
         return Ok(BlameReport::UndefinedZnode(UndefinedZnode { owner, ..report }));
     }
-    let Some(node) = &looked.live else {
+    let Some(node) = &input.live else {
         return Err(ZkError::NoNode(path.as_str().to_owned()).into());
     };
+
     let state = cluster.state.state();
     let is_in = |roots: &BTreeSet<String>| path.prefixes().any(|root| roots.contains(root));
     let was_managed = state.is_some_and(|state| is_in(&state.roots));

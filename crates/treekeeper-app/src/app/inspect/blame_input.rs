@@ -51,8 +51,8 @@ impl BlameInput {
     ///
     /// # Errors
     /// No commit is deployed.
-    pub fn wanted(&self, asked: Option<&str>) -> Result<String, Problem> {
-        match (asked, self.cluster.deployed()) {
+    pub fn wanted(&self, requested: Option<&str>) -> Result<String, Problem> {
+        match (requested, self.cluster.deployed()) {
             (Some(revision), _) => Ok(revision.to_owned()),
             (None, Some(deployed)) => Ok(deployed.as_str().to_owned()),
             (None, None) => Err(Problem::error("no commit is deployed")

@@ -77,11 +77,14 @@ pub async fn znode(
     let state = cluster.state.state();
     let decrypted = zk::decrypted(session).await?;
     let shown = visible_data(path, &found.data, &decrypted);
+
+    // Neighboring znodes can show that a value is secret.
     let scope = Scope::new(Vec::new(), Neighbors::paths(path));
     let empty = Tree::new(LiveNode::unread());
     let expected = ExpectedChildren::default();
     let beside = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
     let secrets = secrets_in(&beside, path, shown, secret_names);
+
     let mut properties = String::new();
     // Writing to a String cannot fail.
     let _ = write_data(&mut properties, path, shown, secrets);
@@ -95,6 +98,7 @@ pub async fn znode(
         Some(_) => Vec::new(),
         None => property_lines(shown, secrets),
     };
+
     let stat = found.stat;
     let report = ZnodeReport {
         path: path.as_str().to_owned(),
@@ -136,7 +140,7 @@ pub async fn level(session: &Session, path: &ZnodePath, after: &str) -> Result<L
     Ok(LevelReport {
         path: path.as_str().to_owned(),
         total: found.total,
-        next: last.filter(|_| found.has_more),
+        next: if found.has_more { last } else { None },
         children: found
             .shown
             .into_iter()
@@ -297,6 +301,7 @@ pub async fn search(
     let empty = Tree::new(LiveNode::unread());
     let expected = ExpectedChildren::default();
     let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
+
     let wanted = text.to_lowercase();
     let decrypted = zk::decrypted(session).await?;
     let has_it = |text: &str| text.to_lowercase().contains(&wanted);
@@ -309,6 +314,7 @@ pub async fn search(
             property,
         })
     };
+
     let nodes = tree.walk().filter(|id| !tree.content(*id).is_unread());
     let mut searched = 0;
     let hits = nodes.inspect(|_| searched += 1);

@@ -85,22 +85,24 @@ pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment
         .with_code(Code::NO_WAY_BACK)
         .with_remedy(Inspect::History)
     })?;
+
     chosen.records.secret = zk::decrypted(session).await?;
     let steps = follow_ups::observe(session).await?;
     if let Ok(log) = steps.log.known() {
         chosen.deployment.note_failures(log);
     }
     chosen.deployment.failures_unknown = steps.log.fault().map(ToString::to_string);
+
     if chosen.deployment.saved > 0 {
         let stored = zk::list_backups(session).await?.unwrap_or_default();
         let saved = zk::read_index(session, &stored, number)
             .await?
             .into_iter()
-            .map(|it| SavedZnode {
-                path: it.path,
-                bytes: it.bytes,
-                deleted: it.deleted,
-                acl: !it.replaced.is_data(),
+            .map(|entry| SavedZnode {
+                path: entry.path,
+                bytes: entry.bytes,
+                deleted: entry.deleted,
+                acl: !entry.replaced.is_data(),
             });
         chosen.deployment.backup = saved.collect();
     }

@@ -47,6 +47,7 @@ impl Subtree {
         for (id, data) in parts.filter_map(masked).collect::<Vec<_>>() {
             tree.content_mut(id).data = data.into();
         }
+
         let is_there = tree
             .find(path)
             .is_some_and(|node| !tree.content(node).is_unread());
@@ -60,6 +61,7 @@ impl Subtree {
                 decrypted,
             });
         }
+
         if path.is_root() {
             return Err(ZkError::NoChroot(session.chroot().to_owned()).into());
         }

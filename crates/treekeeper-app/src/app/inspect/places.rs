@@ -36,12 +36,17 @@ pub type SourceLines = BTreeMap<ZnodePath, SourceLine>;
 /// differs.
 pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> SourceLines {
     let mut places = SourceLines::new();
-    let (Some(plan), Some(revision)) = (&receipt.plan, &receipt.revision) else {
+    let Some(plan) = &receipt.plan else {
+        return places;
+    };
+    let Some(revision) = &receipt.revision else {
         return places;
     };
     if plan.is_empty() || plan.changes.len() > CHANGES_MAX {
         return places;
     }
+
+    // A cached commit knows which files define these znodes. Otherwise all files are read.
     let mut source = repository.source(Some(revision.as_str())).with_quick_fetch();
     let paths: Vec<_> = plan.changes.iter().map(Change::path).collect();
     let read = source.defining_files(revision, rules, &paths).or_else(|| {
@@ -55,6 +60,7 @@ pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> Sour
     let files: Vec<_> = files
         .map(|file| treefile::parse_with(file, &rules.parse_limits, &FileValues::Names).0)
         .collect();
+
     for change in &plan.changes {
         let Some(found) = layer::origins(&files, rules, change.path()) else {
             continue;
@@ -68,6 +74,7 @@ pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> Sour
         let Some(origin) = property.map(|property| &property.origin).or(found.nodes.first()) else {
             continue;
         };
+
         let file = &origin.source.name;
         let line = origin.line();
         let blamed = if places.len() < COMMITS_MAX {

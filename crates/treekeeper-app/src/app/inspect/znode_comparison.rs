@@ -26,12 +26,12 @@ pub(in crate::app) struct ZnodeComparison<'a> {
 impl<'a> ZnodeComparison<'a> {
     /// Returns the comparison for the blamed znode. `secret_names` are masked in addition to the built-in names.
     pub fn new(
-        looked: &'a BlameInput,
+        input: &'a BlameInput,
         desired: &DesiredTree,
         live: Option<Properties>,
         secret_names: &'a SecretNames,
     ) -> ZnodeComparison<'a> {
-        let path = &looked.path;
+        let path = &input.path;
         let data_at = |path: &ZnodePath| {
             desired
                 .tree
@@ -44,7 +44,7 @@ impl<'a> ZnodeComparison<'a> {
         ZnodeComparison {
             desired: data_at(path).map(|data| decode(data).into_properties()),
             live,
-            is_concealed: desired.encrypted.contains_key(path) || looked.cluster.state.decrypted().has(path),
+            is_concealed: desired.encrypted.contains_key(path) || input.cluster.state.decrypted().has(path),
             is_sealed: is_sealed(desired, path),
             secrets: secrets.beside(Some(&Neighbors::of(path, data_at)), &versions),
         }
@@ -52,12 +52,16 @@ impl<'a> ZnodeComparison<'a> {
 
     /// Compares the property, or all of them if there is no key.
     pub fn compared(&self, key: Option<&Text>) -> LiveWord {
-        let (Some(desired), Some(live)) = (&self.desired, &self.live) else {
+        let Some(desired) = &self.desired else {
+            return LiveWord::Missing;
+        };
+        let Some(live) = &self.live else {
             return LiveWord::Missing;
         };
         if self.is_sealed {
             return LiveWord::NotCompared;
         }
+
         let same = match key {
             None => desired == live,
             Some(key) => match value_of(live, key) {
@@ -97,8 +101,11 @@ impl<'a> ZnodeComparison<'a> {
             text: text(&self.desired).unwrap_or_default(),
             live: (self.compared(Some(key)), text(&self.live)),
             lines: [&self.desired, &self.live].map(|properties| {
+                if self.is_concealed {
+                    return None;
+                }
                 // Other properties can make one of them secret; raw data have no others.
-                match properties.as_ref().filter(|_| !self.is_concealed)?.entries() {
+                match properties.as_ref()?.entries() {
                     [] => Some(Vec::new()),
                     [(own, value)] if own == key => numbered_lines(key, value, self.secrets),
                     _ => None,

@@ -62,6 +62,7 @@ impl<'a> Hardener<'a> {
             }
             hardening.syncers.extend(own);
         }
+
         let cluster = zk::read_cluster(session, Depth::Permitted).await?;
         let hosts = cluster.hosts_path.path().clone();
         Ok(Hardener {
@@ -94,6 +95,7 @@ impl<'a> Hardener<'a> {
                 ..before
             });
         }
+
         self.check_lockout().await?;
         for path in self.directories() {
             match self.queues().find(|queue| queue.directory() == path) {
@@ -102,6 +104,8 @@ impl<'a> Hardener<'a> {
                 None => self.create(path).await?,
             }
         }
+
+        // Other clients can create znodes meanwhile, so repeat until none differs.
         let mut znodes = zk::own_znodes(self.session, &self.hosts).await?;
         for _ in 0..PASSES_MAX {
             let wanted = znodes.iter().map(|znode| (znode, self.hardening.acl(znode.area)));
@@ -116,12 +120,14 @@ impl<'a> Hardener<'a> {
             zk::harden(self.session, &changes).await?;
             znodes = zk::own_znodes(self.session, &self.hosts).await?;
         }
+
         let mut report = self.report(&znodes).await?;
         let changed = (before.missing.len() + before.differing.len()).saturating_sub(report.differing.len());
         report.changed = Some(changed);
         report
             .advice
             .extend(before.advice.into_iter().filter(|it| it.starts_with(LOCKOUT)));
+
         let entry = AuditEntry::new(
             &audit::new_id(),
             Timestamp::now(),
@@ -160,6 +166,7 @@ impl<'a> Hardener<'a> {
                 return Ok(());
             }
         }
+
         let mut ours: Vec<_> = self.identities.iter().flatten().map(Identity::label).collect();
         ours.sort();
         let named = if ours.is_empty() {
@@ -194,28 +201,37 @@ impl<'a> Hardener<'a> {
             .chain(self.queues().map(|queue| queue.directory()))
     }
 
+    /// Compares the ACLs of these znodes with the hardened ones, and adds advice on the root and the hosts.
     async fn report(&self, znodes: &[OwnZnode]) -> Result<HardeningReport, ZkError> {
         let is_missing = |path: &&str| {
-            let is_there_or_hidden = |it: &OwnZnode| {
-                it.path.as_str() == *path || (it.acl.is_none() && path.starts_with(it.path.as_str()))
+            let is_there_or_hidden = |znode: &OwnZnode| {
+                znode.path.as_str() == *path || (znode.acl.is_none() && path.starts_with(znode.path.as_str()))
             };
             !znodes.iter().any(is_there_or_hidden)
         };
         let root = zk::read_acls(self.session, &[ZnodePath::root()]).await?;
-        let found = znodes.iter().map(|it| (&it.path, it.area, it.acl.as_ref()));
+        let found = znodes
+            .iter()
+            .map(|znode| (&znode.path, znode.area, znode.acl.as_ref()));
         let compared = HardeningReport::of(&self.hardening, &self.hosts, found);
-        let is_absent = |top: &&str| znodes.iter().all(|it| it.path.as_str() != *top);
+
+        let is_absent = |top: &&str| znodes.iter().all(|znode| znode.path.as_str() != *top);
         let absent: Vec<&str> = [self.hosts.as_str(), ROLE_LOCKS]
             .into_iter()
             .filter(is_absent)
             .collect();
         let advice = root_advice(root.values().next(), &self.hardening.syncers, &absent);
+
         let online = znodes
             .iter()
-            .filter(|it| it.path.parent().as_ref() == Some(&self.hosts));
+            .filter(|znode| znode.path.parent().as_ref() == Some(&self.hosts));
         let online: Vec<_> = online.map(|it| printable(it.path.name())).collect();
-        let is_narrowed = |it: &Difference| {
-            it.path == self.hosts.as_str() && it.excess.as_ref().is_some_and(|it| !it.is_empty())
+        let is_narrowed = |difference: &Difference| {
+            difference.path == self.hosts.as_str()
+                && difference
+                    .excess
+                    .as_ref()
+                    .is_some_and(|excess| !excess.is_empty())
         };
         let lockout = (!online.is_empty() && compared.differing.iter().any(is_narrowed)).then(|| {
             format!(
@@ -224,6 +240,7 @@ impl<'a> Hardener<'a> {
                 listed(&online, NAMED_MAX)
             )
         });
+
         Ok(HardeningReport {
             missing: self.directories().filter(is_missing).map(str::to_owned).collect(),
             advice: lockout.into_iter().chain(advice).collect(),

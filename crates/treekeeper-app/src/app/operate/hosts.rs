@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_core::action::DrainBody;
 use treekeeper_core::code::Code;
 use treekeeper_core::exchange::{RosterUpdate, forget_host, free_slots_of, leave_rollout, remember_host};
 use treekeeper_core::gate::{Expected, HostRules};
@@ -38,12 +39,14 @@ pub(in crate::app) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem>
     if gate != GateKey::Listed && !keys.list.is_empty() {
         return Err(only("list", "listed"));
     }
+
     let soak = duration("hosts.soak", &keys.soak)?;
     if keys.canary.is_empty() && !soak.is_zero() {
         return Err(Problem::configuration(
             "soak in [hosts] has no effect without a canary",
         ));
     }
+
     let expected = match gate {
         GateKey::Live => Expected::Live,
         GateKey::Seen => Expected::Seen {
@@ -117,6 +120,7 @@ pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bo
             ..known
         })
     };
+
     check(host)?;
     match remember_host(session, host, change).await? {
         RosterUpdate::Written => {
@@ -158,14 +162,14 @@ pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
 }
 
 /// Returns the message for a host that was drained, or put back into service if `end`.
-pub fn drained(host: &str, end: bool, changed: bool) -> String {
-    let said = match (end, changed) {
+pub fn drained(DrainBody { host, end }: &DrainBody, changed: bool) -> String {
+    let state = match (end, changed) {
         (false, true) => "is drained: nothing waits for it while it is offline",
         (false, false) => "is already drained",
         (true, true) => "is back in service",
         (true, false) => "is already in service",
     };
-    format!("Host {} {said}.", printable(host))
+    format!("Host {} {state}.", printable(host))
 }
 
 /// Returns the message for a host that was removed.

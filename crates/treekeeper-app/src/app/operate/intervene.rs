@@ -38,24 +38,25 @@ pub async fn named_version(
     connection: &Connection,
     version: String,
     repository: Option<&Repository>,
-    patience: Duration,
+    git_timeout: Duration,
 ) -> Result<String, Problem> {
     let recorded = zk::read_history(connection.session()).await.unwrap_or_default();
     let entries: Vec<_> = recorded
         .iter()
         .filter_map(|recorded| recorded.entry.as_ref().ok())
         .collect();
+
     if let Some(commit) = Revision::parse(&version) {
-        if let Some(repository) =
-            repository.filter(|_| entries.iter().all(|entry| entry.commit != commit.as_str()))
+        if let Some(repository) = repository
+            && entries.iter().all(|entry| entry.commit != commit.as_str())
         {
             let mut source = repository.source(Some(commit.as_str())).with_quick_fetch();
-            let looked = tokio::time::timeout(
-                patience,
+            let fetched = tokio::time::timeout(
+                git_timeout,
                 tokio::task::spawn_blocking(move || source.fetch(&KnownCommits::default())),
             )
             .await;
-            if let Ok(Ok(Err(failure))) = looked
+            if let Ok(Ok(Err(failure))) = fetched
                 && failure.code == Some(Code::NO_REVISION)
             {
                 return Err(failure.into());
@@ -63,12 +64,14 @@ pub async fn named_version(
         }
         return Ok(version);
     }
+
     // An entry may have followed a stop or a pause, whose values are not deployable versions.
     let is_version = !matches!(version.as_str(), "None" | "False");
     let is_old = |entry: &&Entry| is_version && entry.from.as_ref() == Some(&version);
     if entries.is_empty() || entries.iter().any(is_old) {
         return Ok(version);
     }
+
     let commits: BTreeSet<&str> = entries.iter().map(|entry| entry.commit.as_str()).collect();
     let mut meant = commits
         .iter()
@@ -101,6 +104,7 @@ pub async fn intervene(
         Command::Resume { .. } => failed_deploy(connection, cancel).await,
         _ => None,
     };
+
     let mut ending = once(connection, command, actor, cancel).await;
     if let (
         Ending::Resumed {
@@ -116,6 +120,7 @@ pub async fn intervene(
     if !matches!(ending, Ending::Refused(Refusal::NoVersion)) {
         return ending;
     }
+
     let recorded = zk::read_history(connection.session()).await.unwrap_or_default();
     let mut entries = recorded
         .iter()

@@ -56,6 +56,7 @@ impl CandidateName {
                 name: text.to_owned(),
             });
         }
+
         let below = queues.iter().find_map(|queue| {
             let name = text.strip_prefix(queue.directory())?.strip_prefix('/')?;
             is_name(name).then(|| (*queue, name.to_owned()))
@@ -95,6 +96,7 @@ pub async fn break_candidate(session: &Session, named: &CandidateName) -> Result
     let all = zk::contenders(session, LockStyle::Both).await?;
     let candidate = find_candidate(&all, named)?;
     let role = role(candidate, &all);
+
     let kept = |why: &str, step: CandidateRemedy| {
         let shown = printable(&named.name);
         Problem::error(format!("{shown} {why}; nothing was removed"))
@@ -115,6 +117,7 @@ pub async fn break_candidate(session: &Session, named: &CandidateName) -> Result
             return Err(kept("has children, so it is not a lock entry", step));
         }
     }
+
     let left = zk::contenders(session, LockStyle::Both).await?;
     Ok(BreakReport::of(candidate, role, &left))
 }

@@ -184,6 +184,7 @@ pub async fn store_decision(
         Ok(_) => Conclusion::new(Exit::Done, success(request, facts)),
         Err(refusal) => refusal.into(),
     });
+
     let store = async |Member { name, .. }: &Member| {
         let stored = async {
             store(
@@ -203,6 +204,7 @@ pub async fn store_decision(
     if failures.is_empty() || ruling.is_err() {
         return done;
     }
+
     let all = concerned(request, facts).count();
     let text = format!(
         "the request to {described} was stored in {} of {}",
@@ -230,22 +232,29 @@ pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
         CommitAction::Reject => {
             let having = facts.members.iter().filter(|it| it.current() == Some(commit));
             let having: Vec<&str> = having.map(|it| &it.name[..]).collect();
-            let deployed = (!having.is_empty()).then(|| {
-                format!(
+            let mut warnings = Vec::new();
+            if !having.is_empty() {
+                warnings.push(format!(
                     "it stays deployed in {} until a rollback or a newer commit",
                     listed(&having, NAMED_MAX)
-                )
-            });
-            let newer = Some(facts.branch.after(commit).len()).filter(|count| *count > 0).map(|count| {
-                let newer = counted(count, "newer commit");
-                format!("the branch has {newer}: other changes on top carry its change along, unless you revert it")
-            });
-            deployed.into_iter().chain(newer).collect()
+                ));
+            }
+
+            let newer_count = facts.branch.after(commit).len();
+            if newer_count > 0 {
+                let newer = counted(newer_count, "newer commit");
+                warnings.push(format!(
+                    "the branch has {newer}: other changes on top carry its change along, \
+                     unless you revert it"
+                ));
+            }
+            warnings
         }
         CommitAction::Approve | CommitAction::Retry => Vec::new(),
     }
 }
 
+/// Returns the messages for a request that was granted.
 fn success(request: &CommitRequest, facts: &Facts) -> Vec<Line> {
     let verb = match request.action {
         CommitAction::Approve => "Approved",
@@ -255,16 +264,23 @@ fn success(request: &CommitRequest, facts: &Facts) -> Vec<Line> {
     };
     let mut lines: Vec<Line> = warnings(request, facts).into_iter().map(Line::Warning).collect();
     lines.push(Line::Text(format!("{verb} {}.", subject(request, facts))));
-    for stage in facts
-        .stages_of(request)
-        .into_iter()
-        .filter(|_| request.action == CommitAction::Retry)
-    {
+    if request.action != CommitAction::Retry {
+        return lines;
+    }
+
+    // A retry lifts neither a stop nor a pin, so name the clusters that still have one.
+    for stage in facts.stages_of(request) {
         for (trouble, state, command) in [
             (ClusterBlocker::Stopped, "stopped", "resume"),
             (ClusterBlocker::Pinned, "pinned", "unpin"),
         ] {
-            let is_held = |it: &&Member| it.health.trouble.as_ref().is_some_and(|it| it.0 == trouble);
+            let is_held = |member: &&Member| {
+                member
+                    .health
+                    .trouble
+                    .as_ref()
+                    .is_some_and(|(blocker, _)| *blocker == trouble)
+            };
             let held: Vec<&str> = facts
                 .members_of(stage)
                 .filter(is_held)
@@ -273,7 +289,9 @@ fn success(request: &CommitRequest, facts: &Facts) -> Vec<Line> {
             let names = listed(&held, NAMED_MAX);
             let stage = &facts.stages[stage].name;
             let hint = format!("still {state}: {names}; `treekeeper {command} --stage {stage}` lifts that");
-            lines.extend((!held.is_empty()).then_some(Line::Hint(hint)));
+            if !held.is_empty() {
+                lines.push(Line::Hint(hint));
+            }
         }
     }
     lines

@@ -69,6 +69,7 @@ impl HealthCheck {
             )),
             (None, None) => None,
         };
+
         let every = duration("health.every", &keys.every)?;
         let period = duration("health.period", &keys.period)?;
         let timeout = keys
@@ -80,6 +81,7 @@ impl HealthCheck {
                 "`every` and `timeout` must be at least 100ms, and `failures` at least 1",
             ));
         }
+
         Ok(HealthCheck {
             rules: WatchRules {
                 every,
@@ -134,6 +136,7 @@ impl HealthCheck {
         result.map_err(|why| format!("the health check {}", self.secret_names.mask(&why)))
     }
 
+    /// Runs the check's program, and returns why it failed. Output that may be secret is withheld.
     async fn run_program(
         &self,
         words: &[String],
@@ -151,6 +154,7 @@ impl HealthCheck {
         let Err(error) = program.run().await else {
             return Ok(());
         };
+
         Err(match &error {
             ProgramError::Failed {
                 status,

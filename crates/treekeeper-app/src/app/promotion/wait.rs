@@ -56,12 +56,14 @@ impl Wait {
         cancel: &CancellationToken,
     ) -> Conclusion {
         let mut connection = None::<Connection>;
-        let look = async || {
+        let poll = async || {
+            // The wait outlasts a lost session: the next poll opens another one.
             let usable = match connection.take().filter(Connection::is_usable) {
                 Some(usable) => usable,
                 None => service.connect().await?,
             };
             let connection = connection.insert(usable);
+
             let Some(watch) = Watch::of(service, cancel) else {
                 // Another machine's configuration may have required a reload for the commit.
                 if let Some(due) = follow_ups::read(connection.session()).await?.due(None) {
@@ -75,6 +77,7 @@ impl Wait {
                     is_stopped: cluster.version() == Ok(ClusterVersion::Stop),
                 }));
             };
+
             let watched = Box::pin(watch.step(connection)).await?;
             Ok(Some(DeploymentState {
                 hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then_some(watched.hosts),
@@ -82,30 +85,34 @@ impl Wait {
                 is_stopped: watched.is_stopped,
             }))
         };
-        let ended = self.until_decided(look, cancel).await;
+
+        let ended = self.until_decided(poll, cancel).await;
         if let Some(connection) = connection {
             connection.close().await;
         }
         ended
     }
 
+    /// Polls the state of the deployment until it is decided, the timeout passes or the wait is cancelled.
     pub(in crate::app) async fn until_decided(
         &self,
-        mut look: impl AsyncFnMut() -> Result<Option<DeploymentState>, Problem>,
+        mut poll: impl AsyncFnMut() -> Result<Option<DeploymentState>, Problem>,
         cancel: &CancellationToken,
     ) -> Conclusion {
         let began = Instant::now();
         let commit = &self.commit;
         let mut denial = Denial::default();
         loop {
-            let seen = look().await;
+            let seen = poll().await;
             if let Some(ended) = denial.note(seen.as_ref().err()) {
                 return ended;
             }
+
             if let Ok(Some(seen)) = &seen {
                 if let Some(ended) = self.decided(seen) {
                     return ended;
                 }
+                // The stop or rollback after a failure gets a grace period beyond the timeout.
                 if seen.verdict.as_ref().is_some_and(Verdict::is_responding) && !cancel.is_cancelled() {
                     tokio::time::sleep(POLL).await;
                     if began.elapsed() < self.timeout + GRACE {
@@ -113,6 +120,7 @@ impl Wait {
                     }
                 }
             }
+
             if began.elapsed() >= self.timeout {
                 let after = format!("timed out after {} s", self.timeout.as_secs());
                 return match seen {
@@ -144,6 +152,7 @@ impl Wait {
                     ),
                 };
             }
+
             if cancel
                 .run_until_cancelled(tokio::time::sleep(POLL))
                 .await
@@ -226,7 +235,7 @@ fn failed(exit: Exit, code: Code, text: String) -> Conclusion {
 pub async fn for_stage(
     (mut progress, stage): (CommitProgress, &str),
     timeout: Duration,
-    look: impl AsyncFn(&Revision) -> Result<CommitProgress, Problem>,
+    poll: impl AsyncFn(&Revision) -> Result<CommitProgress, Problem>,
     cancel: &CancellationToken,
 ) -> (CommitProgress, Conclusion) {
     let began = Instant::now();
@@ -235,6 +244,7 @@ pub async fn for_stage(
     loop {
         let timed_out =
             (began.elapsed() >= timeout).then(|| format!("timed out after {} s", timeout.as_secs()));
+        // After a failed poll the progress is stale, so a timeout leaves the outcome unknown.
         let ended = match (&failure, &timed_out) {
             (Some(problem), Some(after)) => Some(failed(
                 Exit::Unknown,
@@ -246,13 +256,15 @@ pub async fn for_stage(
         if let Some(ended) = denial.note(failure.as_ref()).or(ended) {
             return (progress, ended);
         }
+
         let next = async {
             tokio::time::sleep(STAGE_POLL.min(timeout.saturating_sub(began.elapsed()))).await;
-            look(&progress.commit).await
+            poll(&progress.commit).await
         };
         match cancel.run_until_cancelled(next).await {
             Some(Ok(next)) if next.stages.iter().any(|it| it.name == stage) => {
-                (progress, failure) = (next, None)
+                progress = next;
+                failure = None;
             }
             Some(Ok(_)) => {
                 return (
@@ -284,10 +296,10 @@ mod tests {
             serde_json::from_value(json!({"commit": "a".repeat(40), "stages": [stage]})).unwrap()
         };
         for (later, exit) in [("passed", Exit::Done), ("stopped", Exit::Stopped)] {
-            let look = async |_: &Revision| Ok(progress(later));
+            let poll = async |_: &Revision| Ok(progress(later));
             let first = (progress("waiting"), "prod");
             let (_, ended) =
-                for_stage(first, Duration::from_secs(600), look, &CancellationToken::new()).await;
+                for_stage(first, Duration::from_secs(600), poll, &CancellationToken::new()).await;
             assert_eq!(ended.exit, exit);
         }
     }

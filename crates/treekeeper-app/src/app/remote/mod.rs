@@ -170,11 +170,13 @@ impl DaemonClient {
         AuditEntry::deserialize(&answer["action"]).map_err(|error| self.unexpected_response(error))
     }
 
+    /// Sends a request and returns its JSON reply. An unfinished read is repeated, but an action never is.
     async fn send(&self, method: Method, name: &str, body: Bytes) -> Result<Value, Problem> {
         let mut headers = HeaderMap::new();
         headers.insert(CONTENT_TYPE, HeaderValue::from_static("application/json"));
         let is_action = method == Method::POST;
         let address = self.address.below(&format!("{}/{name}", self.base));
+
         let began = Instant::now();
         let reply = loop {
             if let Some(token) = self.current_token() {
@@ -199,6 +201,7 @@ impl DaemonClient {
             }
             tokio::time::sleep(POLL_MIN).await;
         };
+
         match self.parsed::<Value>(&reply) {
             Ok(answer) if is_action && (answer["action"].is_object() || answer["clusters"].is_array()) => {
                 Ok(answer)
@@ -229,6 +232,7 @@ impl DaemonClient {
         Problem::error(format!("{} does not look like treekeeper serve", self.address)).with_cause(error)
     }
 
+    /// Converts an error response into a problem, with the daemon's code and hints.
     fn refused(&self, reply: &Response<Bytes>) -> Problem {
         let refusal: Refusal = self.parsed(reply).unwrap_or_default();
         let status = reply.status();
@@ -237,6 +241,7 @@ impl DaemonClient {
         } else {
             refusal.reasons.join("; ")
         };
+
         let kind = match status {
             StatusCode::BAD_REQUEST => Kind::Usage,
             StatusCode::NOT_FOUND if message == NO_SUCH_CLUSTER => Kind::Usage,
@@ -248,6 +253,7 @@ impl DaemonClient {
             _ if refusal.outcome == Some(OutcomeWord::Unknown) => Kind::Unknown,
             _ => Kind::Error,
         };
+
         let problem = Problem::of(kind, Failure::new(message));
         let problem = match refusal.codes.first().and_then(|code| Code::find(code)) {
             Some(code) => problem.with_code(code),

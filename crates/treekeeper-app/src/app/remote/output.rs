@@ -22,10 +22,10 @@ impl DaemonClient {
     pub async fn output(&self, query: &Query, view: View) -> Result<Printed, Problem> {
         let json =
             |text: serde_json::Result<String>| text.unwrap_or_else(|_| unreachable!("it is plain JSON"));
-        let asked = json(serde_json::to_string(query));
-        let shape = json(serde_json::to_string(&view));
+        let query_json = json(serde_json::to_string(query));
+        let view_json = json(serde_json::to_string(&view));
         match self
-            .read_with("output", &[("query", &asked), ("view", &shape)])
+            .read_with("output", &[("query", &query_json), ("view", &view_json)])
             .await
         {
             Err(problem) if problem.kind == Kind::Absent => self.of_old_daemon(query, view).await,
@@ -39,15 +39,20 @@ impl DaemonClient {
             Problem::error("this daemon is too old for the command or one of its options")
                 .with_hint("upgrade it")
         };
-        let (route, mut parameters) = old_route(query)
-            .filter(|_| !view.full && view.format != Format::Markdown)
-            .ok_or_else(too_old)?;
-        parameters.extend((view.format == Format::Text).then(|| ("text", "true".to_owned())));
+
+        if view.full || view.format == Format::Markdown {
+            return Err(too_old());
+        }
+        let (route, mut parameters) = old_route(query).ok_or_else(too_old)?;
+        if view.format == Format::Text {
+            parameters.push(("text", "true".to_owned()));
+        }
         let parameters: Vec<(&str, &str)> = parameters
             .iter()
             .map(|(name, value)| (*name, &value[..]))
             .collect();
         let report = self.read_with(&route, &parameters).await?;
+
         let mut output = Output {
             heading: Vec::new(),
             footer: String::new(),
@@ -73,6 +78,7 @@ impl DaemonClient {
             }
             _ => report["text"].as_str().map(str::to_owned),
         };
+
         let text = if view.format == Format::Json {
             Some(format!("{report:#}\n"))
         } else {
@@ -137,6 +143,7 @@ fn of_old_plan(report: &Value, query: &Query, view: View) -> Result<(Vec<Line>, 
     if report["plan"].is_null() {
         return Err(Problem::error(reasons.join("; ")));
     }
+
     let has = |code: Code| codes.iter().any(|known| known == code.as_str());
     let is_dry_run = matches!(
         query,
@@ -144,7 +151,7 @@ fn of_old_plan(report: &Value, query: &Query, view: View) -> Result<(Vec<Line>, 
     ) && !codes.is_empty();
     let differs = ["created", "changed", "deleted", "acls_changed"]
         .iter()
-        .any(|it| report["plan"]["counts"][it].as_u64() > Some(0));
+        .any(|count| report["plan"]["counts"][count].as_u64() > Some(0));
     let exit = match is_dry_run {
         _ if view.exit_code && differs => Exit::Differences,
         true if has(Code::STOPPED) => Exit::Stopped,
@@ -152,6 +159,7 @@ fn of_old_plan(report: &Value, query: &Query, view: View) -> Result<(Vec<Line>, 
         true => Exit::Refused,
         false => Exit::Done,
     };
+
     let blocked = reasons
         .iter()
         .map(|reason| format!("a sync would be blocked now: {reason}"));

@@ -30,11 +30,11 @@ impl DaemonClient {
         let answer = self.send(Method::POST, &name, body.to_string().into()).await?;
         let mut report =
             FleetActionReport::deserialize(answer).map_err(|error| self.unexpected_response(error))?;
-        for cluster in report
-            .clusters
-            .iter_mut()
-            .filter(|it| waits && it.action.is_pending())
-        {
+        if !waits {
+            return Ok(report);
+        }
+
+        for cluster in report.clusters.iter_mut().filter(|it| it.action.is_pending()) {
             let mut remote = self.clone();
             // A daemon without `[clusters]` names its only cluster by its connection string.
             if is_fleet_name(&cluster.name) {

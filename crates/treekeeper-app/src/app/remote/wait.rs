@@ -13,16 +13,19 @@ impl Wait {
     /// Waits by reading the status of a daemon.
     pub async fn remotely(&self, remote: &DaemonClient, cancel: &CancellationToken) -> Conclusion {
         let mut was_seen = false;
-        let look = async || {
+        let poll = async || {
             let status: Published = parsed(remote.read("status").await?)?;
             let verdict = status
                 .verdict
                 .clone()
                 .filter(|verdict| verdict.commit == self.commit);
-            let hosts = status
-                .hosts_at(self.commit.as_str())
-                .filter(|_| status.verdict.is_none() || verdict.is_some());
+            let hosts = if status.verdict.is_none() || verdict.is_some() {
+                status.hosts_at(self.commit.as_str())
+            } else {
+                None
+            };
             let hosts = hosts.or(verdict.as_ref().map(|_| HostsState::Converging));
+
             // The status can lag behind the action, and that of a standby even more.
             was_seen |= hosts.is_some();
             Ok(was_seen.then(|| DeploymentState {
@@ -31,6 +34,6 @@ impl Wait {
                 is_stopped: status.exit() == Exit::Stopped,
             }))
         };
-        self.until_decided(look, cancel).await
+        self.until_decided(poll, cancel).await
     }
 }

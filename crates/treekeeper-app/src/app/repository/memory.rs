@@ -51,7 +51,7 @@ impl GenerationRecord {
     ///
     /// The warning repeats until a sync has written a new state. If the file can't be read or written, only the warning
     /// is lost.
-    pub fn look(&self, generation: u64, is_deployed: bool) -> Option<String> {
+    pub fn note_generation(&self, generation: u64, is_deployed: bool) -> Option<String> {
         let mut seen = read::<u64>(&self.file);
         let before = seen.get(&self.cluster).copied().unwrap_or(0);
         // A cluster without a sync is a new one at the same address.
@@ -119,8 +119,11 @@ pub(super) fn copy_records(from: &Path, to: &Path) -> std::io::Result<()> {
 /// Returns the entries of a file, by connection string.
 fn read<T: DeserializeOwned>(file: &Path) -> BTreeMap<String, T> {
     let is_small = fs::metadata(file).is_ok_and(|found| found.len() <= BYTES_MAX);
-    let bytes = is_small.then(|| fs::read(file).ok()).flatten();
-    bytes
+    if !is_small {
+        return BTreeMap::new();
+    }
+    fs::read(file)
+        .ok()
         .and_then(|bytes| serde_json::from_slice(&bytes).ok())
         .unwrap_or_default()
 }
@@ -144,17 +147,21 @@ mod tests {
         let mirror = place.path().join("mirror");
         let one = GenerationRecord::beside(&mirror, "zk1/a");
         let other = GenerationRecord::beside(&mirror, "zk1/b");
-        assert_eq!(one.look(3, true), None);
-        assert_eq!(one.look(7, false), None);
-        assert_eq!(other.look(1, false), None, "another cluster");
+        assert_eq!(one.note_generation(3, true), None);
+        assert_eq!(one.note_generation(7, false), None);
+        assert_eq!(other.note_generation(1, false), None, "another cluster");
         for _ in 0..2 {
-            assert!(one.look(4, false).is_some());
+            assert!(one.note_generation(4, false).is_some());
         }
-        assert!(one.look(4, true).is_some());
-        assert_eq!(one.look(4, false), None);
-        assert_eq!(one.look(0, true), None, "a new cluster at the same address");
-        assert_eq!(one.look(1, false), None);
+        assert!(one.note_generation(4, true).is_some());
+        assert_eq!(one.note_generation(4, false), None);
+        assert_eq!(
+            one.note_generation(0, true),
+            None,
+            "a new cluster at the same address"
+        );
+        assert_eq!(one.note_generation(1, false), None);
         fs::write(place.path().join("mirror.seen"), "damaged").unwrap();
-        assert_eq!(one.look(1, false), None);
+        assert_eq!(one.note_generation(1, false), None);
     }
 }

@@ -69,6 +69,7 @@ fn claim(mirror: &Path, repository: &Path) -> bool {
     symlink(repository, &owner).is_ok() || fs::read_link(&owner).is_ok_and(|found| found == repository)
 }
 
+/// Returns the name of a URL's mirror: the readable end of the URL, and a hash.
 fn directory_name(url: &str) -> String {
     // Anything before the host in a URL, or in its query, may be a secret and is left out.
     let without_query = url.split_once('?').map_or(url, |(before, _)| before);
@@ -86,6 +87,7 @@ fn directory_name(url: &str) -> String {
         })
         .collect();
     let start = name.len().saturating_sub(100);
+
     // Different URLs may map to one name without their special characters. If another release uses another
     // hash, that costs one clone.
     let mut hasher = DefaultHasher::new();

@@ -100,15 +100,18 @@ impl ClusterService {
             Action::Rollback(_) => Some(Command::Rollback),
             _ => None,
         };
+        // Report unusable settings before connecting.
         if command.is_some() {
             self.repository().and(self.syncer()).and(self.health())?;
         }
+
         let audit = match &request.action {
             Action::Sync(sync) if sync.overrides.drop_reload => Audit::Always,
             Action::Sync(sync) if sync.revision.is_some() => Audit::UnlessIdle,
             Action::Sync(sync) => Audit::of_sync(&sync.overrides, request.reason.as_deref()),
             _ => Audit::Always,
         };
+
         let service = self.fetching(matches!(&request.action, Action::Sync(sync) if sync.revision.is_none()));
         let perform = async |run: &mut Run<'_>| Box::pin(service.perform(request, None, run)).await;
         self.recording(entry, audit, command, updates, cancel, perform)
@@ -131,6 +134,7 @@ impl ClusterService {
         let request = sync_request(Intent::Deploy, None, overrides)?;
         let described = ("apply", &format!("apply of a saved plan{overrides}")[..]);
         let entry = AuditEntry::new(&audit::new_id(), Timestamp::now(), &self.actor, described, reason);
+
         let apply = async |run: &mut Run<'_>| {
             let apply = async |run: &mut Run<'_>| Box::pin(self.apply_saved(&saved, request, run)).await;
             let mut receipt = self.adopting(overrides, run, apply).await?;
@@ -146,6 +150,7 @@ impl ClusterService {
             .await;
             Ok(self.of_receipt(receipt, Command::Apply))
         };
+
         self.recording(
             entry,
             Audit::of_sync(overrides, reason),
@@ -171,6 +176,8 @@ impl ClusterService {
         let session = &run.connection.session().clone();
         let by = &request.by[..];
         let reason = request.reason.clone();
+
+        // Only interventions continue after this match.
         let intervention = match &request.action {
             Action::Sync(sync) => return service.deploy(sync, run).await,
             Action::Rollback(rollback) => return service.roll_back(rollback, run).await,
@@ -211,6 +218,7 @@ impl ClusterService {
             .overrides()
             .lock_wait_ms
             .map(|wait| Duration::from_millis(wait).min(wait_max));
+
         let mut service = ClusterService {
             actor: request.by.clone(),
             ..self.clone()
@@ -236,6 +244,8 @@ impl ClusterService {
     }
 
     /// Runs `work` on a new session, and concludes `entry` with its result.
+    ///
+    /// With a `command`, a failure to connect is reported as that command's receipt.
     async fn recording(
         &self,
         entry: AuditEntry,
@@ -253,12 +263,14 @@ impl ClusterService {
             (Err(failure), Some(command)) => return Ok(self.of_receipt(engine::failed(failure), command)),
             (Err(failure), None) => return Err(failure.into()),
         };
+
         let mut done = work(&mut Run {
             connection: &mut connection,
             updates,
             cancel,
         })
         .await;
+
         let conclusion = match &done {
             Ok(performed) => audit.covers(performed).then(|| self.to_record(performed)),
             Err(problem) => (problem.kind != Kind::Usage
@@ -277,6 +289,7 @@ impl ClusterService {
                 format!("the action succeeded, but could not be recorded in the audit log: {problem}");
             performed.conclusion.lines.push(Line::Warning(warning));
         }
+
         connection.close().await;
         done
     }
@@ -284,11 +297,13 @@ impl ClusterService {
     /// Returns an action's conclusion for the audit log, which lists the changed znodes even if the output does not.
     fn to_record(&self, performed: &ActionResult) -> Conclusion {
         let mut conclusion = performed.conclusion.clone();
-        let unlisted = performed.receipt().filter(|_| self.changes_max == 0);
-        let changes = unlisted
-            .into_iter()
-            .flat_map(|it| summary::changes(it, CHANGES_SHOWN_MAX));
-        conclusion.lines.splice(..0, changes);
+        if self.changes_max == 0
+            && let Some(receipt) = performed.receipt()
+        {
+            conclusion
+                .lines
+                .splice(..0, summary::changes(receipt, CHANGES_SHOWN_MAX));
+        }
         conclusion
     }
 
@@ -304,6 +319,7 @@ impl ClusterService {
         } else {
             None
         };
+
         let connection = own.as_mut().unwrap_or(&mut *run.connection);
         let done = work(&mut Run {
             connection,
@@ -311,12 +327,14 @@ impl ClusterService {
             cancel: run.cancel,
         })
         .await;
+
         if let Some(own) = own {
             own.close().await;
         }
         done
     }
 
+    /// Runs a sync that an operator requested, after dropping the owed reloads if the request says so.
     async fn deploy(
         &self,
         SyncBody {
@@ -330,10 +348,12 @@ impl ClusterService {
             reviewed: commit.clone(),
             ..sync_request(Intent::Deploy, revision.clone(), overrides)?
         };
+
         let mut dropped = None;
         if overrides.drop_reload {
             dropped = Some(Line::Text(drop_owed(run.connection.session()).await?));
         }
+
         let sync = async |run: &mut Run<'_>| Box::pin(self.sync(&request, run)).await;
         let mut receipt = self.adopting(overrides, run, sync).await?;
         self.complete(
@@ -349,13 +369,12 @@ impl ClusterService {
 
         let is_unpruned =
             overrides.prune_roots && !overrides.repair && matches!(receipt.outcome, Outcome::InSync);
-        let hint = "this commit is already deployed, so nothing was pruned: add `--repair`";
         let mut performed = self.of_receipt(receipt, Command::Sync);
         performed.conclusion.lines.splice(..0, dropped);
-        performed
-            .conclusion
-            .lines
-            .extend(is_unpruned.then(|| Line::Hint(hint.to_owned())));
+        if is_unpruned {
+            let hint = "this commit is already deployed, so nothing was pruned: add `--repair`";
+            performed.conclusion.lines.push(Line::Hint(hint.to_owned()));
+        }
         Ok(performed)
     }
 
@@ -375,11 +394,11 @@ impl ClusterService {
     }
 
     /// Adds the details to a receipt that only an operator's messages need.
-    async fn complete(&self, receipt: &mut Receipt, asked: SyncCommand, run: &mut Run<'_>) {
+    async fn complete(&self, receipt: &mut Receipt, requested: SyncCommand, run: &mut Run<'_>) {
         if matches!(receipt.outcome, Outcome::Applied) {
             self.add_subject(receipt).await;
         }
-        self.prepare_hints(receipt, asked, run).await;
+        self.prepare_hints(receipt, requested, run).await;
     }
 
     async fn restore(
@@ -394,19 +413,21 @@ impl ClusterService {
             .run_until_cancelled(restore::originals(session, *number, paths))
             .await;
         let saved = saved.ok_or_else(Failure::interrupted_before_writing)??;
+
         let (receipt, paused) = controller::restore::run(self, saved, run).await?;
         let mut performed = self.of_receipt(receipt, Command::Edit);
         performed.conclusion.lines.extend(paused);
         Ok(performed)
     }
 
+    /// Stops, resumes, pauses or unpins the cluster, and adds hints on what to do next.
     async fn intervene(&self, mut command: Intervention, run: &mut Run<'_>) -> Result<ActionResult, Problem> {
         if let Intervention::Resume {
             version: Some(version),
             ..
         } = &mut command
         {
-            let patience = if self.is_daemon {
+            let git_timeout = if self.is_daemon {
                 DAEMON_GIT_MAX
             } else {
                 Duration::MAX
@@ -415,11 +436,13 @@ impl ClusterService {
                 run.connection,
                 std::mem::take(version),
                 self.repository().ok(),
-                patience,
+                git_timeout,
             )
             .await?;
         }
+
         let mut ending = intervene::intervene(run.connection, command, &self.actor, run.cancel).await;
+        // Resuming a whole stage must not fail because some of its clusters are running.
         if self.is_one_of_several && matches!(ending, Ending::Refused(Refusal::Running(_))) {
             let text = "The cluster is not stopped.";
             return Ok(ActionResult::of(
@@ -427,6 +450,8 @@ impl ClusterService {
                 &interventions::said(text.to_owned()),
             ));
         }
+
+        // The ledger may know that the resumed version has failed.
         if let Ending::Resumed {
             version,
             failed: failed @ None,
@@ -438,13 +463,15 @@ impl ClusterService {
                 .run_until_cancelled(records::read(run.connection.session()))
                 .await;
             *failed = stored
-                .and_then(|it| it.ok()?.ledger.known().ok()?.as_ref()?.failed_deploy())
-                .filter(|it| version.is(&it.commit));
+                .and_then(|records| records.ok()?.ledger.known().ok()?.as_ref()?.failed_deploy())
+                .filter(|deploy| version.is(&deploy.commit));
         }
-        let after = async {
+
+        let next_steps = async {
             match &ending {
                 Ending::Resumed { .. } => interventions::next_steps(&intervene::hosts(run.connection).await),
                 Ending::Refused(Refusal::Running(_)) => {
+                    // The cluster is not stopped, so the operator may have meant to end a pause.
                     let records = records::read(run.connection.session()).await;
                     let pauses = records.iter().filter_map(|records| records.pauses.partial());
                     let hint = |hold: HoldReport| {
@@ -459,7 +486,12 @@ impl ClusterService {
                 _ => Vec::new(),
             }
         };
-        let after = run.cancel.run_until_cancelled(after).await.unwrap_or_default();
+        let next_steps = run
+            .cancel
+            .run_until_cancelled(next_steps)
+            .await
+            .unwrap_or_default();
+
         let problem = match &ending {
             Ending::Refused(refusal) => Some(Problem::of(Kind::Refused, refusal.into())),
             Ending::Failed(failure) => Some(failure.clone().into()),
@@ -467,10 +499,15 @@ impl ClusterService {
             _ => None,
         };
         Ok(ActionResult {
-            problem: problem.map(|problem| after.iter().map(Line::text).fold(problem, Problem::with_hint)),
+            problem: problem.map(|problem| {
+                next_steps
+                    .iter()
+                    .map(Line::text)
+                    .fold(problem, Problem::with_hint)
+            }),
             ..ActionResult::of(
-                Conclusion::of_intervention(&ending, &after),
-                &interventions::reply(&ending, &after),
+                Conclusion::of_intervention(&ending, &next_steps),
+                &interventions::reply(&ending, &next_steps),
             )
         })
     }

@@ -165,11 +165,11 @@ impl Answer {
                 writeln!(out, "{}", report.title())?;
                 return plan.write_text(out, style, view.full);
             }
-            (Answer::Status(it), _) if it.problem.is_none() => {
-                it.status.text(it.is_published, &it.subjects, now)
+            (Answer::Status(answer), _) if answer.problem.is_none() => {
+                answer.status.text(answer.is_published, &answer.subjects, now)
             }
-            (Answer::Monitor(it), Format::Nagios) => it.status.finding(now).to_nagios() + "\n",
-            (Answer::Monitor(it), _) => it.status.finding(now).text + "\n",
+            (Answer::Monitor(answer), Format::Nagios) => answer.status.finding(now).to_nagios() + "\n",
+            (Answer::Monitor(answer), _) => answer.status.finding(now).text + "\n",
             (Answer::Hosts(report), _) => report.text(now),
             (Answer::Lock(report), _) => report.text(now),
             (Answer::History(report, commits), _) => report.text(commits).unwrap_or_default(),
@@ -190,20 +190,23 @@ impl Answer {
             messages: Vec::new(),
             exit: Exit::Done,
         };
+
         let empty = |text: &str| vec![Line::Text(text.to_owned())];
         match self {
             Answer::Plan(plan, _) => {
-                output
-                    .heading
-                    .extend(plan.heading(is_text).into_iter().filter(|_| !view.quiet));
-                output
-                    .footer
-                    .extend(plan.accepted().filter(|_| is_text).map(|line| line + "\n"));
+                if !view.quiet {
+                    output.heading.extend(plan.heading(is_text));
+                }
+                if is_text && let Some(line) = plan.accepted() {
+                    output.footer = line + "\n";
+                }
                 output.messages = plan.messages(is_text, view.quiet);
                 output.exit = plan.exit(view.exit_code);
             }
             Answer::Deployment(report, plan, _) => {
-                output.footer.extend(is_text.then(|| report.closing_lines()));
+                if is_text {
+                    output.footer.push_str(&report.closing_lines());
+                }
                 output.heading = plan.messages(is_text, view.quiet);
             }
             Answer::Status(StatusAnswer {
@@ -237,6 +240,7 @@ impl Answer {
         output
     }
 
+    /// Writes the answer as one JSON reply.
     fn write_json(&self, out: &mut impl Write, items_max: usize) -> fmt::Result {
         let text = match self {
             Answer::Plan(plan, _) => return plan.write_json(out, items_max),
@@ -246,8 +250,9 @@ impl Answer {
                 Reply::ok(WithCommits { report, commits }).with("plan", json.trim_end()) + "\n"
             }
             Answer::Znode(seen) => Reply::ok(&seen.report).with("properties", &seen.properties) + "\n",
-            Answer::Status(it) => match (&it.problem, it.status.local().filter(|_| !it.is_published)) {
+            Answer::Status(answer) => match (&answer.problem, answer.status.local()) {
                 (Some(problem), _) => {
+                    // The error reply also carries the summary fields of a status.
                     let mut reply = serde_json::to_value(problem.reply()).map_err(|_| fmt::Error)?;
                     let ClusterStatus {
                         condition,
@@ -255,21 +260,21 @@ impl Answer {
                         health,
                         sentence,
                         ..
-                    } = &*it.status;
+                    } = &*answer.status;
                     let parts = serde_json::json!({ "condition": condition, "sync": sync, "health": health, "sentence": sentence });
-                    reply
-                        .as_object_mut()
-                        .zip(parts.as_object())
-                        .into_iter()
-                        .for_each(|(reply, parts)| reply.extend(parts.clone()));
+                    if let Some(reply) = reply.as_object_mut()
+                        && let Some(parts) = parts.as_object()
+                    {
+                        reply.extend(parts.clone());
+                    }
                     json(&reply)?
                 }
-                (_, Some(local)) => json(&local)?,
-                (_, None) => json(&it.status)?,
+                (None, Some(local)) if !answer.is_published => json(&local)?,
+                (None, _) => json(&answer.status)?,
             },
-            Answer::Monitor(it) => json(&MonitorReport::reply(
-                &it.status.finding(Timestamp::now()),
-                Some(&it.status),
+            Answer::Monitor(answer) => json(&MonitorReport::reply(
+                &answer.status.finding(Timestamp::now()),
+                Some(&answer.status),
             ))?,
             Answer::Hosts(report) => json(&Reply::ok(report))?,
             Answer::Lock(report) => json(&Reply::ok(report))?,
@@ -301,16 +306,18 @@ impl Printed {
     /// Returns the output of a command that has failed.
     pub fn of_problem(problem: &Problem, view: View) -> Printed {
         let Conclusion { lines, exit, .. } = problem.into();
-        let text = json(&problem.reply())
-            .ok()
-            .filter(|_| view.format == Format::Json);
+        let text = if view.format == Format::Json {
+            json(&problem.reply()).unwrap_or_default()
+        } else {
+            String::new()
+        };
         let output = Output {
             heading: Vec::new(),
             footer: String::new(),
             messages: lines,
             exit,
         };
-        Printed::new(text.unwrap_or_default(), &output)
+        Printed::new(text, &output)
     }
 
     /// Returns the messages around the body, and the exit code.

@@ -36,6 +36,7 @@ pub fn check(overrides: &Overrides, start: impl FnOnce(&FleetSettings) -> Vec<Pr
     let searched = config::searched(overrides);
     let files = searched.iter().filter(|path| path.exists());
     let fleet = FleetSettings::read(overrides);
+
     ConfigCheck {
         files: files.map(|path| path.to_string_lossy().into_owned()).collect(),
         variables: config::variables_set(),
@@ -46,9 +47,14 @@ pub fn check(overrides: &Overrides, start: impl FnOnce(&FleetSettings) -> Vec<Pr
             .chain(fleet.iter().flat_map(missing_programs))
             .collect(),
         problems: match fleet {
-            Ok(fleet) => Some(of_fleet(&fleet, overrides.cluster.as_deref()))
-                .filter(|it| !it.is_empty())
-                .unwrap_or_else(|| start(&fleet)),
+            Ok(fleet) => {
+                let problems = of_fleet(&fleet, overrides.cluster.as_deref());
+                if problems.is_empty() {
+                    start(&fleet)
+                } else {
+                    problems
+                }
+            }
             Err(problem) => vec![problem],
         },
     }
@@ -87,7 +93,13 @@ fn problems(settings: &Settings) -> Vec<Problem> {
     let recipients = repository
         .as_ref()
         .and_then(|repository| settings.recipients(repository.as_ref().ok()?).err());
-    let agent = settings.has_agent().then(|| settings.agent(None).err()).flatten();
+    let mut agent = None;
+    let mut run_directory = None;
+    if settings.has_agent() {
+        agent = settings.agent(None).err();
+        run_directory = not_a_directory("agent.run_directory", &settings.config.agent.run_directory);
+    }
+
     let found = [
         settings.decrypters().err(),
         repository.and_then(Result::err),
@@ -106,9 +118,9 @@ fn problems(settings: &Settings) -> Vec<Problem> {
             .mirror
             .as_deref()
             .and_then(|path| not_a_directory("git.mirror", path)),
-        not_a_directory("agent.run_directory", &settings.config.agent.run_directory)
-            .filter(|_| settings.has_agent()),
+        run_directory,
     ];
+
     // Several parts read the same keys.
     let mut seen = BTreeSet::new();
     let found = of_service.into_iter().chain(found.into_iter().flatten());
@@ -149,16 +161,16 @@ fn missing_programs(fleet: &FleetSettings) -> BTreeSet<String> {
         commands.extend(config.after_sync.iter().map(|it| ("[[after_sync]]", &it.run)));
         commands.extend(config.notify.iter().map(|it| ("[[notify]]", &it.command)));
         commands.extend(config.decrypt.values().map(|it| ("[decrypt]", &it.run)));
+
         for (section, words) in commands {
-            let missing = words
-                .first()
-                .filter(|name| located(name, Path::new(".")).is_none());
-            warnings.extend(missing.map(|name| {
-                format!(
+            if let Some(name) = words.first()
+                && located(name, Path::new(".")).is_none()
+            {
+                warnings.insert(format!(
                     "the program {} in {section} does not exist or is not executable",
                     quoted(name)
-                )
-            }));
+                ));
+            }
         }
     }
     warnings

@@ -123,7 +123,9 @@ impl Service for ClusterService {
     }
 
     fn remember(&self, receipt: &mut Receipt) {
-        self.syncer.iter().for_each(|syncer| syncer.remember(receipt));
+        if let Ok(syncer) = &self.syncer {
+            syncer.remember(receipt);
+        }
     }
 
     fn last_state(&self) -> LastState {
@@ -209,12 +211,13 @@ impl Service for ClusterService {
 
     async fn check_health(&self, commit: &Revision, before: Option<&Revision>) -> Result<(), String> {
         let check = self.health().ok().flatten();
+        // The check's output may quote decrypted data, unless the commit is known to have written none.
         let is_secret = async {
             self.repository().is_ok_and(Repository::decrypts)
                 && !self
                     .written(commit, before)
                     .await
-                    .is_ok_and(|it| !it.has_decrypted)
+                    .is_ok_and(|written| !written.has_decrypted)
         };
         check
             .ok_or("the cluster is not watched")?
@@ -275,7 +278,7 @@ impl ClusterService {
             Task::Sync(request, clearance) => sync::sync(syncer, self.repository()?, request, clearance),
             Task::Compare(deployed, within) => sync::drift(syncer, self.repository()?, deployed, within),
             Task::Heal(deployed, reverts) => sync::heal(syncer, self.repository()?, deployed, reverts),
-            Task::Restore(saved) => restore::restore(syncer, saved, false),
+            Task::Restore(saved) => restore::restore(syncer, saved, restore::RestoreMode::Apply),
         })
     }
 

@@ -48,6 +48,7 @@ impl ClusterService {
             Ok(connection) => connection,
             Err(failure) => return Ok(engine::failed(failure)),
         };
+
         let receipt = self
             .operate(
                 job,
@@ -85,7 +86,7 @@ impl ClusterService {
     /// Checks that a saved plan can be applied with these options, before anything connects.
     pub(super) fn check_saved(&self, saved: &SavedPlan, on_drift: Option<OnDrift>) -> Result<(), Problem> {
         let keeps = |mode: OnDrift| mode.keeps().then_some(mode);
-        if on_drift.is_some_and(|asked| keeps(asked) != keeps(saved.options.on_drift)) {
+        if on_drift.is_some_and(|requested| keeps(requested) != keeps(saved.options.on_drift)) {
             let saved = saved.options.on_drift.into_str();
             let message =
                 format!("the plan was created with --on-drift {saved}, which determined its operations");

@@ -6,7 +6,7 @@ use std::collections::btree_map::Entry;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::{LocalBoxFuture, OptionFuture};
+use futures_util::future::LocalBoxFuture;
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::ServiceRules;
@@ -21,6 +21,7 @@ use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::status::ClusterStatus;
 
 use super::answer::{Answer, StatusAnswer};
+use super::observe::Fetch;
 use super::query::{Preview, Purpose, Query, SyncPreview};
 use super::{ClusterService, FleetFacts, FleetGates, Run};
 use crate::app::config::Overrides;
@@ -174,6 +175,7 @@ async fn with_trees(
         branch,
         members,
     };
+
     for (place, (settings, repository)) in fleet.clusters.iter().zip(fleet.repositories()?).enumerate() {
         // Digests can show that further digests are needed.
         loop {
@@ -196,6 +198,7 @@ async fn with_trees(
 /// Fails if no repository is configured, or the call is cancelled.
 pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result<FleetReport, Problem> {
     let repositories = fleet.repositories()?;
+    // Clusters that follow the same branch share one fetch.
     let fetching = async {
         let mut branches = BTreeMap::new();
         for repository in &repositories {
@@ -209,13 +212,16 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
     let (branches, members) = tokio::join!(fetching, members(fleet, |_| true, cancel));
     let branch_of = |repository: &Repository| branches[&repository.origin()].clone().unwrap_or_default();
     let facts = Arc::new(with_trees(fleet, branch_of(&repositories[0]), members?).await?);
+
     let observe = async |((member, settings), repository): ((&Member, &Settings), &Repository)| {
+        // Do not wait a second time for a cluster that was just unreachable.
         let service = match &member.unavailable {
             Some(Unavailable::Unreachable(why)) => Err(Problem::error(why)),
             _ => ClusterService::of_member(settings, repository),
         };
-        let service = service.map(|it| {
-            it.in_fleet(settings, facts.clone())
+        let service = service.map(|service| {
+            service
+                .in_fleet(settings, facts.clone())
                 .with_known_tip(branch_of(repository).tip().cloned())
         });
         let answer = async { Box::pin(status(&service?, cancel)).await }.await;
@@ -230,6 +236,7 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
         .buffered(PLANS_MAX)
         .collect()
         .await;
+
     let failures = branches.values().filter_map(|branch| branch.as_ref().err());
     let report = FleetReport::of(&facts, &statuses, Timestamp::now());
     Ok(FleetReport {
@@ -252,9 +259,11 @@ pub async fn progress(
 ) -> Result<CommitProgress, Problem> {
     check_stages(&fleet.stages)?;
     let facts = survey(fleet, None, None, cancel).await?;
+
     let commit = match commit_named(&facts, revision) {
         Ok(commit) => commit,
         Err(_) => {
+            // It is not the id of a commit of the branch, so git has to resolve the name.
             engine::resolve(
                 fleet.clusters[0]
                     .repository()?
@@ -265,6 +274,7 @@ pub async fn progress(
             .await?
         }
     };
+
     Ok(CommitProgress::of(
         &facts,
         &facts.views(Timestamp::now()),
@@ -272,14 +282,16 @@ pub async fn progress(
     ))
 }
 
+/// Observes one cluster on a session of its own.
 async fn status(service: &ClusterService, cancel: &CancellationToken) -> Result<StatusAnswer, Problem> {
     let (updates, _) = engine::updates();
     let mut connection = engine::open(service.connection_options(), &updates, cancel).await?;
-    let patience = service.newest.is_none().then_some(WITHOUT_GIT_MAX);
+    // The tip is unknown if the fleet's fetch has failed.
+    let timeout = service.newest.is_none().then_some(WITHOUT_GIT_MAX);
     let answer = service
         .observe(
-            false,
-            patience,
+            Fetch::IfOutdated,
+            timeout,
             &mut Run {
                 connection: &mut connection,
                 updates: &updates,
@@ -306,9 +318,11 @@ pub async fn plan(
     let members = fleet.members();
     let repositories = fleet.repositories()?;
     let mut places: Vec<usize> = (0..members.len())
-        .filter(|it| stage.is_none() || members[*it].stage == stage)
+        .filter(|place| stage.is_none() || members[*place].stage == stage)
         .collect();
     places.sort_by_key(|place| members[*place].stage);
+
+    // Resolve the revision once for each repository, so that its clusters plan the same commit.
     let mut commits = BTreeMap::new();
     for repository in places.iter().map(|place| &repositories[*place]) {
         if let Entry::Vacant(entry) = commits.entry(repository.origin()) {
@@ -327,6 +341,7 @@ pub async fn plan(
             ..Facts::default()
         },
     });
+
     let plan = async |place: &usize| {
         let repository = &repositories[*place];
         let (updates, _) = engine::updates();
@@ -341,6 +356,7 @@ pub async fn plan(
         }));
         Box::pin(service.answer(&query, &updates, cancel)).await
     };
+
     let plans: Vec<_> = stream::iter(&places)
         .map(plan)
         .buffered(PLANS_MAX)
@@ -375,11 +391,15 @@ pub(super) async fn members(
             let session = Session::open(&connection).await?;
             let records = records::read(&session).await?;
             member.note_stops(&records.pauses);
-            let read = is_needed(&member).then(|| health(cluster, &session, records));
-            let read = OptionFuture::from(read).await;
+            let read = if is_needed(&member) {
+                Some(health(cluster, &session, records).await)
+            } else {
+                None
+            };
             session.close().await;
             read.transpose()
         };
+
         match read.await {
             Ok(None) => {}
             Ok(Some(health)) => member.note_health(&health),
@@ -390,6 +410,7 @@ pub(super) async fn members(
         }
         member
     };
+
     let all = stream::iter(fleet.members().into_iter().zip(&fleet.clusters))
         .map(read)
         .buffered(SESSIONS_MAX);

@@ -20,12 +20,17 @@ const GATE_GROUPS: usize = 3;
 
 impl ClusterService {
     /// Adds the operator's options to a receipt, and the blockers that an early refusal has hidden.
-    pub(super) async fn prepare_hints(&self, receipt: &mut Receipt, asked: SyncCommand, run: &mut Run<'_>) {
+    pub(super) async fn prepare_hints(
+        &self,
+        receipt: &mut Receipt,
+        requested: SyncCommand,
+        run: &mut Run<'_>,
+    ) {
         if let (Outcome::Refused(blockers), None) = (&receipt.outcome, &receipt.plan) {
-            receipt.later_blockers = self.later_blockers(&asked, blockers, run).await;
+            receipt.later_blockers = self.later_blockers(&requested, blockers, run).await;
         }
-        receipt.requested.revision = asked.revision;
-        receipt.requested.overrides = asked.overrides;
+        receipt.requested.revision = requested.revision;
+        receipt.requested.overrides = requested.overrides;
     }
 
     /// Returns the blockers of a repair, given the comparison of the whole tree or of one subtree.
@@ -41,6 +46,7 @@ impl ClusterService {
         if comparison.blockers.is_empty() && !has_other_gates {
             return Some(Vec::new());
         }
+
         let deployed = comparison.revision.as_ref()?;
         let repair = SyncCommand {
             revision: Some(deployed.to_string()),
@@ -69,13 +75,14 @@ impl ClusterService {
     /// Returns the blockers that a command meets once the `known` ones are overridden; `None` if a dry run fails.
     async fn later_blockers(
         &self,
-        asked: &SyncCommand,
+        requested: &SyncCommand,
         known: &[Blocker],
         run: &mut Run<'_>,
     ) -> Option<Vec<Blocker>> {
+        // A sync ends at the first group of gates that refuses it, so each dry run reveals one more group.
         let mut all = known.to_vec();
         for _ in 0..GATE_GROUPS {
-            let Some(forced) = asked.overriding(&all) else {
+            let Some(forced) = requested.overriding(&all) else {
                 break;
             };
             let receipt = Box::pin(self.dry_run(&forced.command, run)).await?;
@@ -90,9 +97,11 @@ impl ClusterService {
                 break;
             }
         }
+
         Some(all.split_off(known.len()))
     }
 
+    /// Runs a command as a dry run without progress output, and cancels it after `DRY_RUN_MAX`.
     async fn dry_run(&self, command: &SyncCommand, run: &mut Run<'_>) -> Option<Receipt> {
         let plan = async |run: &mut Run<'_>| {
             let request = match (command.command, &command.revision) {

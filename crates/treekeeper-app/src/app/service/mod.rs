@@ -153,7 +153,11 @@ impl ClusterService {
 
     /// Returns the problem of each part that is configured and cannot be used.
     pub fn problems(&self) -> Vec<Problem> {
-        let repository = self.repository().err().filter(|_| self.has_repository);
+        let repository = if self.has_repository {
+            self.repository().err()
+        } else {
+            None
+        };
         [self.syncer().err(), repository, self.health().err()]
             .into_iter()
             .flatten()

@@ -26,29 +26,39 @@ use crate::zk::{self, Session};
 /// How often a status is observed again because a sync has overlapped it.
 const REPEATS_MAX: usize = 2;
 
+/// When a status fetches the branch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fetch {
+    /// Before the tree is compared.
+    First,
+    /// Only if the cluster shows the last known tip to be outdated.
+    IfOutdated,
+}
+
 impl ClusterService {
-    /// Returns the status. After `patience`, it stops comparing the tree and asking git.
+    /// Returns the status. After `timeout`, it stops comparing the tree and asking git.
     pub(super) async fn observe(
         &self,
-        fetch: bool,
-        patience: Option<Duration>,
+        fetch: Fetch,
+        timeout: Option<Duration>,
         run: &mut Run<'_>,
     ) -> Result<StatusAnswer, Problem> {
-        let mut answer = Box::pin(self.observe_once(fetch, patience, run)).await?;
+        let mut answer = Box::pin(self.observe_once(fetch, timeout, run)).await?;
         // After a concurrent sync, the reading, the comparison and the stage would describe different commits.
         for _ in 0..REPEATS_MAX {
             if !is_overtaken(&answer.status, run).await {
                 break;
             }
-            answer = Box::pin(self.observe_once(false, patience, run)).await?;
+            answer = Box::pin(self.observe_once(Fetch::IfOutdated, timeout, run)).await?;
         }
         Ok(answer)
     }
 
+    /// Reads the cluster, measures its drift and plans the next commit, and computes the status from those.
     async fn observe_once(
         &self,
-        fetch: bool,
-        patience: Option<Duration>,
+        fetch: Fetch,
+        timeout: Option<Duration>,
         run: &mut Run<'_>,
     ) -> Result<StatusAnswer, Problem> {
         let mut known = Observations {
@@ -60,13 +70,15 @@ impl ClusterService {
             Ok(reading) => reading,
             Err(problem) => return Ok(StatusAnswer::unreachable(problem)),
         };
-        if fetch && self.has_repository && self.newest.is_none() {
+        if fetch == Fetch::First && self.has_repository && self.newest.is_none() {
             engine::resolve(self.repository()?.source(None), run.cancel).await?;
         }
+
+        // The timeout cancels only the slow steps, so a status is still computed from what is known by then.
         let cancel = run.cancel.child_token();
         let timer = cancel.clone();
         let timer = tokio::spawn(async move {
-            tokio::time::sleep(patience.unwrap_or(Duration::MAX)).await;
+            tokio::time::sleep(timeout.unwrap_or(Duration::MAX)).await;
             timer.cancel();
         });
         let mut limited = Run {
@@ -74,6 +86,7 @@ impl ClusterService {
             updates: run.updates,
             cancel: &cancel,
         };
+
         let (drift, warnings) = self.measure(reading.reading(), &mut limited).await;
         known.drift_at = matches!(drift, Drift::Known(_)).then(|| at.clone());
         reading.drift = match drift {
@@ -84,6 +97,7 @@ impl ClusterService {
             }
             drift => drift,
         };
+
         let ahead = self.ahead(&reading, fetch, &limited).await;
         known.cluster = Some((reading.with_ahead(ahead.clone()), at));
         self.plan_newest_commit(ahead, &mut known, &mut limited).await;
@@ -156,7 +170,7 @@ impl ClusterService {
 
     /// Returns how far the branch is ahead, according to the last known tip of the remote. Fetches if the cluster shows
     /// that tip to be outdated.
-    async fn ahead(&self, reading: &ReadingReport, is_fetched: bool, run: &Run<'_>) -> Option<AheadReport> {
+    async fn ahead(&self, reading: &ReadingReport, fetch: Fetch, run: &Run<'_>) -> Option<AheadReport> {
         let cluster = reading.reading();
         let repository = self.repository().ok()?;
         let noted = async || {
@@ -166,6 +180,7 @@ impl ClusterService {
                 .await
                 .ok()?
         };
+
         let ahead = noted().await;
         let current = cluster.current()?;
         let is_rolled_back =
@@ -174,9 +189,10 @@ impl ClusterService {
             Some(ahead) => ahead.commits == 0 && (is_rolled_back || ahead.target != current.as_str()),
             None => is_rolled_back || self.stage().is_some(),
         };
-        if !is_outdated || is_fetched || self.newest.is_some() {
+        if !is_outdated || fetch == Fetch::First || self.newest.is_some() {
             return ahead;
         }
+
         // A failed comparison may already have waited for git.
         if matches!(reading.drift, Drift::Known(_)) && self.resolve(None, run.cancel).await.is_ok() {
             return noted().await;
@@ -204,17 +220,23 @@ impl ClusterService {
         let Some(tip) = tip else {
             return;
         };
-        let asked = ahead
+
+        let polled_at = ahead
             .as_ref()
             .and_then(|ahead| Timestamp::from_millisecond(ahead.asked_ms).ok());
-        let at = utc(asked.unwrap_or_else(Timestamp::now));
+        let at = utc(polled_at.unwrap_or_else(Timestamp::now));
         known.behind = ahead.map(|ahead| ahead.commits);
         known.note_newest(tip.as_str(), &at);
+
+        // In a stage, the promotion rules choose the next commit, which need not be the tip.
         let mut target = SyncTarget {
             commit: tip.clone(),
             wait: None,
         };
-        if let (Some(gates), Some(stage), true) = (&self.gates, self.stage(), known.is_behind()) {
+        if let Some(gates) = &self.gates
+            && let Some(stage) = self.stage()
+            && known.is_behind()
+        {
             let Ok(facts) = gates.fleet.facts(Some(&tip), run.cancel).await else {
                 return;
             };
@@ -223,6 +245,7 @@ impl ClusterService {
                 .map(|stage| facts.decide(stage, Timestamp::now()));
             let outlook = decided.unwrap_or_default().outlook(&gates.cluster);
             known.note_outlook(&outlook);
+
             let current = known
                 .cluster
                 .as_ref()
@@ -236,6 +259,8 @@ impl ClusterService {
             known.note_newest(next.commit.as_str(), &at);
             target = next;
         }
+
+        // Planning the sync shows which gates would refuse it.
         let request = SyncRequest {
             mode: Mode::Plan,
             ..SyncRequest::default()

@@ -60,9 +60,11 @@ impl ClusterService {
     /// # Errors
     /// Fails if the file cannot be written.
     pub fn save(&self, answer: &Answer, preview: &SyncPreview, file: &Path) -> Result<bool, Problem> {
-        let (Answer::Plan(plan, _), syncer) = (answer, self.syncer()?) else {
+        let syncer = self.syncer()?;
+        let Answer::Plan(plan, _) = answer else {
             return Ok(false);
         };
+
         let request = sync_request(Intent::Deploy, None, &preview.overrides)?;
         let shape = PlanSettings {
             path: self.repository()?.path(),

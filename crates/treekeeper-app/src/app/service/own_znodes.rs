@@ -37,9 +37,9 @@ pub(super) async fn write(
             let text = pause::pause(session, &added).await?;
             ActionResult::of(Conclusion::done(&text), &interventions::said(text))
         }
-        Action::Drain(DrainBody { host, end }) => {
+        Action::Drain(body @ DrainBody { host, end }) => {
             let changed = hosts::drain(session, host, (!end).then_some(by)).await?;
-            of_host(host, changed, hosts::drained(host, *end, changed))
+            of_host(host, changed, hosts::drained(body, changed))
         }
         Action::RemoveHost(HostBody { host }) => {
             hosts::remove(session, host).await?;

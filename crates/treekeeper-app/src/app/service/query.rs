@@ -17,6 +17,7 @@ use treekeeper_core::report::remedies::SyncCommand;
 use treekeeper_core::report::subjects::Subjects;
 
 use super::answer::{Answer, StatusAnswer};
+use super::observe::Fetch;
 use super::{ClusterService, Run, blocking};
 use crate::app::deploy::{restore, sync};
 use crate::app::files::private_file::random_key;
@@ -196,6 +197,7 @@ impl ClusterService {
         updates: &Updates,
         cancel: &CancellationToken,
     ) -> Result<Answer, Problem> {
+        // Report invalid options and unusable settings before connecting.
         match query {
             Query::Plan(
                 Preview::Sync(SyncPreview { overrides, .. }) | Preview::Rollback { overrides, .. },
@@ -206,6 +208,8 @@ impl ClusterService {
             Query::Status { .. } | Query::Monitor => drop(self.health()?),
             _ => {}
         }
+
+        // A server without a quorum can answer every query that sends no transaction.
         let mut access = self.connection_options();
         if !query.checks_on_server() {
             access.session = access.session.for_reading();
@@ -216,6 +220,7 @@ impl ClusterService {
             Ok(connection) => connection,
             Err(failure) => return self.unreachable(query, failure),
         };
+
         let answer = Box::pin(service.query(
             query,
             &mut Run {
@@ -251,29 +256,35 @@ impl ClusterService {
     /// Fails if the cluster or the repository cannot be read, or the subject of the query does not exist.
     pub async fn query(&self, query: &Query, run: &mut Run<'_>) -> Result<Answer, Problem> {
         let (mut receipt, kind) = match query {
-            Query::Status { fetch } => return Ok(Answer::Status(self.observe(*fetch, None, run).await?)),
+            Query::Status { fetch } => {
+                let fetch = if *fetch { Fetch::First } else { Fetch::IfOutdated };
+                return Ok(Answer::Status(self.observe(fetch, None, run).await?));
+            }
             Query::Monitor => {
                 return Ok(Answer::Monitor(
-                    self.observe(false, Some(MONITOR_MAX), run).await?,
+                    self.observe(Fetch::IfOutdated, Some(MONITOR_MAX), run).await?,
                 ));
             }
             Query::Plan(preview) => self.preview(preview, run).await?,
             Query::Drift(within) => (self.drift(within.as_ref(), run).await?, PlanKind::Drift),
             _ => return unless(run.cancel, self.read(query, run.connection.session())).await,
         };
-        let mut found = SourceLines::new();
+
+        let mut source_lines = SourceLines::new();
         if self.is_daemon {
             receipt.zxid = run.connection.zxid();
             let repository = self.repository()?.clone();
             let rules = self.syncer()?.policy.rules.clone();
-            (found, receipt) = blocking(move || Ok((places(&receipt, &repository, &rules), receipt))).await?;
+            (source_lines, receipt) =
+                blocking(move || Ok((places(&receipt, &repository, &rules), receipt))).await?;
         }
         if kind != PlanKind::Drift {
             self.add_subject(&mut receipt).await;
         }
+
         let mut plan = masked(receipt, kind);
         plan.is_checked = query.checks_on_server();
-        Ok(Answer::Plan(plan, found))
+        Ok(Answer::Plan(plan, source_lines))
     }
 
     /// Answers a query that runs no operation.
@@ -289,9 +300,9 @@ impl ClusterService {
                 let mut report = hosts(session).await?;
                 let repository = self.repository.clone();
                 let counted = blocking(move || {
-                    repository
-                        .iter()
-                        .for_each(|repository| count_commits_behind(&mut report, repository));
+                    if let Ok(repository) = &repository {
+                        count_commits_behind(&mut report, repository);
+                    }
                     Ok(report)
                 });
                 Answer::Hosts(counted.await?)
@@ -322,21 +333,22 @@ impl ClusterService {
                 Answer::Znode(browse::znode(session, path, &policy.secret_names, ownership).await?)
             }
             Query::Blame { path, key, revision } => {
-                let looked = BlameInput::read(session, path).await?;
+                let input = BlameInput::read(session, path).await?;
                 let key = key.clone();
-                let wanted = looked.wanted(revision.as_deref())?;
+                let wanted = input.wanted(revision.as_deref())?;
                 let (repository, rules) =
                     self.repository()?
-                        .as_deployed(&wanted, &looked.history, &self.syncer()?.policy.rules);
+                        .as_deployed(&wanted, &input.history, &self.syncer()?.policy.rules);
                 let source = repository.source(Some(&wanted));
                 let source = if revision.is_none() {
                     source.with_quick_fetch()
                 } else {
                     source
                 };
+
                 let reading = move || {
                     blame(
-                        &looked,
+                        &input,
                         source,
                         key.as_deref(),
                         &BlameOptions {
@@ -382,6 +394,7 @@ impl ClusterService {
         }
     }
 
+    /// Plans a sync, a rollback or a restore without writing anything.
     async fn preview(&self, preview: &Preview, run: &mut Run<'_>) -> Result<(Receipt, PlanKind), Problem> {
         let session = &run.connection.session().clone();
         let (request, overrides, warnings, (mode, kind)) = match preview {
@@ -417,10 +430,13 @@ impl ClusterService {
             Preview::Restore { number, paths } => {
                 let syncer = self.syncer()?;
                 let saved = unless(run.cancel, restore::originals(session, *number, paths)).await?;
-                let receipt = self.operate(restore::restore(syncer, saved, true), run).await;
+                let receipt = self
+                    .operate(restore::restore(syncer, saved, restore::RestoreMode::DryRun), run)
+                    .await;
                 return Ok((receipt, PlanKind::Run(Command::Edit)));
             }
         };
+
         let trigger = match preview {
             Preview::Sync(sync) => sync.trigger(&self.operator),
             _ => self.operator.clone(),
@@ -451,6 +467,7 @@ impl ClusterService {
         Ok((receipt, kind))
     }
 
+    /// Compares the live tree, or one subtree, with the deployed commit.
     async fn drift(&self, within: Option<&ZnodePath>, run: &mut Run<'_>) -> Result<Receipt, Problem> {
         let deployed = unless(run.cancel, status::deployed(run.connection.session())).await?;
         let syncer = self.syncer()?;
@@ -458,14 +475,19 @@ impl ClusterService {
         let job = sync::drift(syncer, self.repository()?, &deployed, within.cloned());
         let mut receipt = self.operate(job, run).await;
         receipt.later_blockers = self.repair_blockers(&receipt, within, run).await;
+
+        // An unmanaged path has no differences either, which must not be reported as the absence of drift.
         let is_unmanaged = receipt
             .plan
             .as_ref()
             .is_none_or(|plan| plan.managed == 0 && !plan.has_differences());
-        match within.filter(|_| is_unmanaged && matches!(receipt.outcome, Outcome::Planned)) {
-            Some(within) => Err(status::unmanaged(within, deployed.revision.as_str())),
-            None => Ok(receipt),
+        if let Some(within) = within
+            && is_unmanaged
+            && matches!(receipt.outcome, Outcome::Planned)
+        {
+            return Err(status::unmanaged(within, deployed.revision.as_str()));
         }
+        Ok(receipt)
     }
 
     async fn change(
@@ -502,8 +524,11 @@ impl ClusterService {
                 ),
                 plan => (plan?, None),
             };
+
             let mut plan = MaskedPlan::done(plan.unwrap_or_default(), &rules.secret_names, random_key());
-            warning.into_iter().for_each(|warning| plan.warn(warning));
+            if let Some(warning) = warning {
+                plan.warn(warning);
+            }
             Ok(Answer::Deployment(Box::new(chosen.deployment), plan, commits))
         })
         .await

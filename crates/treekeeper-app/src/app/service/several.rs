@@ -51,10 +51,13 @@ impl FleetAction {
             .iter()
             .filter(|it| stage.is_none() || it.stage == stage)
             .collect();
-        if matches!(&request.action, Action::Rollback(it) if matches!(Target::parse(&it.target), Target::Steps(_)))
+        if let Action::Rollback(body) = &request.action
+            && matches!(Target::parse(&body.target), Target::Steps(_))
         {
             check_one_commit(&targets)?;
         }
+
+        // Every outcome starts as unknown, and is replaced when its cluster responds.
         let unknown = Problem::unknown("the cluster did not confirm the action in time: it may still run");
         let open = |member: &&Member| ClusterAction {
             name: member.name.clone(),
@@ -103,6 +106,7 @@ impl FleetAction {
     /// Runs the action. `fleet` has all clusters; the targets are visited first, and otherwise its order is kept.
     pub async fn run(&self, mut fleet: Vec<Participant>, cancel: &CancellationToken) {
         let is_stop = self.request.action == Action::Stop;
+        // A stop or a resume is stored in every cluster, in case a target is unreachable.
         let record = (is_stop || matches!(self.request.action, Action::Resume(_))).then(|| FleetStop {
             id: audit::new_id(),
             at: Timestamp::now(),
@@ -111,6 +115,7 @@ impl FleetAction {
             is_lifted: !is_stop,
             clusters: self.targets.clone(),
         });
+
         fleet.sort_by_key(|(name, _)| !self.is_for(name));
         let visit = async |(name, service): &Participant| {
             let store = async {
@@ -118,7 +123,7 @@ impl FleetAction {
                     && cancel
                         .run_until_cancelled(service.store(record))
                         .await
-                        .is_some_and(|it| it.is_ok())
+                        .is_some_and(|stored| stored.is_ok())
                 {
                     self.report().stored_in += 1;
                 }
@@ -132,6 +137,7 @@ impl FleetAction {
                 store.await;
             }
         };
+
         let limit = if self.request.action.takes_lock() {
             ROLLBACKS_MAX
         } else {
@@ -153,6 +159,7 @@ impl FleetAction {
             .place(name)
             .map(|place| self.report().clusters[place].action.id.clone());
         let entry = AuditEntry::of(&id.unwrap_or_default(), Timestamp::now(), &self.request);
+
         let performed = async {
             let service = service.clone()?.among_several();
             let (updates, _) = engine::updates();
@@ -191,6 +198,7 @@ pub async fn run(
         members,
         ..Facts::default()
     });
+
     let participant = |(place, cluster): (usize, &Settings)| {
         let service = ClusterService::new(cluster).map(|service| match repositories.get(place) {
             Some(shared) => ClusterService {
@@ -201,6 +209,7 @@ pub async fn run(
         });
         (cluster.cluster_name(), service)
     };
+
     let action = FleetAction::new(request, &facts, stage)?;
     action
         .run(

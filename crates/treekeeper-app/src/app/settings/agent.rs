@@ -103,6 +103,7 @@ impl AgentSettings {
                 ),
             );
         }
+
         let files: Vec<FileSettings> = keys.file.iter().map(FileSettings::of).collect::<Result<_, _>>()?;
         let mut paths = BTreeSet::new();
         if let Some(twice) = files.iter().find(|file| !paths.insert(&file.path)) {
@@ -112,6 +113,7 @@ impl AgentSettings {
                 printable(&path)
             )));
         }
+
         Ok(AgentSettings {
             host,
             machine: machine(),

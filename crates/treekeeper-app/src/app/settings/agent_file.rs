@@ -47,6 +47,7 @@ impl FileSettings {
         if !keys.path.is_absolute() || keys.path.file_name().is_none() {
             return Err(wrong("is not an absolute file path".to_owned()));
         }
+
         let from = ZnodePath::parse(&keys.from).ok().filter(|path| !path.is_root());
         let from = from.ok_or_else(|| {
             wrong(format!(
@@ -54,6 +55,7 @@ impl FileSettings {
                 quoted(&keys.from)
             ))
         })?;
+
         match (keys.format, &keys.template) {
             (Some(FormatKey::Template), None) => return Err(wrong("has no `template`".to_owned())),
             (None | Some(FormatKey::Template), _) | (_, None) => {}
@@ -63,6 +65,7 @@ impl FileSettings {
                 ));
             }
         }
+
         let mode = |text: &String| {
             let mode = u32::from_str_radix(text, 8).ok().filter(|mode| *mode <= 0o777);
             mode.ok_or_else(|| {

@@ -43,12 +43,14 @@ pub(in crate::app) fn credentials(keys: &AuthKeys) -> Result<Option<Credentials>
     })
 }
 
+/// Builds the Kerberos settings from `[auth.kerberos]`, and checks the keytab.
 fn kerberos(keys: &KerberosKeys) -> Result<Kerberos, Problem> {
     if keys.service.is_some() && keys.server_principal.is_some() {
         return Err(Problem::configuration(
             "[auth.kerberos] sets both service and server_principal: use only one",
         ));
     }
+
     // The library reports every problem with this file as a missing ticket cache.
     if let Some(file) = &keys.keytab {
         let mut magic = [0];
@@ -63,6 +65,7 @@ fn kerberos(keys: &KerberosKeys) -> Result<Kerberos, Problem> {
             )));
         }
     }
+
     Ok(Kerberos {
         principal: keys.principal.clone(),
         keytab: keys.keytab.clone(),

@@ -36,6 +36,7 @@ impl FleetSettings {
         if overrides.cluster.is_some() {
             sources.selected(overrides.cluster.as_deref())?;
         }
+
         let shared = Settings::of(&sources, None, overrides)?;
         let named = sources
             .shared
@@ -44,7 +45,10 @@ impl FleetSettings {
             .map(|name| Settings::of(&sources, Some(name), overrides));
         let mut clusters: Vec<Settings> = named.collect::<Result<_, _>>()?;
         let has_sections = !clusters.is_empty();
-        clusters.extend((!has_sections).then(|| shared.clone()));
+        if !has_sections {
+            clusters.push(shared.clone());
+        }
+
         let mut stages = Vec::new();
         for keys in &sources.shared.stage {
             stages.push(with_members(
@@ -54,6 +58,7 @@ impl FleetSettings {
                 &clusters,
             )?);
         }
+
         let fleet = FleetSettings {
             shared,
             stages: stages.into(),
@@ -118,10 +123,15 @@ impl FleetSettings {
         }
     }
 
+    /// Checks that the clusters do not collide in ZooKeeper or in a mirror, and that stages share a branch.
     fn check_distinct(&self) -> Result<(), Problem> {
+        if !self.has_sections {
+            return Ok(());
+        }
+
         let mut ensembles = BTreeMap::new();
         let mut mirrors = BTreeMap::new();
-        for cluster in self.clusters.iter().filter(|_| self.has_sections) {
+        for cluster in &self.clusters {
             let wrong = |other: &Settings, why: &str| {
                 let one = other.cluster_name();
                 let other = cluster.cluster_name();
@@ -131,8 +141,9 @@ impl FleetSettings {
             };
             let git = &cluster.config.git;
             let first = &self.clusters[0];
-            let (servers, chroot) =
-                zk::split(&cluster.config.zookeeper).map_err(|it| self.of_cluster(cluster, it.into()))?;
+
+            let (servers, chroot) = zk::split(&cluster.config.zookeeper)
+                .map_err(|error| self.of_cluster(cluster, error.into()))?;
             for server in servers {
                 let other = *ensembles
                     .entry((server.to_string(), chroot.to_string()))
@@ -144,10 +155,12 @@ impl FleetSettings {
                     );
                 }
             }
+
             let other = *mirrors.entry(&git.mirror).or_insert(cluster);
             if git.mirror.is_some() && other.config.git.url != git.url {
                 return wrong(other, "have the same `git.mirror`, but different repositories");
             }
+
             let followed = &first.config.git;
             if !self.stages.is_empty()
                 && (&followed.url, &followed.branch, &followed.mirror) != (&git.url, &git.branch, &git.mirror)
@@ -175,11 +188,13 @@ fn with_members(
             "there are two stages with the name {name}"
         )));
     }
+
     let members: Vec<&Settings> = clusters.iter().filter(|cluster| is_in(cluster, &stage)).collect();
     if members.is_empty() {
         let hint = format!("add a section [clusters.NAME] with stage = {name}, or remove the stage");
         return Err(Problem::configuration(format!("stage {name} has no clusters")).with_hint(hint));
     }
+
     let watches = members
         .iter()
         .filter_map(|cluster| cluster.health().ok().flatten());

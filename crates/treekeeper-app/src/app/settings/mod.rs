@@ -248,6 +248,7 @@ impl Settings {
             session_timeout: duration("limits.session_timeout", &limits.session_timeout)?,
             ..SessionOptions::default()
         };
+
         if keys.acl == AclKey::Word(AclWord::Creator) && !options.is_authenticated() {
             return Err(Problem::configuration(
                 "acl = \"creator\" in [auth] requires credentials",
@@ -295,6 +296,7 @@ impl Settings {
             Some(directory) => mirror_in(directory),
             None => default_mirror(url)?,
         };
+
         let mut options = GitOptions::new(url, mirror)?;
         let keys = &self.config.git;
         let limits = &self.config.limits;
@@ -304,12 +306,15 @@ impl Settings {
         options.check()?;
         options.retries = keys.retries;
         options.retry_pause = duration("git.retry_pause", &keys.retry_pause)?;
+
+        // git must not inherit the variables that hold treekeeper's secrets.
         for place in self.config.secret_places() {
             if let SecretPlace::Env(name) = place {
                 options.environment.withhold(name);
             }
         }
         options.environment.pass(&keys.environment);
+
         options.fetch_max = duration("limits.git_timeout", &limits.git_timeout)?;
         options.limits = ProcessLimits {
             wall_max: Some(options.fetch_max),

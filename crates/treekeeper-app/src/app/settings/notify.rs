@@ -75,12 +75,13 @@ pub(in crate::app) fn recipients(
 ) -> Result<Vec<Recipient>, Problem> {
     let mut recipients = Vec::new();
     for keys in notify {
-        let way = way(keys)?;
-        let name = name(keys, &way, recipients.len())?;
+        let channel = channel(keys)?;
+        let name = name(keys, &channel, recipients.len())?;
         let is_taken = |other: &Recipient| other.sink.name == name;
         if recipients.iter().any(is_taken) || name == FORGE {
             return Err(wrong(&format!("has the name {name:?} twice")));
         }
+
         let events: BTreeSet<Event> = match &keys.events {
             Some(events) => events.iter().copied().collect(),
             None => Event::VARIANTS.iter().copied().collect(),
@@ -88,9 +89,10 @@ pub(in crate::app) fn recipients(
         let interest = Subscription::Events(events);
         recipients.push(Recipient {
             sink: Sink { name, interest },
-            way,
+            way: channel,
         });
     }
+
     if let Some(kind) = commit_status.forge {
         recipients.push(Recipient {
             sink: Sink {
@@ -107,8 +109,8 @@ fn wrong(why: &str) -> Problem {
     Problem::configuration(format!("[[notify]] {why}"))
 }
 
-fn name(keys: &NotifyKeys, way: &Channel, number: usize) -> Result<String, Problem> {
-    let kind = match way {
+fn name(keys: &NotifyKeys, channel: &Channel, number: usize) -> Result<String, Problem> {
+    let kind = match channel {
         Channel::Command(_) => "command",
         Channel::Post { .. } => "url",
         Channel::Slack(_) => "slack",
@@ -126,7 +128,7 @@ fn name(keys: &NotifyKeys, way: &Channel, number: usize) -> Result<String, Probl
     }
 }
 
-fn way(keys: &NotifyKeys) -> Result<Channel, Problem> {
+fn channel(keys: &NotifyKeys) -> Result<Channel, Problem> {
     match (keys.command.as_slice(), &keys.url, &keys.slack) {
         ([_, ..], None, None) => Ok(Channel::Command(keys.command.clone())),
         ([], Some(url), None) => Ok(Channel::Post {
@@ -183,6 +185,7 @@ fn signing_key(place: Option<&SecretPlace>) -> Result<Vec<u8>, Problem> {
     }
 }
 
+/// Builds the forge that receives commit statuses from `[commit_status]`, and reads its token.
 fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Result<Forge, Problem> {
     let wrong = |why: &str| Problem::configuration(format!("[commit_status] {why}"));
     let preset = match kind {
@@ -195,6 +198,7 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
     let url = url.ok_or_else(|| wrong("needs the url of the forge"))?;
     let address = address("url of [commit_status]", url)?;
     private("url of [commit_status]", &address)?;
+
     let token = keys.token.as_ref().ok_or_else(|| {
         wrong("needs a token").with_hint("token = { file = \"/etc/treekeeper/forge-token\" }")
     })?;
@@ -202,16 +206,19 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
     let path = path.ok_or_else(|| {
         wrong("needs a repository such as owner/name, because git.url does not contain one")
     })?;
+    // The path becomes part of the API's URLs.
     let is_plain = |byte: u8| byte.is_ascii_alphanumeric() || b"-_.~/".contains(&byte);
     if !path.contains('/') || !path.bytes().all(is_plain) || path.split('/').any(|name| name == "..") {
         return Err(wrong(
             "has a repository that is not of the form owner/name; set repository",
         ));
     }
+
     let token = token.read("token of [commit_status]")?.trim().to_owned();
     if token.is_empty() || !token.bytes().all(|byte| byte.is_ascii_graphic()) {
         return Err(wrong("has a token that is empty or contains whitespace"));
     }
+
     Ok(Forge {
         kind,
         address,

@@ -29,13 +29,12 @@ impl OidcSettings {
     /// # Errors
     /// Fails on a missing key, an issuer without TLS, a weak secret, or a rule that would admit outsiders.
     pub(in crate::app) fn read(keys: &OidcKeys) -> Result<OidcSettings, Problem> {
-        let (Some(issuer), Some(client_id), Some(session_secret)) =
-            (&keys.issuer, &keys.client_id, &keys.session_secret)
-        else {
-            return Err(Problem::configuration(
-                "[serve.oidc] requires issuer, client_id and session_secret",
-            ));
-        };
+        let incomplete =
+            || Problem::configuration("[serve.oidc] requires issuer, client_id and session_secret");
+        let issuer = keys.issuer.as_ref().ok_or_else(incomplete)?;
+        let client_id = keys.client_id.as_ref().ok_or_else(incomplete)?;
+        let session_secret = keys.session_secret.as_ref().ok_or_else(incomplete)?;
+
         check_url(issuer).map_err(|why| Problem::configuration(format!("serve.oidc.issuer: {why}")))?;
         if let Some(url) = &keys.redirect_url {
             if !url.ends_with("/login/callback") {
@@ -46,12 +45,14 @@ impl OidcSettings {
             check_url(url)
                 .map_err(|why| Problem::configuration(format!("serve.oidc.redirect_url: {why}")))?;
         }
+
         let session_secret = session_secret.read("serve.oidc.session_secret")?;
         if session_secret.len() < SESSION_SECRET_BYTES_MIN {
             let message =
                 format!("serve.oidc.session_secret must have at least {SESSION_SECRET_BYTES_MIN} bytes");
             return Err(Problem::configuration(message).with_hint("generate one with `openssl rand -hex 32`"));
         }
+
         if keys.rule.is_empty() {
             return Err(
                 Problem::configuration("[serve.oidc] has no rule, so nobody could sign in").with_hint(
@@ -59,6 +60,7 @@ impl OidcSettings {
                 ),
             );
         }
+
         let rule = |(rule, number): (&OidcRuleKeys, usize)| {
             let checked = Rule {
                 issuer: rule.issuer.as_ref().unwrap_or(issuer).clone(),
@@ -75,7 +77,7 @@ impl OidcSettings {
             if rule
                 .stages
                 .as_ref()
-                .is_some_and(|all| all.is_empty() || !all.iter().all(|it| is_fleet_name(it)))
+                .is_some_and(|all| all.is_empty() || !all.iter().all(|name| is_fleet_name(name)))
             {
                 let message = format!("[[serve.oidc.rule]] number {number}: `stages` must list stage names");
                 return Err(Problem::configuration(message));
@@ -89,6 +91,7 @@ impl OidcSettings {
                 ))
             })
         };
+
         let client_secret = keys
             .client_secret
             .as_ref()

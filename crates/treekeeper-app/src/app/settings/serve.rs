@@ -61,6 +61,7 @@ impl ServeSettings {
         if let Some(Err(why)) = keys.url.as_deref().map(crate::http::Address::parse) {
             return Err(Problem::configuration(format!("serve.url: {why}")));
         }
+
         Ok(ServeSettings {
             listen: keys.listen.clone(),
             session_timeout: duration("serve.session_timeout", &keys.session_timeout)?,
@@ -123,6 +124,7 @@ impl ServeSettings {
         if address.ip().is_loopback() {
             return Ok(address);
         }
+
         let refused = |why: &str, hint: &str| {
             let message = format!("other machines can reach {address}, and {why}");
             Err(Problem::usage(message).with_hint(hint))

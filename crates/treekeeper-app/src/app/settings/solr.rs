@@ -18,6 +18,7 @@ pub(in crate::app) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
     let Some(keys) = &config.solr else {
         return Ok(None);
     };
+
     let texts = match &keys.url {
         Some(UrlKey::One(url)) => std::slice::from_ref(url),
         Some(UrlKey::Several(urls)) if !urls.is_empty() => urls,
@@ -25,6 +26,7 @@ pub(in crate::app) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
     };
     let parsed = |text: &String| Address::parse(text).map_err(|why| wrong(&format!("url: {why}")));
     let urls: Vec<Address> = texts.iter().map(parsed).collect::<Result<_, _>>()?;
+
     if keys.credentials.is_some() && keys.token.is_some() {
         return Err(wrong("set either `credentials` or `token`, not both"));
     }
@@ -39,10 +41,13 @@ pub(in crate::app) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
                 .with_hint("use https, or set allow_plaintext = true in [auth]"),
         );
     }
+
     let timeout = duration("solr.timeout", &keys.timeout)?;
     if keys.parallel == 0 || timeout.as_secs() == 0 {
         return Err(wrong("`parallel` must be at least 1, and `timeout` at least 1s"));
     }
+
+    // The health check gets Solr's login only if its URL is on one of Solr's servers.
     let health_url = config
         .health
         .as_ref()
@@ -58,6 +63,7 @@ pub(in crate::app) fn of(config: &Config) -> Result<Option<Solr>, Problem> {
     }))
 }
 
+/// Reads the credentials, the client certificate and the authorities of `[solr]`.
 fn login(keys: &SolrKeys) -> Result<SolrLogin, Problem> {
     let authorization = match (&keys.credentials, &keys.token) {
         (Some(place), _) => {
@@ -72,12 +78,13 @@ fn login(keys: &SolrKeys) -> Result<SolrLogin, Problem> {
         (None, Some(place)) => Some(format!("Bearer {}", place.read("token of [solr]")?.trim())),
         (None, None) => None,
     };
+
     let authorization = authorization.map(HeaderValue::try_from).transpose();
     let mut authorization =
         authorization.map_err(|_| wrong("the secret of `token` is not one line of text"))?;
-    authorization
-        .iter_mut()
-        .for_each(|value| value.set_sensitive(true));
+    if let Some(value) = &mut authorization {
+        value.set_sensitive(true);
+    }
     Ok(SolrLogin {
         authorization,
         identity: identity(keys)?,
@@ -89,9 +96,13 @@ fn login(keys: &SolrKeys) -> Result<SolrLogin, Problem> {
 }
 
 fn identity(keys: &SolrKeys) -> Result<Option<Identity>, Problem> {
-    let (Some(certificate), Some(key)) = (&keys.certificate, &keys.key) else {
+    let Some(certificate) = &keys.certificate else {
         return Ok(None);
     };
+    let Some(key) = &keys.key else {
+        return Ok(None);
+    };
+
     let mut pem = config::read_text(certificate)?;
     if key != certificate {
         pem = format!("{pem}\n{}", config::read_text(key)?);

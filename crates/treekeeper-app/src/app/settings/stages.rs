@@ -34,6 +34,7 @@ pub(in crate::app) fn stage(keys: &StageKeys) -> Result<Stage, Problem> {
     checked(keys).map_err(|why| Problem::configuration(format!("stage {}: {why}", quoted(&keys.name))))
 }
 
+/// Builds a stage from its keys, or returns why they are invalid.
 fn checked(keys: &StageKeys) -> Result<Stage, String> {
     let read = |key, text: &Option<String>| {
         text.as_deref()
@@ -48,6 +49,7 @@ fn checked(keys: &StageKeys) -> Result<Stage, String> {
     if keys.max_parallel == Some(0) {
         return Err("max_parallel must be at least 1".to_owned());
     }
+
     Ok(Stage {
         name: keys.name.clone(),
         soak,
@@ -62,17 +64,23 @@ fn checked(keys: &StageKeys) -> Result<Stage, String> {
     })
 }
 
+/// Parses a weekly deployment window. Without `days`, it opens every day.
 fn window(keys: &WindowKeys) -> Result<Window, String> {
     let day = |name: &String| {
-        let is_it = |day: &&str| [*day, &day[..3]].iter().any(|it| it.eq_ignore_ascii_case(name));
+        let is_named = |day: &&str| {
+            [*day, &day[..3]]
+                .iter()
+                .any(|spelling| spelling.eq_ignore_ascii_case(name))
+        };
         let found = DAYS
             .iter()
             .zip(Weekday::Monday.cycle_forward())
-            .find(|(day, _)| is_it(day));
+            .find(|(day, _)| is_named(day));
         found
             .map(|(_, day)| day)
             .ok_or_else(|| format!("{} is not a day such as \"mon\"", quoted(name)))
     };
+
     let time = |value| {
         let text = text(value);
         let padded = if text == "24:00" {
@@ -80,9 +88,12 @@ fn window(keys: &WindowKeys) -> Result<Window, String> {
         } else {
             format!("{text:0>5}")
         };
-        let time = padded.parse::<Time>().ok().filter(|_| text.contains(':'));
-        time.ok_or_else(|| format!("{} is not a time such as \"09:00\"", quoted(&text)))
+        match padded.parse::<Time>() {
+            Ok(time) if text.contains(':') => Ok(time),
+            _ => Err(format!("{} is not a time such as \"09:00\"", quoted(&text))),
+        }
     };
+
     let days = match &keys.days {
         Some(days) if days.is_empty() => {
             return Err("a window has no days, so it would never open".to_owned());
@@ -98,6 +109,7 @@ fn window(keys: &WindowKeys) -> Result<Window, String> {
     })
 }
 
+/// Parses a freeze. If its end is a date without a time, it includes that whole day.
 fn freeze(keys: &FreezeKeys) -> Result<Freeze, String> {
     let zone = zone(keys.zone.as_deref())?;
     let moment = |value, of_day: fn(Date) -> Option<Date>| {
@@ -113,6 +125,7 @@ fn freeze(keys: &FreezeKeys) -> Result<Freeze, String> {
             .or_else(|| zone.to_timestamp(local?).ok());
         moment.ok_or_else(|| format!("{} is not a date such as \"2026-12-24\"", quoted(&text)))
     };
+
     let from = moment(&keys.from, Some)?;
     let until = moment(&keys.to, |last| last.tomorrow().ok())?;
     if until <= from {

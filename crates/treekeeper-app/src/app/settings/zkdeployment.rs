@@ -59,14 +59,19 @@ fn section(text: &str) -> Option<Vec<(String, String)>> {
         if content.is_empty() || content.starts_with(['#', ';']) {
             continue;
         }
-        if let Some(name) = content.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
-            is_inside = name.0 == SECTION;
+
+        if let Some((name, _)) = content.strip_prefix('[').and_then(|rest| rest.split_once(']')) {
+            is_inside = name == SECTION;
             if is_inside {
                 found.get_or_insert_default();
             }
             continue;
         }
-        let Some(entries) = found.as_mut().filter(|_| is_inside) else {
+
+        if !is_inside {
+            continue;
+        }
+        let Some(entries) = &mut found else {
             continue;
         };
         // An indented line continues the value above it.

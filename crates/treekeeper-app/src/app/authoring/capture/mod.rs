@@ -107,11 +107,14 @@ impl Checkout {
             rules.mounts = meaning.mounts.clone();
         }
         rules.layers = Layers::of_path(repository.path());
+
+        // File names are relative to the only layer, or to the top of the clone if there are several.
         let mut layers: Vec<String> = repository.path().split(':').map(spelled).collect();
         let directory = match layers.as_mut_slice() {
             [only] => std::mem::replace(only, ".".to_owned()),
             _ => ".".to_owned(),
         };
+
         Checkout {
             top,
             directory,
@@ -140,6 +143,7 @@ impl Checkout {
             Ok(copy) => copy,
             Err(found) => return Ok(Err(found)),
         };
+
         let mut source = self.repository.source(None);
         let mut known = BTreeMap::new();
         // A file that can't be read counts as empty, which protects every line of the working copy's version.
@@ -152,6 +156,7 @@ impl Checkout {
             let file = known.entry(name.to_owned());
             SharedBytes::clone(file.or_insert_with(|| read(name).unwrap_or_default().into()))
         };
+
         let wanted = match winner {
             Winner::WorkingCopy => Ok(drift.to_vec()),
             Winner::Live => capture::relative_to_working_copy(&copy, drift),
@@ -160,10 +165,12 @@ impl Checkout {
             Ok(capture) => capture,
             Err(found) => return Ok(Err(found)),
         };
+
         before_writing();
         if writing == Writing::Files {
             write::files(&base, &copy.files, &capture.files)?;
         }
+
         let mut report = CaptureReport::new(
             &capture,
             drift,

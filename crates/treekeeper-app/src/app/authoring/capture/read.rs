@@ -29,6 +29,7 @@ pub(super) fn working_copy(
         secret: secret.clone(),
         ..WorkingCopy::default()
     };
+
     let mut tree_files = Vec::new();
     let mut validate = Vec::new();
     let mut encrypted = Vec::new();
@@ -42,6 +43,7 @@ pub(super) fn working_copy(
             Err(GitError::NoTreeFiles { .. }) => {}
             files => tree_files.extend(files?.into_iter().map(named)),
         }
+
         let Some(file) = git::read_settings(&directory, limits)?.map(named).map(Arc::new) else {
             continue;
         };
@@ -57,6 +59,7 @@ pub(super) fn working_copy(
     }
     copy.mounts
         .extend(rules.mounts.iter().map(DeclaredMount::configured));
+
     if tree_files.is_empty() && copy.mounts.is_empty() {
         // The error says that there are no tree files.
         git::read_directory(&base.join(&layers[0]), limits)?;
@@ -65,6 +68,7 @@ pub(super) fn working_copy(
     if !refused.is_empty() {
         return Ok(Err(refused));
     }
+
     let mut below = DirectoryFiles {
         directory: base,
         limits,
@@ -82,6 +86,7 @@ pub(super) fn working_copy(
         copy.files.insert(name.clone(), bytes.into());
         copy.tree_files.push(name);
     }
+
     add_mounted(&mut copy, &mut below)?;
     hide_encrypted(&mut copy, &encrypted);
     let checks = schemas::compile(validate, base, limits, &git::Committed::default());
@@ -90,13 +95,15 @@ pub(super) fn working_copy(
 
 /// Replaces the encrypted files with placeholders, so that the copy has their znodes without a decryption key.
 fn hide_encrypted(copy: &mut WorkingCopy, encrypted: &[EncryptedFiles]) {
-    let is_hidden = |it: &mut DeclaredMount| {
-        it.mount.layout == Layout::Leaves && EncryptedFiles::of(encrypted, &it.mount.from).is_some()
+    let is_hidden = |declared: &mut DeclaredMount| {
+        declared.mount.layout == Layout::Leaves
+            && EncryptedFiles::of(encrypted, &declared.mount.from).is_some()
     };
     for declared in copy.mounts.extract_if(.., is_hidden) {
         // It is unknown which keys of the file are secret, and so where a new key belongs.
         copy.secret.add_subtree(&declared.mount.at);
     }
+
     let names: Vec<String> = copy
         .files
         .keys()
@@ -107,9 +114,11 @@ fn hide_encrypted(copy: &mut WorkingCopy, encrypted: &[EncryptedFiles]) {
         let Some(rule) = EncryptedFiles::of(encrypted, &name) else {
             continue;
         };
-        let is_below = |it: &DeclaredMount| {
-            engine::within(name.as_bytes(), it.mount.from.as_bytes()).is_some_and(|rest| !rest.is_empty())
+        let is_below = |declared: &DeclaredMount| {
+            engine::within(name.as_bytes(), declared.mount.from.as_bytes())
+                .is_some_and(|rest| !rest.is_empty())
         };
+        // Below a mounted directory the file's name becomes a znode's, which lacks the rule's suffix.
         if copy.mounts.iter().any(is_below) {
             copy.files.remove(&name);
             copy.files

@@ -25,21 +25,30 @@ pub(super) fn files(
     if edited.is_empty() {
         return Ok(());
     }
+
     let staging = base.join(format!(".treekeeper-{}", uuid::Uuid::new_v4().simple()));
     let failed =
         |path: &Path, error| Problem::from(FileError::writing(path, error)).with_code(Code::FILE_SYSTEM);
     fs::create_dir(&staging).map_err(|error| failed(base, error))?;
+
+    // Prepare and check every file first, so that a failure leaves the working copy unchanged.
     let mut staged: Vec<(PathBuf, PathBuf)> = Vec::new();
     for (number, (name, bytes)) in edited.iter().enumerate() {
         let file = base.join(name);
         let new = staging.join(number.to_string());
-        let written = bytes.iter().try_for_each(|bytes| stage(&new, &file, bytes));
+        let written = match bytes {
+            Some(bytes) => stage(&new, &file, bytes),
+            None => Ok(()),
+        };
         if let Err(error) = written.and_then(|()| check(base, name, read.get(name))) {
             let _ = fs::remove_dir_all(&staging);
             return Err(failed(&file, error).with_hint("no file was changed"));
         }
-        staged.extend(bytes.is_some().then_some((new, file)));
+        if bytes.is_some() {
+            staged.push((new, file));
+        }
     }
+
     let unfinished = |file: &Path, error| {
         let place = printable(&staging.to_string_lossy()).into_owned();
         failed(file, error).with_hint(format!("the remaining files are in {place}"))
@@ -55,6 +64,7 @@ pub(super) fn files(
         let mut above = file.ancestors().skip(1).take(name.matches('/').count());
         let _ = above.try_for_each(fs::remove_dir);
     }
+
     for (new, file) in staged {
         // An empty directory may be in the way; git doesn't know of it.
         let _ = fs::remove_dir(&file);

@@ -42,6 +42,7 @@ pub async fn inspect(
     let tops = zk::top_level(session).await?;
     let mut survey = Survey::default();
     let state = known_state(session, &tops, &mut survey).await?;
+
     let paths = tops.iter().map(|name| ZnodePath::root().join(name));
     let (unread, read): (Vec<_>, Vec<_>) = paths.partition(|path| path.is_reserved() || state.contains(path));
     // A star in a name would match its siblings.
@@ -52,6 +53,7 @@ pub async fn inspect(
     let ignored =
         literal.filter_map(|path| OwnershipRule::parse(path, Share::Ignore, RuleSource::Configuration).ok());
     let scope = Scope::new(read, Vec::new()).ignoring(&Ownership::new(ignored.collect()));
+
     let empty = Tree::new(LiveNode::unread());
     let expected = ExpectedChildren::default();
     let reading = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected);
@@ -59,6 +61,7 @@ pub async fn inspect(
     for path in unread {
         tree.child_or(tree.root(), path.name(), LiveNode::unread());
     }
+
     // The list of decrypted znodes is read last, because a sync adds a znode to it before writing the data.
     let decrypted = decrypted(session, connection).await?;
     let is_decrypted = |path: &ZnodePath| {
@@ -69,6 +72,7 @@ pub async fn inspect(
         rules,
         is_decrypted: &is_decrypted,
     };
+
     let division = survey.roles(&tree).divide();
     let mut roots = Vec::new();
     let mut skipped = division.skipped;
@@ -95,6 +99,7 @@ async fn known_state(
             .map(|name| tree.add(parent, name, LiveNode::unread()))
             .collect()
     };
+
     let root = tree.root();
     let mut room = LISTINGS_MAX;
     let mut level = add(&mut tree, root, tops);
@@ -108,6 +113,7 @@ async fn known_state(
         });
         level.truncate(room);
         room -= level.len();
+
         let paths: Vec<ZnodePath> = level.iter().map(|id| tree.path(*id)).collect();
         let listings = stream::iter(&paths).map(|path| zk::child_names(session, path));
         let listed: Vec<_> = listings.buffered(LISTINGS_IN_FLIGHT).collect().await;
@@ -116,11 +122,14 @@ async fn known_state(
                 Err(ZkError::NoNode(_) | ZkError::Denied { .. }) => {}
                 names => {
                     let children = add(&mut tree, parent, &names?);
-                    level.extend(children.iter().filter(|_| children.len() <= CHILDREN_MAX));
+                    if children.len() <= CHILDREN_MAX {
+                        level.extend(children);
+                    }
                 }
             }
         }
     }
+
     Ok(survey.roles(&tree).state().collect())
 }
 

@@ -162,6 +162,7 @@ impl Config {
             IdentityKey::Stored(place) => Some(place),
             IdentityKey::Written(_) => None,
         });
+
         others
             .into_iter()
             .chain(notify)

@@ -27,11 +27,13 @@ pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String
         if written.is_empty() {
             continue;
         }
+
         let secret = receipt.plan.iter().map(|plan| &plan.secret);
         let failure = run(syncer, hook, &written, has_any(secret, &written), commit.as_ref())
             .await
             .err()
             .map(|(_, why)| why);
+
         let warning = failure
             .as_ref()
             .map(|why| format!("the {operation} succeeded, but {why}"));
@@ -72,10 +74,12 @@ pub(super) async fn run_required(
                 .any(|it| it.is_within(path))
         };
         paths.extend(recorded.iter().filter(is_missing));
+
         let secret = plan.iter().map(|plan| &plan.secret).chain([&decrypted]);
         results.push(
             match run(syncer, hook, &paths, has_any(secret, &paths), commit.as_ref()).await {
                 Ok(()) => StepResult::Done,
+                // Only an exit code is a refusal; a signal or a timeout gives no verdict.
                 Err((ProgramError::Failed { status, .. }, why)) if status.code().is_some() => {
                     StepResult::Refused(format!("the after_sync command {why}"))
                 }
@@ -83,6 +87,7 @@ pub(super) async fn run_required(
             },
         );
     }
+
     let absent = || {
         StepResult::NoVerdict("the machine configuration has no required command with these paths".to_owned())
     };
@@ -113,6 +118,7 @@ async fn run(
         timeout: hook.timeout,
         output: Output::Dropped,
     };
+
     program.run().await.map_err(|error| {
         let why = match &error {
             _ if is_secret => error.without_output(&hook.run[0]),

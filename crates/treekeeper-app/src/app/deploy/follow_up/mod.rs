@@ -33,7 +33,7 @@ impl Steps<'_> {
 
         // The record may hold a shortened list of paths. Only the process that applied the plan has all of them.
         let is_own = owed.sync_ids.iter().eq(&receipt.follow_up.sync_id) && receipt.transactions > 0;
-        let plan = receipt.plan.as_deref().filter(|_| is_own);
+        let plan = if is_own { receipt.plan.as_deref() } else { None };
         for step in &owed.steps {
             if let FollowUpStep::Hook { globs, paths } = step {
                 let result = commands::run_required(self.syncer, globs, paths, plan, cluster).await;

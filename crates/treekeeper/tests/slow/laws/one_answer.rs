@@ -15,7 +15,7 @@ struct Case {
     /// The response to a failed check, and further configuration.
     configuration: (&'static str, &'static str),
     cause: fn(&Fleet),
-    /// The state, the sync status and the health.
+    /// The condition in JSON, the sync status and the health.
     words: [&'static str; 3],
     /// Of `status --exit-code`, and of `monitor --cluster`.
     exits: [i32; 2],
@@ -244,7 +244,7 @@ impl Scene<'_> {
             .iter()
             .filter(|_| is_readable)
         {
-            for (row, word) in ["state", "sync", "health"].iter().zip(expected) {
+            for (row, word) in ["sync", "health"].iter().zip(&expected[1..]) {
                 assert!(
                     output.stdout.contains(&format!("\n{row:<10}{word}")),
                     "{name}: {}",
@@ -274,6 +274,29 @@ impl Scene<'_> {
         assert!(
             cells.iter().all(|cell| words(cell)[1..] == expected[1..]),
             "{name}: {cells:?}"
+        );
+        self.compare_state_words(cells[0]["state"].as_str().expect("a state"));
+    }
+
+    /// Checks that `status` and the cluster's page show the state that `fleet` reports.
+    fn compare_state_words(&mut self, state: &str) {
+        let name = self.case.name;
+        let cluster = self.cluster;
+        if cluster != "down" {
+            for output in self.both(&format!("status --cluster {cluster}")) {
+                let row = output.stdout.lines().find_map(|line| line.strip_prefix("state "));
+                assert_eq!(row.map(str::trim), Some(state), "{name}: {}", output.stdout);
+            }
+        }
+
+        let page = self.get(&format!("/clusters/{cluster}/"));
+        let badge = page
+            .lines()
+            .find(|line| line.contains("<p id=\"state\""))
+            .expect("a badge");
+        assert!(
+            badge.contains(&format!(">{state}</p>")),
+            "{name}: {state}: {badge}"
         );
     }
 

@@ -12,7 +12,7 @@ use treekeeper_testkit::waiting::wait;
 use crate::daemon::PACE;
 use crate::driver::{Browser, Setup};
 use crate::measure::{Budget, Report, Samples};
-use crate::support::fleet::{Fleet, SECRET};
+use crate::support::fixture::{Fixture, SECRET};
 use crate::{Options, process};
 
 const CLUSTERS: usize = 100;
@@ -38,7 +38,7 @@ struct Run {
 /// Measures both daemons.
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     let runs = [(CLUSTERS, ""), (1, ""), (CLUSTERS, STAGES)];
-    let [many, one, staged] = runs.map(|fleet| run(fleet, options.runs, zookeeper));
+    let [many, one, staged] = runs.map(|fixture| run(fixture, options.runs, zookeeper));
     let work = format!("a push to {CLUSTERS} clusters of {ZNODES} znodes");
     let ratio = many.push.median() / one.push.median();
     report.add(
@@ -90,15 +90,15 @@ pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
 
 /// Returns the times from the request for the page until its load event, once ten commits have passed all stages.
 fn page_loads(clusters: usize, zookeeper: &ZooKeeper) -> Samples {
-    let fleet = fleet_of(clusters, STAGES, zookeeper);
-    fleet.push(1);
-    let (_daemon, address) = fleet.serve(&["--poll", "1s", "--quiet"]);
+    let fixture = fleet_of(clusters, STAGES, zookeeper);
+    fixture.push(1);
+    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--quiet"]);
     for workers in 2..=10 {
-        let commit = fleet.push(workers);
-        fleet
+        let commit = fixture.push(workers);
+        fixture
             .clusters
             .keys()
-            .for_each(|name| fleet.wait_for(name, &commit, "passed"));
+            .for_each(|name| fixture.wait_for_verdict(name, &commit, "passed"));
     }
     let browser = Browser::start(Setup::default());
     let load = |_| {
@@ -110,43 +110,45 @@ fn page_loads(clusters: usize, zookeeper: &ZooKeeper) -> Samples {
     Samples::new((0..WARM_UP + 15).map(load).skip(WARM_UP).collect())
 }
 
-fn fleet_of(clusters: usize, stages: &str, zookeeper: &ZooKeeper) -> Fleet {
+fn fleet_of(clusters: usize, stages: &str, zookeeper: &ZooKeeper) -> Fixture {
     let names: Vec<String> = (0..clusters)
         .map(|index| format!("s{}-{index}", index % 3))
         .collect();
-    let fleet = Fleet::on(names.iter().map(|name| (&name[..], zookeeper.chroot())));
-    fleet.configure(stages);
-    fleet
+    let fixture = Fixture::builder()
+        .clusters_on(names.iter().map(|name| (&name[..], zookeeper.chroot())))
+        .build();
+    fixture.configure_clusters(stages);
+    fixture
 }
 
 fn run((clusters, stages): (usize, &str), pushes: usize, zookeeper: &ZooKeeper) -> Run {
-    let fleet = fleet_of(clusters, stages, zookeeper);
+    let fixture = fleet_of(clusters, stages, zookeeper);
     let commit = |value: usize| {
         let nodes: String = (1..ZNODES)
             .map(|node| format!("  /service-{node}\n    port = {node}\n    owner = 'team'\n"))
             .collect();
-        fleet
+        fixture
             .repository
             .commit(&[("app.zk", &format!("/app\n  value = {value}\n{nodes}"))])
     };
     // One request at a time, and each cluster only until it has the commit, so that looking takes little processor time.
     let reach = |commit: &str| {
-        for name in fleet.clusters.keys() {
+        for name in fixture.clusters.keys() {
             let began = Instant::now();
-            while fleet.version(name) != commit {
+            while fixture.version_of(name) != commit {
                 assert!(began.elapsed() < Duration::from_secs(120), "{name} is not synced");
                 sleep(Duration::from_millis(20));
             }
         }
     };
     let first = commit(0);
-    let (daemon, address) = fleet.serve(&["--poll", "1h", "--quiet"]);
+    let (daemon, address) = fixture.serve(&["--poll", "1h", "--quiet"]);
     reach(&first);
     let send =
         |head: &str, body| http::exchange(&address, &format!("{head}\r\nHost: localhost"), body).unwrap();
     wait("all clusters", || {
-        let fleet = send("GET /api/v1/fleet HTTP/1.1", "");
-        fleet.matches("Up to date").count() >= stages.matches("[[stage]]").count().max(1)
+        let fixture = send("GET /api/v1/fleet HTTP/1.1", "");
+        fixture.matches("Up to date").count() >= stages.matches("[[stage]]").count().max(1)
     });
     let push = |value| {
         let commit = commit(value);
@@ -160,10 +162,10 @@ fn run((clusters, stages): (usize, &str), pushes: usize, zookeeper: &ZooKeeper) 
         sleep(Duration::from_secs(1));
         reach(&commit);
         // The server runs on this machine, and its clock says when each version was set.
-        let set = fleet
+        let set = fixture
             .clusters
             .values()
-            .map(|(_, session)| session.try_get("/hosts").unwrap().1.mtime);
+            .map(|cluster| cluster.session.try_get("/hosts").unwrap().1.mtime);
         (set.max().unwrap() - sent) as f64 / 1e3
     };
     let measured = |value| {

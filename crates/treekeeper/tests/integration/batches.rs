@@ -7,9 +7,9 @@ use std::time::Duration;
 use serde_json::Value;
 use treekeeper_testkit::waiting::{side_by_side, wait};
 
+use crate::support::fixture::{Fixture, talk};
 use crate::support::leaves::{Leaves, leaves, stored, text};
 use crate::support::proxy::Fate;
-use crate::support::scene::{Scene, talk};
 use crate::support::server::Server;
 use crate::support::treekeeper::Running;
 
@@ -20,8 +20,8 @@ const SMALL: &str = "[limits]\ntransaction_operations = 20\nbatch_bytes = 1900\n
 /// The same with sessions short enough to wait for.
 const SHORT: &str = "[limits]\ntransaction_operations = 20\nbatch_bytes = 1900\nsession_timeout = \"6s\"\n";
 
-fn tree(scene: &Scene) -> String {
-    let mut lines: Vec<String> = scene
+fn tree(fixture: &Fixture) -> String {
+    let mut lines: Vec<String> = fixture
         .tree("/big")
         .lines()
         .map(|line| format!("{line}\n"))
@@ -45,98 +45,98 @@ fn after() -> Leaves {
 /// More deletions than a plain sync may do.
 const GRANT: [&str; 2] = ["--allow-delete", "55"];
 
-fn scene(config: &str) -> (Scene, [String; 2]) {
-    let scene = Scene::with_config(config);
-    let old = scene.deploy(&text(&before()));
-    let new = scene.commit(&text(&after()));
-    (scene, [old, new])
+fn fixture(config: &str) -> (Fixture, [String; 2]) {
+    let fixture = Fixture::builder().proxy().configuration(config).build();
+    let old = fixture.deploy(&text(&before()));
+    let new = fixture.commit_tree(&text(&after()));
+    (fixture, [old, new])
 }
 
-fn expect_whole(scene: &Scene, leaves: &Leaves, commit: &str) {
-    assert_eq!(tree(scene), stored(leaves));
-    scene.expect_clean(commit);
+fn expect_whole(fixture: &Fixture, leaves: &Leaves, commit: &str) {
+    assert_eq!(tree(fixture), stored(leaves));
+    fixture.expect_clean(commit);
 }
 
 /// Returns how many batches the running sync has, once its marker is written.
-fn steps(scene: &Scene) -> usize {
-    usize::try_from(scene.state()["steps"].as_u64().expect("a number")).expect("a small number")
+fn steps(fixture: &Fixture) -> usize {
+    usize::try_from(fixture.state()["steps"].as_u64().expect("a number")).expect("a small number")
 }
 
 /// Starts a sync that is held before its k-th batch, from 1, and waits for that.
-fn held_at(scene: &Scene, batch: usize) -> Running {
-    scene.proxy.hold(batch);
-    let running = scene.start(&GRANT);
-    scene.proxy.wait_held(batch);
+fn held_at(fixture: &Fixture, batch: usize) -> Running {
+    fixture.proxy().hold(batch);
+    let running = fixture.start_sync(&GRANT);
+    fixture.proxy().wait_held(batch);
     // Batches before it are in flight, and reach the server soon.
     wait("the batches before", || {
-        scene.phase().starts_with(&format!("applying {}/", batch - 1))
+        fixture.phase().starts_with(&format!("applying {}/", batch - 1))
     });
-    assert_eq!(scene.version(), false);
+    assert_eq!(fixture.version(), false);
     running
 }
 
 #[test]
 fn twenty_thousand_znodes_commit_behind_a_marker() {
-    let scene = Scene::new();
-    let old = scene.deploy("/big\n");
+    let fixture = Fixture::for_faults();
+    let old = fixture.deploy("/big\n");
     let many = leaves(100, 199, 1);
-    let commit = scene.commit(&text(&many));
-    scene.proxy.hold(0);
-    scene.proxy.hold(9);
-    let running = scene.start(&[]);
-    scene.proxy.at(0, || {
+    let commit = fixture.commit_tree(&text(&many));
+    fixture.proxy().hold(0);
+    fixture.proxy().hold(9);
+    let running = fixture.start_sync(&[]);
+    fixture.proxy().at(0, || {
         assert_eq!(
-            (scene.version(), scene.phase()),
+            (fixture.version(), fixture.phase()),
             (Value::from(old), "clean 0/0".to_owned())
         )
     });
-    scene.proxy.wait_held(9);
-    wait("eight batches", || scene.phase().starts_with("applying 8/"));
-    assert_eq!(scene.version(), false);
-    let steps = steps(&scene);
-    scene.proxy.hold(steps + 1);
-    scene.proxy.release(9, Fate::Forward);
+    fixture.proxy().wait_held(9);
+    wait("eight batches", || fixture.phase().starts_with("applying 8/"));
+    assert_eq!(fixture.version(), false);
+    let steps = steps(&fixture);
+    fixture.proxy().hold(steps + 1);
+    fixture.proxy().release(9, Fate::Forward);
     // All batches are in the tree, and still no reader sees the new version.
-    scene.proxy.wait_held(steps + 1);
+    fixture.proxy().wait_held(steps + 1);
     wait("all batches", || {
-        scene.phase() == format!("applying {steps}/{steps}")
+        fixture.phase() == format!("applying {steps}/{steps}")
     });
-    assert_eq!(scene.version(), false);
-    scene.proxy.release(steps + 1, Fate::Forward);
+    assert_eq!(fixture.version(), false);
+    fixture.proxy().release(steps + 1, Fate::Forward);
     let output = running.finish().expect(0);
     let reported = format!(
         "20000 created, 0 changed, 0 deleted in {} transactions",
         steps + 2
     );
     assert!(output.stderr.contains(&reported), "{}", output.stderr);
-    assert_eq!(scene.proxy.counted(), steps + 2);
-    expect_whole(&scene, &many, &commit);
+    assert_eq!(fixture.proxy().counted(), steps + 2);
+    expect_whole(&fixture, &many, &commit);
 }
 
 /// Kills a sync while its k-th multi is held, which then meets its fate, and lets a plain sync repair it.
-fn killed_at(multi: usize, fate: Fate) -> (Scene, [String; 2]) {
-    let (scene, commits) = scene(SHORT);
-    scene.proxy.hold(multi);
-    let running = scene.start(&GRANT);
-    scene.proxy.wait_held(multi);
+fn killed_at(multi: usize, fate: Fate) -> (Fixture, [String; 2]) {
+    let (fixture, commits) = fixture(SHORT);
+    fixture.proxy().hold(multi);
+    let running = fixture.start_sync(&GRANT);
+    fixture.proxy().wait_held(multi);
     running.kill();
-    scene.proxy.release(multi, fate);
-    scene.wait_unlocked();
-    (scene, commits)
+    fixture.proxy().release(multi, fate);
+    fixture.wait_unlocked();
+    (fixture, commits)
 }
 
 #[test]
 fn killed_before_the_marker_nothing_has_happened() {
-    let (scene, [old, new]) = killed_at(0, Fate::Before);
+    let (fixture, [old, new]) = killed_at(0, Fate::Before);
     assert_eq!(
-        (scene.version(), scene.phase()),
+        (fixture.version(), fixture.phase()),
         (Value::from(old), "clean 0/0".to_owned())
     );
-    assert_eq!(tree(&scene), stored(&before()));
+    assert_eq!(tree(&fixture), stored(&before()));
     // The grant was for a sync that never began.
-    scene.sync(&[]).expect(3);
-    scene.sync(&GRANT).expect(0);
-    expect_whole(&scene, &after(), &new);
+    fixture.sync(&[]).expect(3);
+    fixture.sync(&GRANT).expect(0);
+    expect_whole(&fixture, &after(), &new);
 }
 
 #[test]
@@ -148,31 +148,31 @@ fn killed_in_the_middle_the_next_plain_sync_repairs() {
         (4, Fate::Before),
     ];
     side_by_side(moments, |(multi, fate)| {
-        let (scene, [_, new]) = killed_at(multi, fate);
-        assert_eq!(scene.version(), false);
-        assert!(scene.phase().starts_with("applying "));
-        scene.sync(&[]).expect(0);
-        expect_whole(&scene, &after(), &new);
+        let (fixture, [_, new]) = killed_at(multi, fate);
+        assert_eq!(fixture.version(), false);
+        assert!(fixture.phase().starts_with("applying "));
+        fixture.sync(&[]).expect(0);
+        expect_whole(&fixture, &after(), &new);
     });
 }
 
 #[test]
 fn killed_before_the_end_the_next_plain_sync_ends_it() {
-    let (scene, [_, new]) = scene(SHORT);
-    let running = held_at(&scene, 1);
-    let end = steps(&scene) + 1;
-    scene.proxy.hold(end);
-    scene.proxy.release(1, Fate::Forward);
-    scene.proxy.wait_held(end);
+    let (fixture, [_, new]) = fixture(SHORT);
+    let running = held_at(&fixture, 1);
+    let end = steps(&fixture) + 1;
+    fixture.proxy().hold(end);
+    fixture.proxy().release(1, Fate::Forward);
+    fixture.proxy().wait_held(end);
     running.kill();
-    scene.proxy.release(end, Fate::Before);
-    scene.wait_unlocked();
-    assert_eq!(scene.version(), false);
-    assert_eq!(tree(&scene), stored(&after()));
-    let multis = scene.proxy.counted();
-    scene.sync(&[]).expect(0);
-    assert_eq!(scene.proxy.counted(), multis + 1);
-    expect_whole(&scene, &after(), &new);
+    fixture.proxy().release(end, Fate::Before);
+    fixture.wait_unlocked();
+    assert_eq!(fixture.version(), false);
+    assert_eq!(tree(&fixture), stored(&after()));
+    let multis = fixture.proxy().counted();
+    fixture.sync(&[]).expect(0);
+    assert_eq!(fixture.proxy().counted(), multis + 1);
+    expect_whole(&fixture, &after(), &new);
 }
 
 #[test]
@@ -183,75 +183,75 @@ fn killed_at_random_moments_the_next_plain_sync_repairs() {
         let random = seed.wrapping_mul(2 * round + 1).rotate_left(17);
         let (multis, pause) = (random % 8, Duration::from_micros(random >> 32 & 0x1fff));
         let moment = format!("seed {seed}, round {round}: {pause:?} after {multis} multis");
-        let (scene, [old, new]) = scene(SHORT);
-        let running = scene.start(&GRANT);
-        scene.proxy.wait_counted(usize::try_from(multis).unwrap());
+        let (fixture, [old, new]) = fixture(SHORT);
+        let running = fixture.start_sync(&GRANT);
+        fixture.proxy().wait_counted(usize::try_from(multis).unwrap());
         std::thread::sleep(pause);
         running.kill();
-        scene.wait_unlocked();
-        let (version, now) = (scene.version(), tree(&scene));
+        fixture.wait_unlocked();
+        let (version, now) = (fixture.version(), tree(&fixture));
         if version == old {
             assert_eq!(now, stored(&before()), "{moment}");
-            assert_eq!(scene.phase(), "clean 0/0", "{moment}");
-            scene.sync(&GRANT).expect(0);
+            assert_eq!(fixture.phase(), "clean 0/0", "{moment}");
+            fixture.sync(&GRANT).expect(0);
         } else {
             assert!(
                 version == false || (version == *new && now == stored(&after())),
                 "{moment}: {version}"
             );
-            scene.sync(&[]).expect(0);
+            fixture.sync(&[]).expect(0);
         }
-        expect_whole(&scene, &after(), &new);
+        expect_whole(&fixture, &after(), &new);
     });
 }
 
 #[test]
 fn killed_in_the_middle_a_newer_commit_repairs() {
-    let (scene, _) = killed_at(3, Fate::Forward);
+    let (fixture, _) = killed_at(3, Fate::Forward);
     let mut newest = after();
     newest.extend(leaves(3, 10, 3));
     newest.remove("/big/g008/n003");
-    let commit = scene.commit(&text(&newest));
-    scene.sync(&[]).expect(0);
-    expect_whole(&scene, &newest, &commit);
+    let commit = fixture.commit_tree(&text(&newest));
+    fixture.sync(&[]).expect(0);
+    expect_whole(&fixture, &newest, &commit);
 }
 
 #[test]
 fn a_grant_to_delete_is_kept_for_its_commit_only() {
-    let (scene, _) = killed_at(3, Fate::Forward);
-    assert_eq!(scene.state()["grants"]["allow_delete"], 55);
+    let (fixture, _) = killed_at(3, Fate::Forward);
+    assert_eq!(fixture.state()["grants"]["allow_delete"], 55);
     // Another commit that deletes the same needs a grant of its own.
     let mut newer = after();
     newer.insert("/big/g008/more".to_owned(), 1);
-    let commit = scene.commit(&text(&newer));
-    scene.sync(&[]).expect(3);
-    assert_eq!(scene.version(), false);
-    scene.sync(&GRANT).expect(0);
-    expect_whole(&scene, &newer, &commit);
+    let commit = fixture.commit_tree(&text(&newer));
+    fixture.sync(&[]).expect(3);
+    assert_eq!(fixture.version(), false);
+    fixture.sync(&GRANT).expect(0);
+    expect_whole(&fixture, &newer, &commit);
 }
 
 #[test]
 fn an_all_stop_in_the_middle_stays_until_resume() {
-    let (scene, [_, new]) = scene(SMALL);
-    let running = held_at(&scene, 3);
-    scene.set_version("null");
-    let stopped = tree(&scene);
-    scene.proxy.release(3, Fate::Forward);
+    let (fixture, [_, new]) = fixture(SMALL);
+    let running = held_at(&fixture, 3);
+    fixture.set_version("null");
+    let stopped = tree(&fixture);
+    fixture.proxy().release(3, Fate::Forward);
     let output = running.finish().expect(5);
     assert_eq!(output.log().last().unwrap(), CRITICAL);
     let expect_stopped = || {
-        assert_eq!(scene.session.text("/hosts"), "{\"version\": null}");
-        assert!(scene.phase().starts_with("applying 2/"), "{}", scene.phase());
-        assert_eq!(tree(&scene), stopped);
-        assert_eq!(scene.candidates(), Vec::<String>::new());
+        assert_eq!(fixture.session().text("/hosts"), "{\"version\": null}");
+        assert!(fixture.phase().starts_with("applying 2/"), "{}", fixture.phase());
+        assert_eq!(tree(&fixture), stopped);
+        assert_eq!(fixture.candidates(), Vec::<String>::new());
     };
     expect_stopped();
-    scene.sync(&[]).expect(5);
+    fixture.sync(&[]).expect(5);
     expect_stopped();
-    scene.direct.run(&["resume", &new]).expect(0);
-    assert_eq!(scene.version(), false);
-    scene.sync(&[]).expect(0);
-    expect_whole(&scene, &after(), &new);
+    fixture.direct().run(&["resume", &new]).expect(0);
+    assert_eq!(fixture.version(), false);
+    fixture.sync(&[]).expect(0);
+    expect_whole(&fixture, &after(), &new);
 }
 
 // `stop` and `pause` write /hosts and the state once each, as the marker does: what follows the marker must
@@ -259,35 +259,35 @@ fn an_all_stop_in_the_middle_stays_until_resume() {
 
 #[test]
 fn an_operators_stop_before_the_marker_leaves_everything() {
-    let (scene, _) = scene(SMALL);
+    let (fixture, _) = fixture(SMALL);
     let stop = || {
-        scene.direct.run(&["stop", "--reason", "smoke"]).expect(0);
+        fixture.direct().run(&["stop", "--reason", "smoke"]).expect(0);
     };
-    let output = scene.sync_with(&GRANT, 0, stop).expect(5);
+    let output = fixture.sync_with(&GRANT, 0, stop).expect(5);
     assert_eq!(output.log().last().unwrap(), CRITICAL);
-    assert_eq!(scene.version(), Value::Null);
-    assert_eq!(scene.phase(), "clean 0/0");
-    assert_eq!(scene.state()["stop"]["reason"], "smoke");
-    assert_eq!(tree(&scene), stored(&before()));
+    assert_eq!(fixture.version(), Value::Null);
+    assert_eq!(fixture.phase(), "clean 0/0");
+    assert_eq!(fixture.state()["stop"]["reason"], "smoke");
+    assert_eq!(tree(&fixture), stored(&before()));
 }
 
 #[test]
 fn an_operators_pause_before_the_marker_is_planned_upon() {
-    let (scene, [_, new]) = scene(SMALL);
+    let (fixture, [_, new]) = fixture(SMALL);
     let pause = || {
-        scene.direct.run(&["pause"]).expect(0);
-        scene.write("/big/g000/n000", "{\"v\":9}");
+        fixture.direct().run(&["pause"]).expect(0);
+        fixture.write("/big/g000/n000", "{\"v\":9}");
     };
-    scene.sync_with(&GRANT, 0, pause).expect(0);
-    expect_whole(&scene, &after(), &new);
+    fixture.sync_with(&GRANT, 0, pause).expect(0);
+    expect_whole(&fixture, &after(), &new);
 }
 
 #[test]
 fn an_operators_stop_in_the_middle_stays_until_resume() {
-    let (scene, [_, new]) = scene(SMALL);
-    let running = held_at(&scene, 2);
-    scene.direct.run(&["stop", "--reason", "smoke"]).expect(0);
-    scene.proxy.release(2, Fate::Forward);
+    let (fixture, [_, new]) = fixture(SMALL);
+    let running = held_at(&fixture, 2);
+    fixture.direct().run(&["stop", "--reason", "smoke"]).expect(0);
+    fixture.proxy().release(2, Fate::Forward);
     let output = running.finish().expect(5);
     assert_eq!(output.log().last().unwrap(), CRITICAL);
     assert!(
@@ -296,87 +296,87 @@ fn an_operators_stop_in_the_middle_stays_until_resume() {
         "{}",
         output.stderr
     );
-    assert_eq!(scene.version(), Value::Null);
-    assert!(scene.phase().starts_with("applying 1/"), "{}", scene.phase());
-    scene.direct.run(&["resume"]).expect(0);
-    assert_eq!(scene.version(), false);
-    scene.sync(&[]).expect(0);
-    expect_whole(&scene, &after(), &new);
+    assert_eq!(fixture.version(), Value::Null);
+    assert!(fixture.phase().starts_with("applying 1/"), "{}", fixture.phase());
+    fixture.direct().run(&["resume"]).expect(0);
+    assert_eq!(fixture.version(), false);
+    fixture.sync(&[]).expect(0);
+    expect_whole(&fixture, &after(), &new);
 }
 
 #[test]
 fn a_other_property_of_hosts_does_not_end_the_batches() {
-    let (scene, [_, new]) = scene(SMALL);
-    let running = held_at(&scene, 2);
-    scene.write("/hosts", "{\"version\": false, \"note\": 1}");
-    scene.proxy.release(2, Fate::Forward);
+    let (fixture, [_, new]) = fixture(SMALL);
+    let running = held_at(&fixture, 2);
+    fixture.write("/hosts", "{\"version\": false, \"note\": 1}");
+    fixture.proxy().release(2, Fate::Forward);
     running.finish().expect(0);
-    expect_whole(&scene, &after(), &new);
-    assert_eq!(scene.session.json("/hosts")["note"], 1);
+    expect_whole(&fixture, &after(), &new);
+    assert_eq!(fixture.session().json("/hosts")["note"], 1);
 }
 
 #[test]
 fn a_version_written_by_hand_in_the_middle_ends_the_batches() {
-    let (scene, [_, new]) = scene(SMALL);
-    let running = held_at(&scene, 3);
-    scene.set_version("\"by-hand\"");
-    let stopped = tree(&scene);
-    scene.proxy.release(3, Fate::Forward);
+    let (fixture, [_, new]) = fixture(SMALL);
+    let running = held_at(&fixture, 3);
+    fixture.set_version("\"by-hand\"");
+    let stopped = tree(&fixture);
+    fixture.proxy().release(3, Fate::Forward);
     let output = running.finish().expect(1);
-    let steps = steps(&scene);
+    let steps = steps(&fixture);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
     error[TK1009]: another client changed the version or the state while the batches were being applied; 2 of N batches were applied, which is marked as incomplete
     hint: `treekeeper status` shows the current state; run `treekeeper sync` to repair it
     ");
-    assert_eq!(scene.version(), "by-hand");
-    assert_eq!(tree(&scene), stopped);
-    scene.sync(&[]).expect(0);
-    expect_whole(&scene, &after(), &new);
+    assert_eq!(fixture.version(), "by-hand");
+    assert_eq!(tree(&fixture), stopped);
+    fixture.sync(&[]).expect(0);
+    expect_whole(&fixture, &after(), &new);
 }
 
 #[test]
 fn an_edit_in_the_middle_is_planned_again() {
-    let (scene, [_, new]) = scene(SMALL);
-    let running = held_at(&scene, 2);
+    let (fixture, [_, new]) = fixture(SMALL);
+    let running = held_at(&fixture, 2);
     // Sets and deletes come after creates, so these are still to come.
-    scene.write("/big/g011/n009", "{\"v\":9}");
-    scene.session.create("/big/g000/n000/child", b"");
-    scene.session.delete("/big/g005/n005");
-    scene.proxy.release(2, Fate::Forward);
+    fixture.write("/big/g011/n009", "{\"v\":9}");
+    fixture.session().create("/big/g000/n000/child", b"");
+    fixture.session().delete("/big/g005/n005");
+    fixture.proxy().release(2, Fate::Forward);
     // One more deletion than was granted.
     let output = running.finish().expect(3);
-    let landed = scene.phase().replace("applying ", "").replace('/', " of ");
+    let landed = fixture.phase().replace("applying ", "").replace('/', " of ");
     let reported = format!("warning: {landed} batches were applied, which is marked as incomplete");
     assert!(output.stderr.contains(&reported), "{reported}: {}", output.stderr);
-    assert_eq!(scene.version(), false);
-    scene.sync(&["--allow-delete", "56"]).expect(0);
-    expect_whole(&scene, &after(), &new);
+    assert_eq!(fixture.version(), false);
+    fixture.sync(&["--allow-delete", "56"]).expect(0);
+    expect_whole(&fixture, &after(), &new);
 }
 
 #[test]
 fn an_editor_who_never_stops_leaves_the_marker() {
-    let (scene, [_, new]) = scene(SMALL);
+    let (fixture, [_, new]) = fixture(SMALL);
     let mut held = 0;
-    scene.proxy.hold(held);
-    let running = scene.start(&GRANT);
-    scene.proxy.wait_held(held);
+    fixture.proxy().hold(held);
+    let running = fixture.start_sync(&GRANT);
+    fixture.proxy().wait_held(held);
     // Each plan meets the edit in the batch that sets the node.
-    let edit = |value: usize| scene.write("/big/g011/n009", &format!("{{\"v\":{value}}}"));
+    let edit = |value: usize| fixture.write("/big/g011/n009", &format!("{{\"v\":{value}}}"));
     edit(100);
     for round in 1..200 {
-        scene.proxy.hold(held + 1);
-        scene.proxy.release(held, Fate::Forward);
+        fixture.proxy().hold(held + 1);
+        fixture.proxy().release(held, Fate::Forward);
         held += 1;
         wait("the next multi or the end", || {
-            scene.proxy.counted() > held || !running.is_running()
+            fixture.proxy().counted() > held || !running.is_running()
         });
         if !running.is_running() {
             break;
         }
-        scene.proxy.wait_held(held);
+        fixture.proxy().wait_held(held);
         edit(100 + round);
     }
-    scene.proxy.script(held, Fate::Forward);
+    fixture.proxy().script(held, Fate::Forward);
     let output = running.finish().expect(1);
     let said = talk(&output);
     assert!(said.contains(
@@ -386,16 +386,16 @@ fn an_editor_who_never_stops_leaves_the_marker() {
         said.contains(" batches were applied, which is marked as incomplete"),
         "{said}"
     );
-    assert_eq!(scene.version(), false);
-    scene.sync(&[]).expect(0);
-    expect_whole(&scene, &after(), &new);
+    assert_eq!(fixture.version(), false);
+    fixture.sync(&[]).expect(0);
+    expect_whole(&fixture, &after(), &new);
 }
 
 /// Fails unless every node was written at most once since `before`.
-fn expect_written_once(scene: &Scene) {
+fn expect_written_once(fixture: &Fixture) {
     let (old, new) = (before(), after());
     for (path, value) in &new {
-        let version = scene.stat(path).version;
+        let version = fixture.stat(path).version;
         let writes = i32::from(old.get(path).is_some_and(|known| known != value));
         assert_eq!(version, writes, "{path}");
     }
@@ -406,27 +406,27 @@ fn break_each(fate: impl Fn(usize) -> Fate) {
     let mut multi = 0;
     let mut last = usize::MAX;
     while multi <= last {
-        let (scene, [_, new]) = scene(SMALL);
+        let (fixture, [_, new]) = fixture(SMALL);
         if multi == 0 {
-            scene.proxy.script(0, fate(usize::MAX));
-            scene.sync(&GRANT).expect(0);
+            fixture.proxy().script(0, fate(usize::MAX));
+            fixture.sync(&GRANT).expect(0);
         } else {
-            let running = held_at(&scene, 1);
-            last = steps(&scene) + 1;
+            let running = held_at(&fixture, 1);
+            last = steps(&fixture) + 1;
             assert!(last > 7, "a plan of {last} transactions proves little");
             let fault = fate(last + 1 - multi);
             match multi {
-                1 => scene.proxy.release(1, fault),
+                1 => fixture.proxy().release(1, fault),
                 _ => {
-                    scene.proxy.script(multi, fault);
-                    scene.proxy.release(1, Fate::Forward);
+                    fixture.proxy().script(multi, fault);
+                    fixture.proxy().release(1, Fate::Forward);
                 }
             }
             let output = running.finish();
             assert_eq!(output.status, 0, "multi {multi} of {last}: {}", output.stderr);
         }
-        expect_whole(&scene, &after(), &new);
-        expect_written_once(&scene);
+        expect_whole(&fixture, &after(), &new);
+        expect_written_once(&fixture);
         multi += 1;
     }
 }
@@ -457,41 +457,41 @@ fn any_half_frame_is_survived() {
 
 #[test]
 fn a_lock_lost_in_the_middle_leaves_the_marker() {
-    let (scene, [_, new]) = scene(SMALL);
-    let running = held_at(&scene, 3);
-    let candidate = scene.candidate();
-    scene.session.delete(&candidate);
-    let stopped = tree(&scene);
-    scene.proxy.release(3, Fate::Forward);
+    let (fixture, [_, new]) = fixture(SMALL);
+    let running = held_at(&fixture, 3);
+    let candidate = fixture.candidate();
+    fixture.session().delete(&candidate);
+    let stopped = tree(&fixture);
+    fixture.proxy().release(3, Fate::Forward);
     let output = running.finish().expect(1);
-    let steps = steps(&scene);
+    let steps = steps(&fixture);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
     error[TK1111]: the cluster lock was lost while the plan was being applied; 2 of N batches were applied, which is marked as incomplete
     hint: `treekeeper lock show` shows who holds it; run `treekeeper sync` to repair it
     ");
-    assert_eq!(scene.version(), false);
-    assert_eq!(scene.phase(), format!("applying 2/{steps}"));
-    assert_eq!(tree(&scene), stopped);
-    scene.sync(&[]).expect(0);
-    expect_whole(&scene, &after(), &new);
+    assert_eq!(fixture.version(), false);
+    assert_eq!(fixture.phase(), format!("applying 2/{steps}"));
+    assert_eq!(tree(&fixture), stopped);
+    fixture.sync(&[]).expect(0);
+    expect_whole(&fixture, &after(), &new);
 }
 
 #[test]
 fn a_session_that_expires_in_the_middle_leaves_the_marker() {
-    let (scene, [_, new]) = scene(SHORT);
-    let running = held_at(&scene, 3);
-    let owner = scene.stat(&scene.candidate()).ephemeral_owner;
-    scene.proxy.release(3, Fate::AfterAndDark);
-    scene.proxy.wait_dark();
+    let (fixture, [_, new]) = fixture(SHORT);
+    let running = held_at(&fixture, 3);
+    let owner = fixture.stat(&fixture.candidate()).ephemeral_owner;
+    fixture.proxy().release(3, Fate::AfterAndDark);
+    fixture.proxy().wait_dark();
     wait("the session to expire", || !Server::shared().is_alive(owner));
-    scene.proxy.light();
+    fixture.proxy().light();
     let output = running.finish().expect(1);
-    let steps = steps(&scene);
+    let steps = steps(&fixture);
     insta::assert_snapshot!(talk(&output).replace(&format!("of {steps} "), "of N "), @"
     error[TK1102]: the session was lost while the plan was being applied; 3 of N batches were applied, which is marked as incomplete
     hint: run `treekeeper sync` to repair it
     ");
-    assert_eq!(scene.phase(), format!("applying 3/{steps}"));
-    scene.sync(&[]).expect(0);
-    expect_whole(&scene, &after(), &new);
+    assert_eq!(fixture.phase(), format!("applying 3/{steps}"));
+    fixture.sync(&[]).expect(0);
+    expect_whole(&fixture, &after(), &new);
 }

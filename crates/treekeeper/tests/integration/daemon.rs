@@ -25,10 +25,10 @@ use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::waiting;
 use treekeeper_testkit::wire::{GET_CHILDREN, MULTI_READ};
 
-use crate::support::commands::desk::IDLE_TIME_MIN;
+use crate::support::fixture::Fixture;
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::other_client::wait;
-use crate::support::scene::Scene;
+use crate::support::requests::IDLE_TIME_MIN;
 
 /// Waits for the lock for as long as a test may take.
 const PATIENT: &str = "lock_wait = \"80s\"\n[limits]\nsession_timeout = \"60s\"\n";
@@ -59,17 +59,17 @@ struct Replica {
 }
 
 impl Replica {
-    fn start(scene: &Scene, name: &str, schedule: Schedule) -> Replica {
-        Replica::start_at(scene, &scene.connect, name, schedule)
+    fn start(fixture: &Fixture, name: &str, schedule: Schedule) -> Replica {
+        Replica::start_at(fixture, fixture.connect(), name, schedule)
     }
 
-    fn start_at(scene: &Scene, connect: &str, name: &str, schedule: Schedule) -> Replica {
-        let file = scene.treekeeper.file("daemon.toml", PATIENT);
+    fn start_at(fixture: &Fixture, connect: &str, name: &str, schedule: Schedule) -> Replica {
+        let file = fixture.treekeeper.file("daemon.toml", PATIENT);
         let configuration = Configuration::read(&Overrides {
             config: Some(file),
             zookeeper: Some(connect.to_owned()),
-            url: Some(scene.repository.url()),
-            tree_directory: Some(scene.repository.place(name)),
+            url: Some(fixture.repository.url()),
+            tree_directory: Some(fixture.repository.place(name)),
             ..Overrides::default()
         });
         let configuration = configuration.unwrap();
@@ -162,19 +162,21 @@ const RESUME: Action = Action::Resume(ResumeBody {
 /// S5: an abort waits for nothing that it aborts.
 #[test]
 fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
-    let scene = Scene::new();
-    let first = scene.deploy("/a\n  x = 1\n");
-    let mut other = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let fixture = Fixture::for_faults();
+    let first = fixture.deploy("/a\n  x = 1\n");
+    let mut other = OtherClientLock::new(Style::Zktools, fixture.connect());
     other.hold();
-    let second = scene.commit("/a\n  x = 2\n");
-    let replica = Replica::start(&scene, "one", RARELY);
-    waiting::wait("the sync to wait for the lock", || scene.candidates().len() == 2);
+    let second = fixture.commit_tree("/a\n  x = 2\n");
+    let replica = Replica::start(&fixture, "one", RARELY);
+    waiting::wait("the sync to wait for the lock", || {
+        fixture.candidates().len() == 2
+    });
     replica.order(Action::Stop).unwrap();
-    assert_eq!(scene.version(), serde_json::Value::Null);
+    assert_eq!(fixture.version(), serde_json::Value::Null);
     replica.order(RESUME).unwrap();
-    assert_eq!(scene.version(), first);
+    assert_eq!(fixture.version(), first);
     replica.order(Action::Abort).unwrap();
-    waiting::wait("the sync to end", || scene.candidates().len() == 1);
+    waiting::wait("the sync to end", || fixture.candidates().len() == 1);
     other.release();
     replica.wait_until_idle();
     assert_eq!(
@@ -183,7 +185,7 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
     );
     // An aborted sync is not begun again by itself, and what a person asks for is done.
     replica.order(Action::Sync(SyncBody::default())).unwrap();
-    waiting::wait("the sync", || scene.version() == second);
+    waiting::wait("the sync", || fixture.version() == second);
     replica.wait_for("in-sync");
     assert_snapshot!(replica.said(&[&first, &second]), @r#"
     Stop: ALL STOP: no host deploys and no sync runs.
@@ -201,22 +203,22 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
 
 #[test]
 fn one_replica_leads_and_the_next_takes_over() {
-    let scene = Scene::new();
-    let first = scene.commit("/a\n  x = 1\n");
-    let mut leader = Replica::start(&scene, "one", RARELY);
+    let fixture = Fixture::for_faults();
+    let first = fixture.commit_tree("/a\n  x = 1\n");
+    let mut leader = Replica::start(&fixture, "one", RARELY);
     leader.wait_for("in-sync");
-    let standby = Replica::start(&scene, "two", RARELY);
+    let standby = Replica::start(&fixture, "two", RARELY);
     standby.wait_for("standby");
     assert_eq!(standby.report().leader.as_deref(), Some("one"));
     assert!(leader.handle.snapshot().is_leader && !standby.handle.snapshot().is_leader);
     // A hook reaches the leader through whichever replica hears it.
-    let second = scene.commit("/a\n  x = 2\n");
+    let second = fixture.commit_tree("/a\n  x = 2\n");
     standby.handle.hook();
-    waiting::wait("the deployment", || scene.version() == second);
+    waiting::wait("the deployment", || fixture.version() == second);
     waiting::wait("the news", || standby.report().commit.as_ref() == Some(&second));
     standby.wait_for("standby");
     // Whoever becomes the leader looks at git at once.
-    let third = scene.commit("/a\n  x = 3\n");
+    let third = fixture.commit_tree("/a\n  x = 3\n");
     leader.end();
     waiting::wait("the news", || standby.report().commit.as_ref() == Some(&third));
     standby.wait_for("in-sync");
@@ -230,18 +232,18 @@ fn one_replica_leads_and_the_next_takes_over() {
 
 #[test]
 fn a_leader_that_loses_its_candidate_stands_by() {
-    let scene = Scene::new();
-    scene.deploy("/a\n  x = 1\n");
-    let one = Replica::start(&scene, "one", RARELY);
+    let fixture = Fixture::for_faults();
+    fixture.deploy("/a\n  x = 1\n");
+    let one = Replica::start(&fixture, "one", RARELY);
     one.wait_for("in-sync");
-    let two = Replica::start(&scene, "two", RARELY);
+    let two = Replica::start(&fixture, "two", RARELY);
     two.wait_for("standby");
-    let candidates = || scene.session.children("/treekeeper/leader");
+    let candidates = || fixture.session().children("/treekeeper/leader");
     let first = candidates()
         .into_iter()
         .min_by_key(|name| name.rsplit('-').next().map(str::to_owned));
-    scene
-        .session
+    fixture
+        .session()
         .delete(&format!("/treekeeper/leader/{}", first.unwrap()));
     two.wait_for("in-sync");
     one.wait_for("standby");
@@ -250,24 +252,24 @@ fn a_leader_that_loses_its_candidate_stands_by() {
 
 #[test]
 fn a_standby_gives_orders_to_the_leader() {
-    let scene = Scene::new();
-    let first = scene.deploy("/a\n  x = 1\n");
-    let leader = Replica::start(&scene, "one", MANUAL);
+    let fixture = Fixture::for_faults();
+    let first = fixture.deploy("/a\n  x = 1\n");
+    let leader = Replica::start(&fixture, "one", MANUAL);
     leader.wait_for("in-sync");
-    let standby = Replica::start(&scene, "two", MANUAL);
+    let standby = Replica::start(&fixture, "two", MANUAL);
     standby.wait_for("standby");
-    let second = scene.commit("/a\n  x = 2\n");
+    let second = fixture.commit_tree("/a\n  x = 2\n");
     standby.order(Action::Sync(SyncBody::default())).unwrap();
-    waiting::wait("the sync", || scene.version() == second);
+    waiting::wait("the sync", || fixture.version() == second);
     let back = Action::Rollback(RollbackBody {
         target: "1".to_owned(),
         force: false,
         ..RollbackBody::default()
     });
     standby.order(back).unwrap();
-    waiting::wait("the rollback", || scene.version() == first);
+    waiting::wait("the rollback", || fixture.version() == first);
     waiting::wait("orders to be forgotten", || {
-        scene.session.children("/treekeeper/requests").is_empty()
+        fixture.session().children("/treekeeper/requests").is_empty()
     });
     assert_snapshot!(leader.said(&[&first, &second]), @r#"
     The tree is in sync.
@@ -278,75 +280,75 @@ fn a_standby_gives_orders_to_the_leader() {
     Synced to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction ("Edit").
     Rollback 1: Rolled back to COMMIT: 0 created, 1 changed, 0 deleted in 1 transaction ("Edit").
     "#);
-    assert_snapshot!(scene.direct.stdout(&["history"]).matches(" jim").count(), @"2");
+    assert_snapshot!(fixture.direct().stdout(&["history"]).matches(" jim").count(), @"2");
 }
 
 #[test]
 fn what_is_paused_waits_and_what_is_ordered_does_not() {
-    let scene = Scene::new();
-    scene.deploy("/a\n  x = 1\n/b\n  x = 1\n");
-    let replica = Replica::start(&scene, "one", HEALING);
+    let fixture = Fixture::for_faults();
+    fixture.deploy("/a\n  x = 1\n/b\n  x = 1\n");
+    let replica = Replica::start(&fixture, "one", HEALING);
     replica.wait_for("in-sync");
     let pause = |hold| replica.order(Action::Pause(PauseBody(hold))).unwrap();
     pause(Hold::Hosts);
     replica.wait_for("paused");
-    scene.write("/b", "{\"x\":8}");
+    fixture.write("/b", "{\"x\":8}");
     waiting::wait("the drift", || replica.report().drift.is_found());
-    assert_eq!(scene.version(), false);
+    assert_eq!(fixture.version(), false);
     replica.order(RESUME).unwrap();
-    waiting::wait("the heal", || scene.tree("/b") == "/b {\"x\":1}\n");
+    waiting::wait("the heal", || fixture.tree("/b") == "/b {\"x\":1}\n");
     pause(Hold::Sync { until: in_an_hour() });
     pause(Hold::Heal {
         path: Some(ZnodePath::fixed("/a")),
         until: in_an_hour(),
     });
     replica.wait_for("paused");
-    scene.write("/a", "{\"x\":9}");
-    scene.write("/b", "{\"x\":9}");
-    waiting::wait("the heal of the other", || scene.tree("/b") == "/b {\"x\":1}\n");
-    assert_eq!(scene.tree("/a"), "/a {\"x\":9}\n");
+    fixture.write("/a", "{\"x\":9}");
+    fixture.write("/b", "{\"x\":9}");
+    waiting::wait("the heal of the other", || fixture.tree("/b") == "/b {\"x\":1}\n");
+    assert_eq!(fixture.tree("/a"), "/a {\"x\":9}\n");
     replica.order(Action::Heal(HealBody::default())).unwrap();
     waiting::wait("the heal that was ordered", || {
-        scene.tree("/a") == "/a {\"x\":1}\n"
+        fixture.tree("/a") == "/a {\"x\":1}\n"
     });
 
-    let commit = scene.commit("/a\n  x = 2\n/b\n  x = 1\n");
+    let commit = fixture.commit_tree("/a\n  x = 2\n/b\n  x = 1\n");
     replica.handle.hook();
     waiting::wait("the plan", || replica.report().target.as_ref() == Some(&commit));
-    assert_ne!(scene.version(), commit);
+    assert_ne!(fixture.version(), commit);
     pause(Hold::Sync {
         until: Timestamp::now(),
     });
-    waiting::wait("the sync", || scene.version() == commit);
+    waiting::wait("the sync", || fixture.version() == commit);
 }
 
 /// S7: who reverts the same change again and again is no less of a nuisance for being several.
 #[test]
 fn the_next_leader_goes_on_counting_heals() {
-    let scene = Scene::new();
-    scene.deploy("/a\n  x = 1\n");
-    let mut leader = Replica::start(&scene, "one", HEALING);
+    let fixture = Fixture::for_faults();
+    fixture.deploy("/a\n  x = 1\n");
+    let mut leader = Replica::start(&fixture, "one", HEALING);
     leader.wait_for("in-sync");
-    scene.write("/a", "{\"x\":9}");
-    waiting::wait("the heal", || scene.tree("/a") == "/a {\"x\":1}\n");
+    fixture.write("/a", "{\"x\":9}");
+    waiting::wait("the heal", || fixture.tree("/a") == "/a {\"x\":1}\n");
     leader.end();
-    let next = Replica::start(&scene, "two", HEALING);
+    let next = Replica::start(&fixture, "two", HEALING);
     next.wait_for("in-sync");
-    scene.write("/a", "{\"x\":9}");
+    fixture.write("/a", "{\"x\":9}");
     waiting::wait("the drift", || next.report().drift.is_found());
-    assert_eq!(scene.tree("/a"), "/a {\"x\":9}\n", "it is not due yet");
+    assert_eq!(fixture.tree("/a"), "/a {\"x\":9}\n", "it is not due yet");
     next.order(Action::Heal(HealBody::default())).unwrap();
     waiting::wait("the heal that was ordered", || {
-        scene.tree("/a") == "/a {\"x\":1}\n"
+        fixture.tree("/a") == "/a {\"x\":1}\n"
     });
 }
 
 #[test]
 fn a_service_that_registers_is_read_alone() {
-    let scene = Scene::new();
-    scene.deploy("/a\n  x = 1\n");
-    let proxy = Proxy::start(&scene.connect);
-    let replica = Replica::start_at(&scene, &proxy.connect(&scene.connect), "one", RARELY);
+    let fixture = Fixture::for_faults();
+    fixture.deploy("/a\n  x = 1\n");
+    let proxy = Proxy::start(fixture.connect());
+    let replica = Replica::start_at(&fixture, &proxy.connect(fixture.connect()), "one", RARELY);
     replica.wait_for("in-sync");
     replica.wait_until_idle();
 
@@ -354,8 +356,8 @@ fn a_service_that_registers_is_read_alone() {
     assert!(listings > 0, "the election and the lock's queue are listed");
     for service in 0..3 {
         let reads = proxy.frames(MULTI_READ);
-        scene
-            .session
+        fixture
+            .session()
             .create_ephemeral(&format!("/a/service-{service}"), b"");
         waiting::wait("its reading", || proxy.frames(MULTI_READ) > reads);
         replica.wait_until_idle();
@@ -367,27 +369,32 @@ fn a_service_that_registers_is_read_alone() {
 /// S2: what comes while the daemon works is not forgotten.
 #[test]
 fn a_push_that_comes_while_the_daemon_works_is_deployed() {
-    let scene = Scene::new();
-    scene.commit("/a\n  x = 1\n");
-    scene.proxy.hold(0);
-    let replica = Replica::start_at(&scene, &scene.proxy.connect(&scene.connect), "one", RARELY);
+    let fixture = Fixture::for_faults();
+    fixture.commit_tree("/a\n  x = 1\n");
+    fixture.proxy().hold(0);
+    let replica = Replica::start_at(
+        &fixture,
+        &fixture.proxy().connect(fixture.connect()),
+        "one",
+        RARELY,
+    );
     let mut second = String::new();
-    scene.proxy.at(0, || {
-        second = scene.commit("/a\n  x = 2\n");
+    fixture.proxy().at(0, || {
+        second = fixture.commit_tree("/a\n  x = 2\n");
         replica.handle.hook();
     });
-    waiting::wait("the push", || scene.version() == second);
+    waiting::wait("the push", || fixture.version() == second);
     replica.wait_for("in-sync");
 }
 
 /// S8: whatever is published names the commit, the version and the transaction of one moment, whoever deploys.
 #[test]
 fn what_is_published_is_of_one_reading() {
-    let scene = Scene::new();
-    scene.deploy("/a\n  x = 0\n");
-    let replica = Replica::start(&scene, "one", RARELY);
+    let fixture = Fixture::for_faults();
+    fixture.deploy("/a\n  x = 0\n");
+    let replica = Replica::start(&fixture, "one", RARELY);
     replica.wait_for("in-sync");
-    let named = || (scene.version(), scene.stat("/hosts").mzxid);
+    let named = || (fixture.version(), fixture.stat("/hosts").mzxid);
     let mut deployed = BTreeMap::from([(named().0.to_string(), named().1)]);
     let over = AtomicBool::new(false);
     let published = std::thread::scope(|scope| {
@@ -400,12 +407,12 @@ fn what_is_published_is_of_one_reading() {
             published
         });
         for number in 1..=6 {
-            let commit = scene.commit(&format!("/a\n  x = {number}\n"));
+            let commit = fixture.commit_tree(&format!("/a\n  x = {number}\n"));
             match number % 2 {
                 0 => replica.handle.hook(),
-                _ => drop(scene.direct.run(&["sync"])),
+                _ => drop(fixture.direct().run(&["sync"])),
             }
-            waiting::wait("the deployment", || scene.version() == commit);
+            waiting::wait("the deployment", || fixture.version() == commit);
             deployed.insert(named().0.to_string(), named().1);
             waiting::wait("the news", || replica.report().commit.as_ref() == Some(&commit));
         }
@@ -422,11 +429,11 @@ fn what_is_published_is_of_one_reading() {
 /// A leader may die between carrying out an order and forgetting it.
 #[test]
 fn an_order_is_carried_out_once_whoever_dies() {
-    let scene = Scene::new();
-    scene.deploy("/a\n  x = 1\n");
-    let second = scene.deploy("/a\n  x = 2\n");
-    scene.deploy("/a\n  x = 3\n");
-    let mut leader = Replica::start(&scene, "one", MANUAL);
+    let fixture = Fixture::for_faults();
+    fixture.deploy("/a\n  x = 1\n");
+    let second = fixture.deploy("/a\n  x = 2\n");
+    fixture.deploy("/a\n  x = 3\n");
+    let mut leader = Replica::start(&fixture, "one", MANUAL);
     leader.wait_for("in-sync");
     let back = || {
         Action::Rollback(RollbackBody {
@@ -436,14 +443,14 @@ fn an_order_is_carried_out_once_whoever_dies() {
         })
     };
     let id = leader.order(back()).unwrap();
-    let is_forgotten = || scene.session.children("/treekeeper/requests").is_empty();
-    waiting::wait("the rollback", || scene.version() == second && is_forgotten());
+    let is_forgotten = || fixture.session().children("/treekeeper/requests").is_empty();
+    waiting::wait("the rollback", || fixture.version() == second && is_forgotten());
     leader.end();
     let order = serde_json::to_vec(&by_jim(back())).unwrap();
     let path = format!("/treekeeper/requests/{}", action_name(&id));
-    scene.session.create(&path, &order);
-    let next = Replica::start(&scene, "two", MANUAL);
+    fixture.session().create(&path, &order);
+    let next = Replica::start(&fixture, "two", MANUAL);
     waiting::wait("the order to be forgotten", is_forgotten);
     next.wait_for("blocked");
-    assert_eq!(scene.version(), second);
+    assert_eq!(fixture.version(), second);
 }

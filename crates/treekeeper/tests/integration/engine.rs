@@ -16,29 +16,29 @@ use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::operation::{Event, Outcome, Receipt, Timestamp};
 use treekeeper_testkit::waiting;
 
+use crate::support::fixture::Fixture;
 use crate::support::in_process;
 use crate::support::leaves::{leaves, stored, text};
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::other_client::wait;
 use crate::support::proxy::Fate;
-use crate::support::scene::Scene;
 
 /// Small transactions, so that small trees need batches; long sessions.
 const SMALL: &str = "[limits]\ntransaction_operations = 20\nbatch_bytes = 1900\nsession_timeout = \"60s\"\n";
 
-/// A scene, and a syncer in this process that connects through the proxy.
+/// A fixture, and a syncer in this process that connects through the proxy.
 struct Engine {
-    scene: Scene,
+    fixture: Fixture,
     settings: Settings,
     syncer: Syncer,
 }
 
 impl Engine {
     fn new() -> Engine {
-        let scene = Scene::new();
-        let (settings, syncer) = in_process::syncer(&scene, SMALL);
+        let fixture = Fixture::for_faults();
+        let (settings, syncer) = in_process::syncer(&fixture, SMALL);
         Engine {
-            scene,
+            fixture,
             settings,
             syncer,
         }
@@ -109,12 +109,12 @@ fn one_session_carries_one_operation_after_the_other() {
     let engine = Engine::new();
     let mut connection = engine.link();
     let id = connection.session().id();
-    let first = engine.scene.commit("/a\n  x = 1\n");
+    let first = engine.fixture.commit_tree("/a\n  x = 1\n");
     assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));
-    engine.scene.expect_clean(&first);
-    let second = engine.scene.commit("/a\n  x = 2\n");
+    engine.fixture.expect_clean(&first);
+    let second = engine.fixture.commit_tree("/a\n  x = 2\n");
     assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));
-    engine.scene.expect_clean(&second);
+    engine.fixture.expect_clean(&second);
     assert!(matches!(engine.sync(&mut connection).outcome, Outcome::InSync));
     let stop = Command::Stop { reason: None };
     let stopped = wait(engine::intervene(
@@ -124,7 +124,7 @@ fn one_session_carries_one_operation_after_the_other() {
         Timestamp::now(),
     ));
     assert!(matches!(stopped, Ending::Stopped { already: false, .. }));
-    engine.scene.commit("/a\n  x = 3\n");
+    engine.fixture.commit_tree("/a\n  x = 3\n");
     assert!(matches!(
         engine.sync(&mut connection).outcome,
         Outcome::Refused(_)
@@ -141,7 +141,7 @@ fn one_session_carries_one_operation_after_the_other() {
     ));
     assert!(matches!(resumed, Ending::Resumed { .. }));
     assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));
-    assert_eq!(engine.scene.tree("/a"), "/a {\"x\":3}\n");
+    assert_eq!(engine.fixture.tree("/a"), "/a {\"x\":3}\n");
     assert!(connection.is_usable());
     assert_eq!(connection.session().id(), id);
     wait(connection.close());
@@ -150,7 +150,7 @@ fn one_session_carries_one_operation_after_the_other() {
 #[test]
 fn what_is_read_while_an_operation_runs_is_one_stream() {
     let engine = Engine::new();
-    let commit = engine.scene.commit("/a\n  x = 1\n");
+    let commit = engine.fixture.commit_tree("/a\n  x = 1\n");
     let mut connection = engine.link();
     let (updates, mut stream) = updates();
     let job = engine.job(0);
@@ -180,9 +180,9 @@ fn what_is_read_while_an_operation_runs_is_one_stream() {
 #[test]
 fn a_connection_that_breaks_under_a_commit_leaves_the_link_usable() {
     let engine = Engine::new();
-    engine.scene.commit("/a\n  x = 1\n");
+    engine.fixture.commit_tree("/a\n  x = 1\n");
     let mut connection = engine.link();
-    engine.scene.proxy.script(1, Fate::After);
+    engine.fixture.proxy().script(1, Fate::After);
     let receipt = engine.sync(&mut connection);
     assert!(matches!(receipt.outcome, Outcome::Applied), "{receipt:?}");
     assert!(connection.is_usable());
@@ -191,38 +191,38 @@ fn a_connection_that_breaks_under_a_commit_leaves_the_link_usable() {
 #[test]
 fn who_ends_a_sync_that_waits_for_the_lock_leaves_no_candidate() {
     let engine = Engine::new();
-    engine.scene.deploy("/a\n  x = 1\n");
-    let commit = engine.scene.commit("/a\n  x = 2\n");
-    let mut holder = OtherClientLock::new(Style::Zktools, &engine.scene.connect);
+    engine.fixture.deploy("/a\n  x = 1\n");
+    let commit = engine.fixture.commit_tree("/a\n  x = 2\n");
+    let mut holder = OtherClientLock::new(Style::Zktools, engine.fixture.connect());
     holder.hold();
     let mut connection = engine.link();
     let receipt = engine.end_sync(&mut connection, 600, |cancel| {
-        waiting::wait("the candidate", || engine.scene.candidates().len() == 2);
+        waiting::wait("the candidate", || engine.fixture.candidates().len() == 2);
         cancel.cancel();
     });
     assert_snapshot!(reported(&receipt), @"failed[TK1131]: interrupted; nothing was written");
-    assert_eq!(engine.scene.tree("/a"), "/a {\"x\":1}\n");
+    assert_eq!(engine.fixture.tree("/a"), "/a {\"x\":1}\n");
     if !connection.is_usable() {
         wait(connection.close());
         connection = engine.link();
     }
     waiting::wait("the candidate to go", || {
-        engine.scene.candidates() == [holder.candidate()]
+        engine.fixture.candidates() == [holder.candidate()]
     });
     holder.release();
     assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));
-    engine.scene.expect_clean(&commit);
+    engine.fixture.expect_clean(&commit);
 }
 
 #[test]
 fn who_ends_a_sync_between_batches_leaves_a_marked_tree_that_the_next_one_finishes() {
     let engine = Engine::new();
-    let commit = engine.scene.commit(&text(&leaves(12, 10, 1)));
+    let commit = engine.fixture.commit_tree(&text(&leaves(12, 10, 1)));
     let mut connection = engine.link();
     let held = 3;
-    engine.scene.proxy.hold(held);
+    engine.fixture.proxy().hold(held);
     let receipt = engine.end_sync(&mut connection, 0, |cancel| {
-        engine.scene.proxy.at(held, || cancel.cancel());
+        engine.fixture.proxy().at(held, || cancel.cancel());
     });
     // How many were in flight depends on the network.
     let reported = reported(&receipt);
@@ -234,27 +234,27 @@ fn who_ends_a_sync_between_batches_leaves_a_marked_tree_that_the_next_one_finish
         reported.ends_with(" batches were applied, which is marked as incomplete"),
         "{reported}"
     );
-    assert_eq!(engine.scene.version(), false);
+    assert_eq!(engine.fixture.version(), false);
     assert!(
-        engine.scene.phase().starts_with("applying"),
+        engine.fixture.phase().starts_with("applying"),
         "{}",
-        engine.scene.phase()
+        engine.fixture.phase()
     );
-    assert_eq!(engine.scene.candidates(), Vec::<String>::new());
+    assert_eq!(engine.fixture.candidates(), Vec::<String>::new());
     assert!(connection.is_usable());
     assert!(matches!(engine.sync(&mut connection).outcome, Outcome::Applied));
     assert_eq!(
-        engine.scene.tree("/big").lines().count(),
+        engine.fixture.tree("/big").lines().count(),
         stored(&leaves(12, 10, 1)).lines().count()
     );
-    engine.scene.expect_clean(&commit);
+    engine.fixture.expect_clean(&commit);
 }
 
 #[test]
 fn who_ends_a_sync_before_it_writes_finds_nothing_written_and_no_lock_held() {
     let engine = Engine::new();
-    let before = engine.scene.deploy("/a\n  x = 1\n");
-    engine.scene.commit("/a\n  x = 2\n");
+    let before = engine.fixture.deploy("/a\n  x = 1\n");
+    engine.fixture.commit_tree("/a\n  x = 2\n");
     let mut connection = engine.link();
     let cancel = CancellationToken::new();
     let (updates, mut stream) = updates();
@@ -273,6 +273,6 @@ fn who_ends_a_sync_before_it_writes_finds_nothing_written_and_no_lock_held() {
         running.join().unwrap()
     });
     assert_snapshot!(reported(&receipt), @"failed[TK1131]: interrupted; nothing was written");
-    engine.scene.expect_clean(&before);
+    engine.fixture.expect_clean(&before);
     assert!(connection.is_usable());
 }

@@ -6,7 +6,7 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::pages::{Desk, play, play_section};
+use crate::support::pages::{Shell, play, play_section};
 
 const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
 /// The sections that start from the cluster of "Export tree files".
@@ -30,30 +30,30 @@ const ADOPTING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/adopt/in
 #[test]
 fn every_command_of_the_guides_and_runbooks_does_what_the_page_says() {
     for (page, heading) in GUIDES {
-        let mut desk = Desk::new();
-        play_section(ADOPTING, "Export tree files", &mut desk);
-        play_section(&format!("{MANUAL}/{page}"), heading, &mut desk);
+        let mut shell = Shell::new();
+        play_section(ADOPTING, "Export tree files", &mut shell);
+        play_section(&format!("{MANUAL}/{page}"), heading, &mut shell);
     }
 }
 
 #[test]
 fn every_command_of_the_tutorial_does_what_the_page_says() {
-    let mut desk = Desk::new();
-    desk.home = desk.repository.place("empty-home");
-    desk.directory.clone_from(&desk.home);
-    std::fs::create_dir(&desk.home).unwrap();
+    let mut shell = Shell::new();
+    shell.home = shell.fixture.repository.place("empty-home");
+    shell.directory.clone_from(&shell.home);
+    std::fs::create_dir(&shell.home).unwrap();
     let free = std::net::TcpListener::bind("127.0.0.1:0")
         .unwrap()
         .local_addr()
         .unwrap();
-    desk.names.push(("127.0.0.1:2182", free.to_string()));
-    play(&format!("{MANUAL}/tutorial.md"), &mut desk, 6);
+    shell.names.push(("127.0.0.1:2182", free.to_string()));
+    play(&format!("{MANUAL}/tutorial.md"), &mut shell, 6);
 }
 
 #[test]
 fn every_command_of_the_page_on_ci_does_what_the_page_says() {
-    let mut desk = Desk::new();
-    play_section(CI, "Check pull requests in CI", &mut desk);
+    let mut shell = Shell::new();
+    play_section(CI, "Check pull requests in CI", &mut shell);
 }
 
 /// The commands of README.md that build or install, and what runs the same.
@@ -98,31 +98,35 @@ fn the_readme_has_no_command_that_nothing_runs() {
 
 #[test]
 fn every_command_of_the_page_on_agents_does_what_the_page_says() {
-    let mut desk = Desk::new();
-    play_section(AGENT, "Set up an agent", &mut desk);
+    let mut shell = Shell::new();
+    play_section(AGENT, "Set up an agent", &mut shell);
 }
 
 #[test]
 fn every_command_of_the_page_on_adoption_does_what_the_page_says() {
-    let mut desk = Desk::new();
-    play_section(ADOPTING, "Export one subtree", &mut desk);
+    let mut shell = Shell::new();
+    play_section(ADOPTING, "Export one subtree", &mut shell);
     play_section(
         &format!("{MANUAL}/incidents/repair.md"),
         "Restore overwritten data",
-        &mut desk,
+        &mut shell,
     );
 }
 
 #[test]
 fn the_incident_page_recovers_from_a_failed_check_in_two_stages() {
-    let mut desk = Desk::new();
-    let dev = Desk::new();
-    let prod = Desk::new();
-    desk.names.push(("zk-dev:2181", dev.connect.clone()));
-    desk.names.push(("zk-prod:2181", prod.connect.clone()));
+    let mut shell = Shell::new();
+    let dev = Shell::new();
+    let prod = Shell::new();
+    shell
+        .names
+        .push(("zk-dev:2181", dev.fixture.connect().to_owned()));
+    shell
+        .names
+        .push(("zk-prod:2181", prod.fixture.connect().to_owned()));
     let page = format!("{MANUAL}/incidents/start.md");
-    play_section(&page, "Rehearse a failed check", &mut desk);
-    play_section(&page, "A health check has failed", &mut desk);
+    play_section(&page, "Rehearse a failed check", &mut shell);
+    play_section(&page, "A health check has failed", &mut shell);
 }
 
 #[test]

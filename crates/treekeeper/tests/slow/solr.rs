@@ -15,22 +15,27 @@ use treekeeper_testkit::waiting::wait;
 use crate::parts::program;
 use crate::solr_cloud::{SOLR_9, SOLR_10, SolrNode};
 use crate::support::other_client::OtherClient;
-use crate::support::pages::{Desk, play};
+use crate::support::pages::{Shell, play};
 use crate::support::server::Server;
 use crate::support::treekeeper::{Output, Treekeeper};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
 fn play_beside_solr(version: &'static str, page: &str, commands_min: usize) {
-    let mut desk = Desk::new();
-    desk.is_other_version = version != SOLR_10;
-    desk.names.push((SOLR_10, version.to_owned()));
-    let solr = SolrNode::of_version(version, &desk.connect, "");
+    let mut shell = Shell::new();
+    shell.is_other_version = version != SOLR_10;
+    shell.names.push((SOLR_10, version.to_owned()));
+    let solr = SolrNode::of_version(version, shell.fixture.connect(), "");
     solr.open_shop(1);
-    std::os::unix::fs::symlink(program("curl"), desk.repository.place("bin").join("curl")).unwrap();
-    desk.names
+    std::os::unix::fs::symlink(
+        program("curl"),
+        shell.fixture.repository.place("bin").join("curl"),
+    )
+    .unwrap();
+    shell
+        .names
         .push(("http://localhost:8983", solr.url().replace("/solr", "")));
-    play(&format!("{ROOT}/{page}"), &mut desk, commands_min);
+    play(&format!("{ROOT}/{page}"), &mut shell, commands_min);
     assert_eq!(solr.hits("couch"), Some(1));
 }
 

@@ -4,15 +4,15 @@ use treekeeper::app::config::Overrides;
 use treekeeper::app::deploy::syncer::Syncer;
 use treekeeper::app::settings::Settings;
 
-use super::scene::Scene;
+use crate::support::fixture::Fixture;
 
-/// Returns a syncer that connects through the scene's proxy, and its settings.
-pub fn syncer(scene: &Scene, configuration: &str) -> (Settings, Syncer) {
+/// Returns a syncer that connects through the fixture's proxy, and its settings.
+pub fn syncer(fixture: &Fixture, configuration: &str) -> (Settings, Syncer) {
     let settings = Settings::read(&Overrides {
-        config: Some(scene.treekeeper.file("in-process.toml", configuration)),
-        zookeeper: Some(scene.proxy.connect(&scene.connect)),
-        url: Some(scene.repository.url()),
-        tree_directory: Some(scene.repository.place("state")),
+        config: Some(fixture.treekeeper.file("in-process.toml", configuration)),
+        zookeeper: Some(fixture.proxy().connect(fixture.connect())),
+        url: Some(fixture.repository.url()),
+        tree_directory: Some(fixture.repository.place("state")),
         ..Overrides::default()
     });
     let settings = settings.unwrap();

@@ -1,4 +1,4 @@
-//! What treekeeper's own integration tests share, in addition to the test kit: scenes, cases, other clients
+//! What treekeeper's own integration tests share, in addition to the test kit: the fixture, cases, other clients
 //! and their locks, keys, the binary of this build.
 //!
 //! The integration tests and the benchmark include it as `support`. Nothing here but `mirror` and `in_process` depends on
@@ -10,7 +10,7 @@
 pub mod cases;
 pub mod commands;
 pub mod documents;
-pub mod fleet;
+pub mod fixture;
 pub mod foreground;
 pub mod in_process;
 pub mod keys;
@@ -22,7 +22,7 @@ pub mod original;
 pub mod other_client;
 pub mod pages;
 pub mod releases;
-pub mod scene;
+pub mod requests;
 pub mod server;
 pub mod treekeeper;
 

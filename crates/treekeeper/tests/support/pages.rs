@@ -15,8 +15,8 @@ use std::sync::atomic::{AtomicU8, Ordering};
 
 use treekeeper_testkit::wire::client::named_chroot_on;
 
+use super::fixture::Fixture;
 use super::other_client::OtherClient;
-use super::repository::Repository;
 use super::server::Server;
 
 /// What the page shows instead of text that differs from run to run.
@@ -87,15 +87,13 @@ fn chunks(page: &str) -> Vec<Chunk> {
     chunks
 }
 
-/// The operator's machine, and the cluster.
-pub struct Desk {
-    pub session: OtherClient,
+/// The operator's shell, in which the commands of a page run.
+pub struct Shell {
+    pub fixture: Fixture,
     /// Sessions that end only with the test.
     others: Vec<OtherClient>,
     /// The name of the last lock candidate that another client made.
     candidate: String,
-    pub connect: String,
-    pub repository: Repository,
     pub home: PathBuf,
     /// Texts of the page, each with what it stands for in this run.
     pub names: Vec<(&'static str, String)>,
@@ -105,13 +103,14 @@ pub struct Desk {
     pub directory: PathBuf,
 }
 
-impl Desk {
-    pub fn new() -> Desk {
+impl Shell {
+    pub fn new() -> Shell {
         // The sizes of transactions in the pages count the name of the chroot, so its length is fixed.
-        static DESKS: AtomicU8 = AtomicU8::new(0);
-        let name = format!("d{}", char::from(b'a' + DESKS.fetch_add(1, Ordering::Relaxed)));
+        static SHELLS: AtomicU8 = AtomicU8::new(0);
+        let name = format!("d{}", char::from(b'a' + SHELLS.fetch_add(1, Ordering::Relaxed)));
         let connect = named_chroot_on(&Server::shared().address(), &name);
-        let repository = Repository::new();
+        let fixture = Fixture::builder().on(&connect).build();
+        let repository = &fixture.repository;
         repository.git(&["config", "receive.denyCurrentBranch", "updateInstead"]);
         repository.git(&["commit", "--quiet", "--allow-empty", "-m", "Trees"]);
         let home = repository.home();
@@ -133,16 +132,14 @@ impl Desk {
             &repository.url(),
             home.join("trees").to_str().unwrap(),
         ]);
-        Desk {
-            session: OtherClient::connect(&connect),
+        Shell {
             others: Vec::new(),
             candidate: CANDIDATE.to_owned(),
             directory: home.join("trees"),
             home,
             names: Vec::new(),
             is_other_version: false,
-            connect,
-            repository,
+            fixture,
         }
     }
 
@@ -154,26 +151,26 @@ impl Desk {
         let (verb, path) = (words.next().unwrap(), words.next().unwrap());
         let data = words.next().unwrap_or_default().as_bytes();
         match verb {
-            "create" => self.session.create(path, data),
+            "create" => self.fixture.session().create(path, data),
             "set" => {
-                self.session.set(path, data);
+                self.fixture.session().set(path, data);
             }
-            "delete" => self.session.delete(path),
+            "delete" => self.fixture.session().delete(path),
             "candidate" => {
-                let other = OtherClient::connect(&self.connect);
+                let other = OtherClient::connect(self.fixture.connect());
                 let made = other.create_candidate(path, data);
                 made.rsplit('/').next().unwrap().clone_into(&mut self.candidate);
                 self.others.push(other);
             }
             "converge" => {
-                let version = &self.session.json("/hosts")["version"];
+                let version = &self.fixture.session().json("/hosts")["version"];
                 let data = serde_json::json!({ "version": version }).to_string();
-                self.session.set(path, data.as_bytes());
+                self.fixture.session().set(path, data.as_bytes());
             }
             "fail" => {
-                let mut host = self.session.json(path);
+                let mut host = self.fixture.session().json(path);
                 host["error"] = String::from_utf8_lossy(data).into();
-                self.session.set(path, host.to_string().as_bytes());
+                self.fixture.session().set(path, host.to_string().as_bytes());
             }
             other => panic!("unknown action {other}"),
         }
@@ -186,7 +183,7 @@ impl Desk {
         let names = self.names.iter();
         let command = names.fold(command, |text, (shown, real)| text.replace(shown, real));
         let path = std::env::var("PATH").unwrap_or_default();
-        let bin = self.repository.place("bin");
+        let bin = self.fixture.repository.place("bin");
         let left = self.home.join("left-in");
         let script = format!(
             "{{ {command}\n}} 2>&1; code=$?; pwd > '{}'; exit $code",
@@ -223,8 +220,8 @@ impl Desk {
     fn replaced(&self, text: &str) -> String {
         let text = text
             .replace(&self.candidate, CANDIDATE)
-            .replace(&self.connect, ZOOKEEPER)
-            .replace(&self.repository.url(), URL)
+            .replace(self.fixture.connect(), ZOOKEEPER)
+            .replace(&self.fixture.repository.url(), URL)
             .replace(self.home.to_str().unwrap(), "~");
         let names = self.names.iter();
         let text = held_for_no_time(&names.fold(text, |text, (shown, real)| text.replace(real, shown)));
@@ -233,7 +230,7 @@ impl Desk {
     }
 }
 
-impl Drop for Desk {
+impl Drop for Shell {
     /// Ends the daemons that a broken page has left running.
     fn drop(&mut self) {
         for file in ["serve.pid", "agents.pid", "dev-server.pid"] {
@@ -325,18 +322,18 @@ fn without_info(output: &str) -> String {
 }
 
 /// Runs every command of a page.
-pub fn play(path: &str, desk: &mut Desk, commands_min: usize) {
+pub fn play(path: &str, shell: &mut Shell, commands_min: usize) {
     let page = read_page(path);
-    play_text(path, &page, desk, commands_min);
+    play_text(path, &page, shell, commands_min);
 }
 
 /// Runs every command below a second-level heading.
-pub fn play_section(path: &str, heading: &str, desk: &mut Desk) {
+pub fn play_section(path: &str, heading: &str, shell: &mut Shell) {
     let page = read_page(path);
     let start = page.find(&format!("\n## {heading}\n")).expect(heading);
     let rest = &page[start + 1..];
     let end = rest.find("\n## ").unwrap_or(rest.len());
-    play_text(path, &rest[..end], desk, 0);
+    play_text(path, &rest[..end], shell, 0);
 }
 
 /// Guards the pages, since several tests can rewrite sections of the same one.
@@ -347,18 +344,18 @@ fn read_page(path: &str) -> String {
     fs::read_to_string(path).unwrap()
 }
 
-fn play_text(path: &str, text: &str, desk: &mut Desk, commands_min: usize) {
+fn play_text(path: &str, text: &str, shell: &mut Shell, commands_min: usize) {
     let mut written = String::new();
     let (mut commands, mut different) = (0, Vec::new());
     for chunk in chunks(text) {
         match chunk {
             Chunk::Text(line) => written.push_str(&format!("{line}\n")),
             Chunk::Meanwhile(words) => {
-                desk.meanwhile(&words);
+                shell.meanwhile(&words);
                 written.push_str(&format!("<!-- zookeeper: {words} -->\n"));
             }
             Chunk::Setup(command) => {
-                let (printed, code) = desk.run(&format!("{AWAIT}\n{command}"));
+                let (printed, code) = shell.run(&format!("{AWAIT}\n{command}"));
                 assert_eq!(code, 0, "{path}: {command}\n{printed}");
                 written.push_str(&format!("<!-- setup: {command} -->\n"));
             }
@@ -368,7 +365,7 @@ fn play_text(path: &str, text: &str, desk: &mut Desk, commands_min: usize) {
                 exit_code,
             } => {
                 commands += 1;
-                let (now, code) = desk.run(&lines.join("\n"));
+                let (now, code) = shell.run(&lines.join("\n"));
                 let now = without_info(&now);
                 let command = format!("$ {}", lines.join("\n> "));
                 if code != exit_code {
@@ -376,7 +373,7 @@ fn play_text(path: &str, text: &str, desk: &mut Desk, commands_min: usize) {
                         "{command}\n{now}--- exit code {code}, meant is {exit_code}"
                     ));
                 } else if now != printed
-                    && !(desk.is_other_version && without_ids(&now) == without_ids(&printed))
+                    && !(shell.is_other_version && without_ids(&now) == without_ids(&printed))
                 {
                     different.push(format!("{command}\n{now}--- the page says:\n{printed}"));
                 }

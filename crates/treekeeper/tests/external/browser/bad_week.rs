@@ -11,14 +11,14 @@ use treekeeper_testkit::launcher::ZooKeeper;
 
 use super::driver::{Browser, Setup, wait};
 use super::pages::assert_usable;
-use crate::support::fleet::Fleet;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::Treekeeper;
 
 const STAGES: &str =
     "[[stage]]\nname = 'dev'\nsoak = '4s'\n[[stage]]\nname = 'prod'\napprove = true\nmax_parallel = 1\n";
 
 struct Week {
-    fleet: Fleet,
+    fixture: Fixture,
     browser: Browser,
 }
 
@@ -28,7 +28,7 @@ impl Week {
     }
 
     fn push(&self, subject: &str, workers: usize) -> String {
-        let repository = &self.fleet.repository;
+        let repository = &self.fixture.repository;
         fs::write(
             repository.path().join("app.zk"),
             format!("/app\n  workers = {workers}\n"),
@@ -59,7 +59,7 @@ impl Week {
 
     /// Makes the health check of a cluster fail, or pass again.
     fn set_failing(&self, cluster: &str, is_failing: bool) {
-        self.fleet
+        self.fixture
             .treekeeper
             .file(cluster, if is_failing { "HTTP 503 from the shop" } else { "" });
     }
@@ -112,13 +112,13 @@ impl Week {
         self.see("The stop did not succeed in 1 of 3 clusters: prod-3");
         self.see("a daemon applies it to prod-3");
         self.look("stop");
-        assert!(self.fleet.version("prod-1").is_null() && self.fleet.version("prod-2").is_null());
+        assert!(self.fixture.version_of("prod-1").is_null() && self.fixture.version_of("prod-2").is_null());
         self.browser.press("Back to the pipeline");
         self.see("stopped");
         assert!(self.browser.has("a[aria-label='Resume prod']"));
         self.look("stopped");
         down.start_again();
-        let status = || self.fleet.run("status --cluster prod-3").stdout;
+        let status = || self.fixture.run("status --cluster prod-3").stdout;
         wait("the stop of prod-3", || status().contains("the shop is down"));
     }
 
@@ -134,8 +134,8 @@ impl Week {
         self.browser.click("input[name=force]");
         self.submit("64 workers are too many");
         for cluster in ["prod-1", "prod-2"] {
-            wait("the rollback", || self.fleet.version(cluster) == good);
-            assert_eq!(self.fleet.json(cluster, "/app")["workers"], 8);
+            wait("the rollback", || self.fixture.version_of(cluster) == good);
+            assert_eq!(self.fixture.json(cluster, "/app")["workers"], 8);
         }
         self.browser.press("Back to the pipeline");
         self.see("pinned");
@@ -182,20 +182,22 @@ fn one_person_gets_a_fleet_through_a_bad_week() {
             },
         )
     };
-    let fleet = Fleet::on(["dev-1", "prod-1", "prod-2", "prod-3"].map(chroot));
-    fleet.configure(&(health(&fleet.treekeeper) + STAGES));
+    let fixture = Fixture::builder()
+        .clusters_on(["dev-1", "prod-1", "prod-2", "prod-3"].map(chroot))
+        .build();
+    fixture.configure_clusters(&(health(&fixture.treekeeper) + STAGES));
     let week = Week {
-        fleet,
+        fixture,
         browser: Browser::start(Setup::default()),
     };
     let good = week.push("Run the shop with 8 workers", 8);
-    let token = week.fleet.token("ada --role admin");
-    let (_daemon, address) = week.fleet.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    let token = week.fixture.token("ada --role admin");
+    let (_daemon, address) = week.fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
     week.browser.open(&format!("http://{address}/"));
     week.browser.fill("#token", &token);
     week.browser.press("Sign in");
     week.approve(&good);
-    week.fleet.wait_for("prod-3", &good, "passed");
+    week.fixture.wait_for_verdict("prod-3", &good, "passed");
     week.see("Nothing needs attention");
 
     let bad = week.fail_in_one_cluster();
@@ -207,12 +209,16 @@ fn one_person_gets_a_fleet_through_a_bad_week() {
     week.open_form("Unpin prod");
     week.submit("the fix is ready");
     week.browser.press("Back to the pipeline");
-    assert_eq!(week.fleet.version("prod-1"), good, "a retry skips no approval");
+    assert_eq!(
+        week.fixture.version_of("prod-1"),
+        good,
+        "a retry skips no approval"
+    );
     week.approve(&fix);
-    week.fleet
+    week.fixture
         .run(&format!("fleet --commit {fix} --wait prod"))
         .expect(0);
     week.see("Nothing needs attention");
     week.look("fixed");
-    assert_eq!(week.fleet.json("prod-2", "/app")["workers"], 16);
+    assert_eq!(week.fixture.json("prod-2", "/app")["workers"], 16);
 }

@@ -3,26 +3,28 @@
 use treekeeper_testkit::launcher::ZooKeeper;
 
 use super::driver::{Browser, Setup, wait};
-use crate::support::fleet::Fleet;
+use crate::support::fixture::Fixture;
 
 #[test]
 fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
     let [dev, prod] = [(); 2].map(|()| ZooKeeper::start_with(&[], &[]));
-    let fleet = Fleet::on([
-        ("dev-1", dev.chroot()),
-        ("prod-1", prod.chroot()),
-        ("prod-2", prod.chroot()),
-    ]);
-    let good = fleet.push(1);
-    fleet.configure("");
-    fleet
+    let fixture = Fixture::builder()
+        .clusters_on([
+            ("dev-1", dev.chroot()),
+            ("prod-1", prod.chroot()),
+            ("prod-2", prod.chroot()),
+        ])
+        .build();
+    let good = fixture.push(1);
+    fixture.configure_clusters("");
+    fixture
         .clusters
         .keys()
-        .for_each(|name| drop(fleet.run(&format!("sync --cluster {name}")).expect(0)));
+        .for_each(|name| drop(fixture.run(&format!("sync --cluster {name}")).expect(0)));
     let stages = "[[stage]]\nname = 'dev'\nsoak = '8s'\n[[stage]]\nname = 'prod'\napprove = true\n";
-    fleet.configure(&(fleet.health("400ms", "rollback") + stages));
-    let token = fleet.token("ada --role operator");
-    let (_daemon, address) = fleet.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    fixture.configure_clusters(&(fixture.health("400ms", "rollback") + stages));
+    let token = fixture.token("ada --role operator");
+    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
 
     let browser = Browser::start(Setup::default());
     browser.open(&format!("http://{address}/"));
@@ -33,15 +35,18 @@ fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
     browser.complaints();
     assert_eq!(browser.texts(".stage h2"), ["dev", "prod"]);
 
-    let bad = fleet.push(0);
+    let bad = fixture.push(0);
     see(&format!("{bad:.12} failed and was rolled back to {good:.12}"));
     see(&format!("Waiting for a new commit: {bad:.12} failed in dev-1"));
-    assert_eq!(fleet.json("dev-1", "/app")["workers"], 1);
+    assert_eq!(fixture.json("dev-1", "/app")["workers"], 1);
 
-    let fix = fleet.push(2);
+    let fix = fixture.push(2);
     see(&format!("Waiting for dev-1: {fix:.12} is healthy"));
     see(&format!("Waiting for an approval of {fix:.12}"));
-    assert_eq!([fleet.version("prod-1"), fleet.version("prod-2")], [&good[..]; 2]);
+    assert_eq!(
+        [fixture.version_of("prod-1"), fixture.version_of("prod-2")],
+        [&good[..]; 2]
+    );
     browser.press("Approve");
     see("Commits that it admits");
     see("prod-1, prod-2");
@@ -50,8 +55,8 @@ fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
     wait("prod", || {
         browser.texts(".stage > p:first-of-type") == vec![format!("Up to date at {fix:.12}."); 2]
     });
-    assert_eq!(fleet.json("prod-2", "/app")["workers"], 2);
-    assert!(fleet.verdict("prod-1", &bad).is_null());
+    assert_eq!(fixture.json("prod-2", "/app")["workers"], 2);
+    assert!(fixture.verdict("prod-1", &bad).is_null());
 
     browser.click("a[href='/clusters/prod-2/']");
     see("has passed");

@@ -10,16 +10,16 @@ use serde_json::{Value, json};
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::commands::machine::{configured, home, host, text};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::locks::{KazooHolder, Style, python};
 use crate::support::treekeeper::Treekeeper;
 
 const SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/tests/support/ancestor.py");
 
-fn command(scene: &Scene, what: &str, argument: &str) -> Command {
+fn command(fixture: &Fixture, what: &str, argument: &str) -> Command {
     let mut command = Command::new(python());
-    command.args([SCRIPT, what, &scene.connect, argument]);
+    command.args([SCRIPT, what, fixture.connect(), argument]);
     command
 }
 
@@ -28,8 +28,8 @@ struct Original(Child);
 
 impl Original {
     /// Starts it, and waits until it says that it runs.
-    fn start(scene: &Scene, what: &str, argument: &str) -> Original {
-        let mut command = command(scene, what, argument);
+    fn start(fixture: &Fixture, what: &str, argument: &str) -> Original {
+        let mut command = command(fixture, what, argument);
         let mut child = command
             .stdin(Stdio::piped())
             .stdout(Stdio::piped())
@@ -53,8 +53,8 @@ impl Drop for Original {
 }
 
 /// Returns what the original's monitor or syncer says, and its exit code.
-fn said(scene: &Scene, what: &str, argument: &str) -> (String, i32) {
-    let output = command(scene, what, argument).output().unwrap();
+fn said(fixture: &Fixture, what: &str, argument: &str) -> (String, i32) {
+    let output = command(fixture, what, argument).output().unwrap();
     let text = [output.stdout, output.stderr].concat();
     (
         String::from_utf8(text).unwrap().trim().to_owned(),
@@ -69,23 +69,23 @@ fn original(machine: &Treekeeper, name: &str, more: &str) -> String {
     machine.file("agent.cfg", text).display().to_string()
 }
 
-fn is_at(scene: &Scene, name: &str, version: &Value) -> bool {
-    host(scene, name)["version"] == *version
+fn is_at(fixture: &Fixture, name: &str, version: &Value) -> bool {
+    host(fixture, name)["version"] == *version
 }
 
 #[test]
 fn new_agents_follow_an_old_syncer_which_waits_for_them() {
-    let scene = Scene::new();
-    scene.session.create("/hosts", br#"{"version": "1"}"#);
+    let fixture = Fixture::new();
+    fixture.session().create("/hosts", br#"{"version": "1"}"#);
     let keys = "deploy = ['/bin/sh', '-c', 'test -e ../go || sleep 20']\nrole = 'web'";
-    let web = configured(&scene, "web-1", keys);
+    let web = configured(&fixture, "web-1", keys);
     web.file("go", "");
     let agent = Foreground::start(&web, &["agent"]);
-    wait("the first version", || is_at(&scene, "web-1", &json!("1")));
+    wait("the first version", || is_at(&fixture, "web-1", &json!("1")));
     std::fs::remove_file(web.home().join("go")).unwrap();
-    assert_eq!(said(&scene, "sync", "2"), (String::new(), 0));
-    wait("the deploy", || host(&scene, "web-1")["state"] == "deploying");
-    assert_eq!(said(&scene, "sync", "3"), ("web-1 is at 1".to_owned(), 1));
+    assert_eq!(said(&fixture, "sync", "2"), (String::new(), 0));
+    wait("the deploy", || host(&fixture, "web-1")["state"] == "deploying");
+    assert_eq!(said(&fixture, "sync", "3"), ("web-1 is at 1".to_owned(), 1));
     // It ends its deploy, too.
     agent.signal("-TERM");
     assert_eq!(agent.finish().0, 0);
@@ -93,54 +93,58 @@ fn new_agents_follow_an_old_syncer_which_waits_for_them() {
 
 #[test]
 fn old_agents_follow_a_new_syncer_which_waits_for_them() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let first = scene.session.json("/hosts")["version"].clone();
-    let machine = Treekeeper::without_repository(&scene.connect);
-    let second = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let first = fixture.session().json("/hosts")["version"].clone();
+    let machine = Treekeeper::without_repository(fixture.connect());
+    let second = fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     let config = original(&machine, "old-1", &format!("role = web\nfails = {second}"));
-    let agent = Original::start(&scene, "agent", &config);
-    wait("the first version", || is_at(&scene, "old-1", &first));
-    scene.said(&["sync"]);
+    let agent = Original::start(&fixture, "agent", &config);
+    wait("the first version", || is_at(&fixture, "old-1", &first));
+    fixture.said(&["sync"]);
     // It fails, and stops all: the next sync says why.
     wait("the stop", || {
-        host(&scene, "old-1")["error"] == "it fails on purpose"
+        host(&fixture, "old-1")["error"] == "it fails on purpose"
     });
-    scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
-    let refused = scene.treekeeper.run(&["sync"]).expect(5);
-    insta::assert_snapshot!(scene.words(&refused.stderr), @"
+    fixture.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
+    let refused = fixture.treekeeper.run(&["sync"]).expect(5);
+    insta::assert_snapshot!(fixture.words(&refused.stderr), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
       host old-1 at <first short> reports: it fails on purpose
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
-    scene.said(&["sync", "--force"]);
-    let third = scene.session.json("/hosts")["version"].clone();
-    wait("the third version", || is_at(&scene, "old-1", &third));
+    fixture.said(&["sync", "--force"]);
+    let third = fixture.session().json("/hosts")["version"].clone();
+    wait("the third version", || is_at(&fixture, "old-1", &third));
     drop(agent);
 }
 
 #[test]
 fn each_monitor_reads_the_others_agent() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let version = scene.session.json("/hosts")["version"].clone();
-    let new = configured(&scene, "new-1", "deploy = ['/bin/sh', '-c', 'test ! -e ../fail']");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let version = fixture.session().json("/hosts")["version"].clone();
+    let new = configured(
+        &fixture,
+        "new-1",
+        "deploy = ['/bin/sh', '-c', 'test ! -e ../fail']",
+    );
     let new_config = original(&new, "new-1", "");
-    let old = Treekeeper::without_repository(&scene.connect);
+    let old = Treekeeper::without_repository(fixture.connect());
     let old_config = original(&old, "old-1", "");
     let both = |config: &str| {
         let ours = new.run(&["monitor", "--zkdeployment", config]);
-        let theirs = said(&scene, "monitor", config);
+        let theirs = said(&fixture, "monitor", config);
         assert_eq!(theirs, (ours.stdout.trim().to_owned(), ours.status));
-        format!("{} {}\n", theirs.1, scene.words(&theirs.0))
+        format!("{} {}\n", theirs.1, fixture.words(&theirs.0))
     };
     let mut lines = both(&new_config);
     let agents = (
         Foreground::start(&new, &["agent"]),
-        Original::start(&scene, "agent", &old_config),
+        Original::start(&fixture, "agent", &old_config),
     );
     wait("both", || {
-        is_at(&scene, "new-1", &version) && is_at(&scene, "old-1", &version)
+        is_at(&fixture, "new-1", &version) && is_at(&fixture, "old-1", &version)
     });
     wait("the last word", || {
         text(&old, "run/status").ends_with("done") && text(&new, "run/status").ends_with("done")
@@ -149,15 +153,17 @@ fn each_monitor_reads_the_others_agent() {
     lines += &both(&old_config);
     new.file("fail", "");
     // Agents read a version as it is: a number here.
-    scene.session.set("/hosts", br#"{"version": 2}"#);
+    fixture.session().set("/hosts", br#"{"version": 2}"#);
     wait("the stop", || {
-        scene.session.json("/hosts")["version"] == Value::Null
+        fixture.session().json("/hosts")["version"] == Value::Null
     });
     lines += &both(&new_config);
-    scene.session.set("/hosts", br#"{"version": 3, "hold": true}"#);
+    fixture
+        .session()
+        .set("/hosts", br#"{"version": 3, "hold": true}"#);
     std::fs::remove_file(new.home().join("fail")).unwrap();
     wait("the next version", || {
-        is_at(&scene, "new-1", &json!(3)) && is_at(&scene, "old-1", &json!(3))
+        is_at(&fixture, "new-1", &json!(3)) && is_at(&fixture, "old-1", &json!(3))
     });
     wait("the last word", || {
         text(&old, "run/status").ends_with("done") && text(&new, "run/status").ends_with("done")
@@ -177,12 +183,12 @@ fn each_monitor_reads_the_others_agent() {
 
 #[test]
 fn old_and_new_hosts_take_turns_for_one_lock() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let web = configured(&scene, "web-1", "deploy = ['true']\nlock = '/shop/web'");
-    let old = Original::start(&scene, "lock", "/shop/web");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let web = configured(&fixture, "web-1", "deploy = ['true']\nlock = '/shop/web'");
+    let old = Original::start(&fixture, "lock", "/shop/web");
     let new = web.start(&["agent", "--once"]);
     wait("a second candidate", || {
-        scene.session.children("/agent-locks/,shop,web").len() == 2
+        fixture.session().children("/agent-locks/,shop,web").len() == 2
     });
     assert!(new.is_running());
     drop(old);
@@ -191,17 +197,17 @@ fn old_and_new_hosts_take_turns_for_one_lock() {
 
 #[test]
 fn a_sync_is_refused_while_kazoo_holds_the_lock() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    let kazoo = KazooHolder::start(Style::Zktools, &scene.connect);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let kazoo = KazooHolder::start(Style::Zktools, fixture.connect());
     assert!(kazoo.is_held());
 
-    let refused = scene.treekeeper.run(&["sync"]).expect(6);
+    let refused = fixture.treekeeper.run(&["sync"]).expect(6);
     assert_eq!(
         refused.log().last().unwrap(),
         "ERROR Refused to update zookeeper tree, couldn't obtain cluster lock"
     );
 
     kazoo.release();
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["sync"]).expect(0);
 }

@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::keys::{ClientCertificate, Keys, start_with_sasl, start_with_tls};
 use crate::support::other_client::{OtherClient, wait, with_digest, with_sasl};
 use crate::support::server::Server;
@@ -15,9 +15,9 @@ const GOOD: &str = "/a\n  n = 1\n";
 const CANARY: &str = "canary-91bd";
 
 /// Runs a command with this configuration and `-v`, and returns its output, which must contain no secret.
-fn run(scene: &Scene, config: &str, arguments: &[&str], status: i32) -> String {
-    scene.configure(config);
-    let output = scene
+fn run(fixture: &Fixture, config: &str, arguments: &[&str], status: i32) -> String {
+    fixture.configure(config);
+    let output = fixture
         .treekeeper
         .run(&[arguments, &["-v"]].concat())
         .expect(status);
@@ -30,7 +30,7 @@ fn run(scene: &Scene, config: &str, arguments: &[&str], status: i32) -> String {
             .any(|level| line.starts_with(level))
     };
     let lines = output.stderr.lines().filter(|line| !is_log(line));
-    scene.words(&lines.map(|line| format!("{line}\n")).collect::<String>())
+    fixture.words(&lines.map(|line| format!("{line}\n")).collect::<String>())
 }
 
 /// How many seconds a server that accepts us may take, however busy the machine is.
@@ -49,9 +49,9 @@ fn tls(ca: &str) -> String {
 /// Runs a command that every server rejects, which lasts for the complete timeout, and returns its output.
 ///
 /// On a busy machine a server may answer later than that: then the command is run with a longer timeout.
-fn turned_away(scene: &Scene, auth: &str, arguments: &[&str]) -> String {
+fn turned_away(fixture: &Fixture, auth: &str, arguments: &[&str]) -> String {
     for seconds in [3, 10, 30, PATIENCE] {
-        let said = run(scene, &within(seconds, auth), arguments, 1);
+        let said = run(fixture, &within(seconds, auth), arguments, 1);
         if !said.contains("no response within") {
             return said;
         }
@@ -73,17 +73,17 @@ fn owners(session: &OtherClient, path: &str) -> Vec<String> {
 fn a_sync_over_tls() {
     let keys = Keys::make();
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
-    let scene = Scene::on(&zookeeper.address());
-    scene.commit("first", &[("a.zk", GOOD)]);
+    let fixture = Fixture::builder().on(&zookeeper.address()).build();
+    fixture.commit("first", &[("a.zk", GOOD)]);
     let secure = zookeeper.secure_address();
     let good = tls(keys.ca_file().to_str().unwrap());
-    run(&scene, &within(PATIENCE, &good), &["sync", "-z", &secure], 0);
-    assert_eq!(scene.session.text("/a"), r#"{"n":1}"#);
-    let before = scene.freeze();
+    run(&fixture, &within(PATIENCE, &good), &["sync", "-z", &secure], 0);
+    assert_eq!(fixture.session().text("/a"), r#"{"n":1}"#);
+    let before = fixture.freeze();
     let strangers = Keys::make();
     let said = |auth: &str, server: &str| {
-        let said = turned_away(&scene, auth, &["sync", "--repair", "-z", server]);
-        assert_eq!(scene.freeze(), before);
+        let said = turned_away(&fixture, auth, &["sync", "--repair", "-z", server]);
+        assert_eq!(fixture.freeze(), before);
         said.replace(&secure, "SECURE")
     };
     assert_snapshot!(said(&tls(strangers.ca_file().to_str().unwrap()), &secure), @"
@@ -91,7 +91,7 @@ fn a_sync_over_tls() {
     hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that the server accepts TLS there, and that its certificate matches the host name and `ca` in [auth.tls]
     ");
     assert_snapshot!(said(&tls("/absent.pem"), &secure), @"error[TK1110]: cannot read /absent.pem: No such file or directory (os error 2)");
-    let garbage = scene.treekeeper.file("garbage.pem", "no certificate");
+    let garbage = fixture.treekeeper.file("garbage.pem", "no certificate");
     assert_snapshot!(said(&tls(garbage.to_str().unwrap()), &secure), @"error[TK1110]: the TLS files cannot be used: the authorities' file has no usable certificate");
     // Plain text to the TLS port, and TLS to the plain port.
     assert_snapshot!(said("", &secure), @"
@@ -109,48 +109,48 @@ fn a_sync_over_tls() {
 fn a_server_with_another_name_is_refused() {
     let keys = Keys::make_for("DNS:zookeeper.example.com");
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
-    let scene = Scene::on(&zookeeper.address());
-    scene.commit("first", &[("a.zk", GOOD)]);
+    let fixture = Fixture::builder().on(&zookeeper.address()).build();
+    fixture.commit("first", &[("a.zk", GOOD)]);
     let secure = zookeeper.secure_address();
     let auth = tls(keys.ca_file().to_str().unwrap());
-    let said = turned_away(&scene, &auth, &["sync", "-z", &secure]);
+    let said = turned_away(&fixture, &auth, &["sync", "-z", &secure]);
     assert_snapshot!(said.replace(&secure, "SECURE"), @r#"
     error[TK1103]: cannot reach ZooKeeper at SECURE: no server accepted a session: its certificate is not accepted: certificate not valid for name "localhost"; certificate is only valid for DnsName("zookeeper.example.com")
     hint: check --zookeeper (or TREEKEEPER_ZOOKEEPER), that the server accepts TLS there, and that its certificate matches the host name and `ca` in [auth.tls]
     "#);
-    assert!(!scene.session.exists("/hosts"));
+    assert!(!fixture.session().exists("/hosts"));
 }
 
 #[test]
 fn a_client_certificate() {
     let keys = Keys::make();
     let zookeeper = start_with_tls(&keys, ClientCertificate::Required);
-    let scene = Scene::on(&zookeeper.address());
-    scene.commit("first", &[("a.zk", GOOD)]);
+    let fixture = Fixture::builder().on(&zookeeper.address()).build();
+    fixture.commit("first", &[("a.zk", GOOD)]);
     let secure = zookeeper.secure_address();
     let ca = tls(keys.ca_file().to_str().unwrap());
-    let said = turned_away(&scene, &ca, &["sync", "-z", &secure]);
+    let said = turned_away(&fixture, &ca, &["sync", "-z", &secure]);
     assert!(said.contains("cannot reach ZooKeeper at localhost:"), "{said}");
     let (certificate, key) = keys.client_files();
     let (certificate, key) = (certificate.to_str().unwrap(), key.to_str().unwrap());
     let half = format!("{ca}certificate = '{certificate}'\n");
-    assert_snapshot!(run(&scene, &within(PATIENCE, &half), &["sync", "-z", &secure], 1), @"error[TK1110]: [auth.tls] needs both certificate and key, or neither");
+    assert_snapshot!(run(&fixture, &within(PATIENCE, &half), &["sync", "-z", &secure], 1), @"error[TK1110]: [auth.tls] needs both certificate and key, or neither");
     run(
-        &scene,
+        &fixture,
         &within(PATIENCE, &format!("{half}key = '{key}'\n")),
         &["sync", "-z", &secure],
         0,
     );
-    assert_eq!(scene.session.text("/a"), r#"{"n":1}"#);
+    assert_eq!(fixture.session().text("/a"), r#"{"n":1}"#);
 }
 
 #[test]
 fn sasl() {
     let (zookeeper, _jaas) = start_with_sasl("keeper", CANARY);
-    let scene = Scene::on(&zookeeper.address());
-    scene.commit("first", &[("a.zk", GOOD)]);
+    let fixture = Fixture::builder().on(&zookeeper.address()).build();
+    fixture.commit("first", &[("a.zk", GOOD)]);
     let config = |secret: &str| {
-        let file = scene.treekeeper.file("sasl", secret);
+        let file = fixture.treekeeper.file("sasl", secret);
         let text = format!(
             "[auth]\nacl = 'creator'\nsasl = {{ file = '{}' }}\n",
             file.display()
@@ -158,16 +158,16 @@ fn sasl() {
         within(PATIENCE, &text)
     };
     let wrong = config(&format!("keeper:{CANARY}-wrong\n"));
-    assert_snapshot!(run(&scene, &wrong, &["sync"], 1), @r"
+    assert_snapshot!(run(&fixture, &wrong, &["sync"], 1), @r"
     error[TK1105]: ZooKeeper refused the credentials
     hint: check the credentials in [auth]
     ");
-    assert!(!scene.session.exists("/hosts"));
+    assert!(!fixture.session().exists("/hosts"));
     let right = config(&format!("keeper:{CANARY}\n"));
-    run(&scene, &right, &["sync"], 0);
-    run(&scene, &right, &["status"], 0);
-    run(&scene, &right, &["stop"], 0);
-    run(&scene, &right, &["resume"], 0);
+    run(&fixture, &right, &["sync"], 0);
+    run(&fixture, &right, &["status"], 0);
+    run(&fixture, &right, &["stop"], 0);
+    run(&fixture, &right, &["resume"], 0);
     // What treekeeper created belongs to it.
     let client = OtherClient::with(with_sasl(&zookeeper.address(), "keeper", CANARY));
     assert_eq!(owners(&client, "/a"), ["sasl:keeper"]);
@@ -176,45 +176,45 @@ fn sasl() {
 
 #[test]
 fn sasl_that_the_servers_lack() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    let file = scene.treekeeper.file("sasl", format!("keeper:{CANARY}\n"));
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let file = fixture.treekeeper.file("sasl", format!("keeper:{CANARY}\n"));
     let config = format!("[auth]\nsasl = {{ file = '{}' }}\n", file.display());
-    assert_snapshot!(run(&scene, &config, &["sync"], 1), @"
+    assert_snapshot!(run(&fixture, &config, &["sync"], 1), @"
     error[TK1134]: the servers ignored the credentials: SASL is not enabled, so the session would be anonymous
     hint: set up SASL on every server (authProvider.sasl and a JAAS file), or use `digest` in [auth]
     ");
-    assert!(!scene.session.exists("/hosts"));
+    assert!(!fixture.session().exists("/hosts"));
 }
 
 #[test]
 fn requests_that_the_servers_drop() {
     let zookeeper = ZooKeeper::start_with(&[], &["-Djute.maxbuffer=100000".to_owned()]);
-    let scene = Scene::on(&zookeeper.address());
+    let fixture = Fixture::builder().on(&zookeeper.address()).build();
     let value = "x".repeat(1_000);
     let children: String = (0..200)
         .map(|number| format!("  /c{number}\n    v = '{value}'\n"))
         .collect();
-    scene.commit("first", &[("a.zk", &format!("/a\n{children}"))]);
-    let said = run(&scene, "", &["sync"], 1);
+    fixture.commit("first", &[("a.zk", &format!("/a\n{children}"))]);
+    let said = run(&fixture, "", &["sync"], 1);
     assert!(
         said.contains("error[TK1135]: the servers drop requests of"),
         "{said}"
     );
-    assert!(!scene.session.exists("/a"));
+    assert!(!fixture.session().exists("/a"));
 }
 
 #[test]
 fn digest_with_the_creators_acl() {
     let connect = Server::shared().chroot();
-    let scene = Scene::on(&connect);
-    scene.commit("first", &[("a.zk", GOOD)]);
-    let secret = scene.treekeeper.file("digest", format!("keeper:{CANARY}\r\n"));
+    let fixture = Fixture::builder().on(&connect).build();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let secret = fixture.treekeeper.file("digest", format!("keeper:{CANARY}\r\n"));
     let config = format!(
         "[auth]\nacl = 'creator'\ndigest = {{ file = '{}' }}\n",
         secret.display()
     );
-    run(&scene, &config, &["sync"], 0);
+    run(&fixture, &config, &["sync"], 0);
     let pair = format!("keeper:{CANARY}");
     let client = OtherClient::with(with_digest(&connect, &pair));
     let owners_of_a = owners(&client, "/a");
@@ -241,36 +241,36 @@ fn digest_with_the_creators_acl() {
         );
     }
     // A client without the password is refused, with the reason.
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(run(&scene, "", &["sync"], 1), @"
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    assert_snapshot!(run(&fixture, "", &["sync"], 1), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     error[TK1104]: ZooKeeper denies creating a candidate in /ZktoolsLocks/,hosts
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
-    assert_snapshot!(run(&scene, "", &["tree"], 1), @"
+    assert_snapshot!(run(&fixture, "", &["tree"], 1), @"
     error[TK1104]: the tree is incomplete: no permission to read 1 znode
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
     // The variable has the same effect as the file.
-    let by_variable = Treekeeper::new(&connect, scene.repository.path())
+    let by_variable = Treekeeper::new(&connect, fixture.repository.path())
         .with_environment("ZK_DIGEST", &format!("keeper:{CANARY}"));
     let file = by_variable.file("k.toml", "[auth.digest]\nenv = 'ZK_DIGEST'\n");
     let output = by_variable
         .run(&["sync", "-v", "--repair", "--config", file.to_str().unwrap()])
         .expect(0);
     assert!(!output.stderr.contains(CANARY));
-    scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
-    run(&scene, &config, &["sync"], 0);
+    fixture.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
+    run(&fixture, &config, &["sync"], 0);
 }
 
 #[test]
 fn open_acls_when_they_are_asked_for() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    let secret = scene.treekeeper.file("digest", format!("keeper:{CANARY}\n"));
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let secret = fixture.treekeeper.file("digest", format!("keeper:{CANARY}\n"));
     run(
-        &scene,
+        &fixture,
         &format!(
             "[auth]\nacl = 'open'\ndigest = {{ file = '{}' }}\n",
             secret.display()
@@ -278,13 +278,13 @@ fn open_acls_when_they_are_asked_for() {
         &["sync"],
         0,
     );
-    assert_eq!(scene.session.text("/a"), r#"{"n":1}"#);
+    assert_eq!(fixture.session().text("/a"), r#"{"n":1}"#);
 }
 
 #[test]
 fn settings_that_contradict_each_other() {
-    let scene = Scene::new();
-    let said = |config: &str| run(&scene, config, &["tree"], 1);
+    let fixture = Fixture::new();
+    let said = |config: &str| run(&fixture, config, &["tree"], 1);
     assert_snapshot!(said("[auth]\nacl = 'creator'\n"), @r#"error[TK1110]: acl = "creator" in [auth] requires credentials"#);
     assert_snapshot!(said("[auth]\ndigest = { env = 'ABSENT' }\n"), @"error[TK1110]: the environment variable for digest of [auth] is not set");
     assert_snapshot!(said("[auth]\ndigest = { env = 'HOME' }\n"), @"error[TK1110]: the secret of [auth] digest is not of the form user:password");
@@ -299,27 +299,27 @@ fn settings_that_contradict_each_other() {
 #[test]
 fn a_denial_that_no_one_foresaw_leaves_a_marked_tree() {
     let (zookeeper, _jaas) = start_with_sasl("keeper", CANARY);
-    let scene = Scene::on(&zookeeper.address());
+    let fixture = Fixture::builder().on(&zookeeper.address()).build();
     let tree = |number: usize| {
         let children: String = ('b'..='i')
             .map(|name| format!("  /{name}\n    n = {number}\n"))
             .collect();
         format!("/a\n{children}")
     };
-    let file = scene.treekeeper.file("sasl", format!("keeper:{CANARY}"));
+    let file = fixture.treekeeper.file("sasl", format!("keeper:{CANARY}"));
     let config = format!(
         "[limits]\ntransaction_operations = 6\n[auth]\nacl = 'open'\nsasl = {{ file = '{}' }}\n",
         file.display()
     );
-    scene.commit("first", &[("a.zk", &tree(1))]);
-    run(&scene, &config, &["sync"], 0);
+    fixture.commit("first", &[("a.zk", &tree(1))]);
+    run(&fixture, &config, &["sync"], 0);
     let acls = [
         Acl::anyone(Permissions::READ | Permissions::ADMIN),
         Acl::new(Permissions::ALL, "sasl", "somebody-else"),
     ];
-    wait(scene.session.client().set_acl("/a/h", &acls, -1)).unwrap();
-    scene.commit("second", &[("a.zk", &tree(2))]);
-    assert_snapshot!(run(&scene, &config, &["sync"], 1), @r"
+    wait(fixture.session().client().set_acl("/a/h", &acls, -1)).unwrap();
+    fixture.commit("second", &[("a.zk", &tree(2))]);
+    assert_snapshot!(run(&fixture, &config, &["sync"], 1), @r"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -327,14 +327,14 @@ fn a_denial_that_no_one_foresaw_leaves_a_marked_tree() {
     error[TK1104]: ZooKeeper denies writing /a/h; 3 of 4 batches were applied, which is marked as incomplete
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]; run `treekeeper sync` to repair it
     ");
-    assert_eq!(scene.session.json("/hosts")["version"], false);
+    assert_eq!(fixture.session().json("/hosts")["version"], false);
     wait(
-        scene
-            .session
+        fixture
+            .session()
             .client()
             .set_acl("/a/h", &[Acl::anyone(Permissions::ALL)], -1),
     )
     .unwrap();
-    run(&scene, &config, &["sync"], 0);
-    assert_eq!(scene.session.text("/a/h"), r#"{"n":2}"#);
+    run(&fixture, &config, &["sync"], 0);
+    assert_eq!(fixture.session().text("/a/h"), r#"{"n":2}"#);
 }

@@ -6,8 +6,8 @@ use std::path::Path;
 
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::encrypted::{Keyed, PLANTED, ZNODES};
-use crate::support::commands::scene::Scene;
+use super::encrypted::{PLANTED, ZNODES, commit_encrypted, configure_age, synced_with_key};
+use crate::support::fixture::Fixture;
 use crate::support::other_client::wait;
 use crate::support::treekeeper::Output;
 
@@ -24,8 +24,8 @@ struct Law {
 
 impl Law {
     /// Runs a command, also with `-v`, and checks all its output.
-    fn run(&mut self, scene: &Scene, arguments: &[&str]) -> Output {
-        let output = scene.treekeeper.run(&[arguments, &["-v"]].concat());
+    fn run(&mut self, fixture: &Fixture, arguments: &[&str]) -> Output {
+        let output = fixture.treekeeper.run(&[arguments, &["-v"]].concat());
         let what = arguments.join(" ");
         for text in [&output.stdout, &output.stderr] {
             self.judge(&what, text);
@@ -60,11 +60,11 @@ impl Law {
     }
 
     /// Checks treekeeper's own nodes other than the copies in backups, and the locks.
-    fn judge_own_nodes(&mut self, scene: &Scene) {
+    fn judge_own_nodes(&mut self, fixture: &Fixture) {
         for root in ["/treekeeper", "/hosts", "/ZktoolsLocks"] {
             let is_copy = |path: &str| path.starts_with("/treekeeper/backups/") && !path.ends_with("-index");
-            for node in scene
-                .session
+            for node in fixture
+                .session()
                 .dump(root)
                 .iter()
                 .filter(|node| !is_copy(&node.path))
@@ -74,9 +74,9 @@ impl Law {
         }
     }
 
-    fn hold(mut self, scene: &Scene, masked_min: usize) {
-        self.judge_files(scene.treekeeper.home());
-        self.judge_own_nodes(scene);
+    fn hold(mut self, fixture: &Fixture, masked_min: usize) {
+        self.judge_files(fixture.treekeeper.home());
+        self.judge_own_nodes(fixture);
         assert!(
             self.faults.is_empty(),
             "secrets are told:\n{}",
@@ -109,16 +109,16 @@ fn overlay(suffix: &str) -> String {
 }
 
 /// A cluster at one tree, and a commit with another in which every secret differs.
-fn scene() -> Scene {
-    let scene = Scene::new();
-    scene.configure("[secrets]\nnames = ['house_number']\n");
-    scene.commit("first", &[("a.zk", &tree("one")), ("o.zkx", &overlay("one"))]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.commit(
+fn fixture() -> Fixture {
+    let fixture = Fixture::new();
+    fixture.configure("[secrets]\nnames = ['house_number']\n");
+    fixture.commit("first", &[("a.zk", &tree("one")), ("o.zkx", &overlay("one"))]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit(
         "second",
         &[("a.zk", &tree("three")), ("o.zkx", &overlay("three"))],
     );
-    scene
+    fixture
 }
 
 /// Every read-only view of a plan, a tree or a cluster.
@@ -178,13 +178,13 @@ const LOOKS: &[&[&str]] = &[
 
 #[test]
 fn a_secret_is_seen_nowhere() {
-    let scene = scene();
-    scene.treekeeper.file("f.zk", tree("five"));
+    let fixture = fixture();
+    fixture.treekeeper.file("f.zk", tree("five"));
     let mut law = Law::default();
     let look = |law: &mut Law| {
         LOOKS
             .iter()
-            .for_each(|arguments| drop(law.run(&scene, arguments)))
+            .for_each(|arguments| drop(law.run(&fixture, arguments)))
     };
     look(&mut law);
     // Drift, and data that no file would write.
@@ -192,12 +192,12 @@ fn a_secret_is_seen_nowhere() {
         "{{\"password\":\"{}-hand\",\"api_token\":[{}],\"x\":{{\"token\":1}}}}",
         CANARIES[0], CANARIES[1]
     );
-    scene.session.set("/a", by_hand.as_bytes());
-    scene.session.create("/a/extra", by_hand.as_bytes());
-    law.run(&scene, &["apply", "plan.json"]).expect(7);
-    law.run(&scene, &["apply", "plan.json", "--json"]).expect(7);
+    fixture.session().set("/a", by_hand.as_bytes());
+    fixture.session().create("/a/extra", by_hand.as_bytes());
+    law.run(&fixture, &["apply", "plan.json"]).expect(7);
+    law.run(&fixture, &["apply", "plan.json", "--json"]).expect(7);
     look(&mut law);
-    law.run(&scene, &["apply", "plan.json"]).expect(0);
+    law.run(&fixture, &["apply", "plan.json"]).expect(0);
     look(&mut law);
     for arguments in [
         &["rollback", "1"][..],
@@ -218,19 +218,19 @@ fn a_secret_is_seen_nowhere() {
         &["import", "f.zk"],
         &["import", "f.zk", "--json"],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
     // Everything is deleted: the plan lists only names.
-    scene.commit("none", &[("z.zk", "/z\n")]);
+    fixture.commit("none", &[("z.zk", "/z\n")]);
     look(&mut law);
-    law.run(&scene, &["sync", "--prune-roots", "--allow-delete", "100"]);
+    law.run(&fixture, &["sync", "--prune-roots", "--allow-delete", "100"]);
     look(&mut law);
-    law.hold(&scene, 80);
+    law.hold(&fixture, 80);
 }
 
 #[test]
 fn errors_of_the_server_show_no_secret() {
-    let scene = scene();
+    let fixture = fixture();
     let mut law = Law::default();
     let asks: &[&[&str]] = &[
         &["plan", "--check"],
@@ -244,44 +244,48 @@ fn errors_of_the_server_show_no_secret() {
     // A server that denies writing, then reading.
     for permission in [Permissions::READ, Permissions::WRITE] {
         let acl = [Acl::anyone(permission | Permissions::ADMIN)];
-        wait(scene.session.client().set_acl("/a", &acl, -1)).expect("the ACL can be set");
+        wait(fixture.session().client().set_acl("/a", &acl, -1)).expect("the ACL can be set");
         for arguments in asks {
-            let output = law.run(&scene, arguments);
+            let output = law.run(&fixture, arguments);
             assert!(
                 arguments == &["doctor"] || output.status == 1,
                 "{arguments:?} {}",
                 output.stderr
             );
         }
-        law.run(&scene, &["diff"]);
-        law.run(&scene, &["blame", "/a", "password"]);
-        law.run(&scene, &["set", "/a", &format!("password='{}-set'", CANARIES[0])]);
+        law.run(&fixture, &["diff"]);
+        law.run(&fixture, &["blame", "/a", "password"]);
+        law.run(
+            &fixture,
+            &["set", "/a", &format!("password='{}-set'", CANARIES[0])],
+        );
     }
     let acl = [Acl::anyone(Permissions::ALL)];
-    wait(scene.session.client().set_acl("/a", &acl, -1)).expect("the ACL can be set");
+    wait(fixture.session().client().set_acl("/a", &acl, -1)).expect("the ACL can be set");
     // A value that no server accepts, and one that JSON can't express.
     let long = format!("/a\n  password = '{}' * 100000\n", CANARIES[0]);
     let not_text = format!("/a\n  password = '\\xff{}'\n", CANARIES[0]);
     let not_finite = format!("/a\n  password = ['{}', 1e999]\n", CANARIES[0]);
     for text in [long, not_text, not_finite] {
-        scene.commit("bad", &[("a.zk", &text)]);
-        scene.treekeeper.file("bad.zk", &text);
+        fixture.commit("bad", &[("a.zk", &text)]);
+        fixture.treekeeper.file("bad.zk", &text);
         for arguments in asks {
-            law.run(&scene, arguments);
+            law.run(&fixture, arguments);
         }
-        law.run(&scene, &["import", "bad.zk"]);
-        law.run(&scene, &["validate", "bad.zk", "--format", "sarif"]);
-        law.run(&scene, &["parse", "bad.zk"]);
+        law.run(&fixture, &["import", "bad.zk"]);
+        law.run(&fixture, &["validate", "bad.zk", "--format", "sarif"]);
+        law.run(&fixture, &["parse", "bad.zk"]);
     }
-    law.hold(&scene, 8);
+    law.hold(&fixture, 8);
 }
 
 #[test]
 fn decrypted_data_stay_secret_through_changes_drift_and_deletion() {
-    let keyed = Keyed::synced();
-    let (scene, keeper) = (&keyed.secured.scene, &keyed.secured.keeper);
-    let hook = scene.treekeeper.home().join("hook.json");
-    keyed.configure(
+    let fixture = synced_with_key();
+    let keeper = fixture.keeper();
+    let hook = fixture.treekeeper.home().join("hook.json");
+    configure_age(
+        &fixture,
         "",
         &format!(
             "[[before_sync]]\nrun = ['sh', '-c', 'cat >> {}']\n",
@@ -289,7 +293,7 @@ fn decrypted_data_stay_secret_through_changes_drift_and_deletion() {
         ),
     );
     let [plan, snapshot] =
-        ["plan.json", "snapshot.json"].map(|name| scene.treekeeper.home().join(name).display().to_string());
+        ["plan.json", "snapshot.json"].map(|name| fixture.treekeeper.home().join(name).display().to_string());
     let mut law = Law::default();
     let mut look = |last: &[&str]| {
         let commands = format!(
@@ -299,7 +303,7 @@ fn decrypted_data_stay_secret_through_changes_drift_and_deletion() {
              set /app n=1"
         );
         for command in commands.split(',').chain(last.iter().copied()) {
-            let output = law.run(scene, &command.split(' ').collect::<Vec<_>>());
+            let output = law.run(&fixture, &command.split(' ').collect::<Vec<_>>());
             assert_ne!(output.status, 64, "{command}: {}", output.stderr);
         }
         for file in [&plan, &snapshot] {
@@ -313,7 +317,7 @@ fn decrypted_data_stay_secret_through_changes_drift_and_deletion() {
             );
         }
     };
-    keyed.commit("two", &[]);
+    commit_encrypted(&fixture, "two", &[]);
     look(&["sync"]);
     for path in ZNODES {
         keeper.set(path, format!("{{\"{PLANTED}\": \"{PLANTED}\"}}").as_bytes());
@@ -321,7 +325,8 @@ fn decrypted_data_stay_secret_through_changes_drift_and_deletion() {
     look(&["sync --repair", "restore 3 --dry-run", "restore 3"]);
     // The files become plain, or go; a machine without the key must still hide what the znodes held.
     let mount = "[[mount]]\nat = '/solr'\nfrom = 'solr'\nlayout = 'files'\n";
-    keyed.commit(
+    commit_encrypted(
+        &fixture,
         "three",
         &[
             ("treekeeper.toml", mount),
@@ -329,7 +334,7 @@ fn decrypted_data_stay_secret_through_changes_drift_and_deletion() {
             ("solr/conf.json.age", ""),
         ],
     );
-    keyed.secured.configure("keeper", "");
+    fixture.configure_login("keeper", "");
     look(&["sync"]);
     look(&["rollback 1 --dry-run"]);
     assert!(fs::read_to_string(&hook).unwrap().contains("\"decrypted\":true"));
@@ -339,5 +344,5 @@ fn decrypted_data_stay_secret_through_changes_drift_and_deletion() {
             keeper.delete(&format!("/treekeeper/backups/{name}"));
         }
     }
-    law.hold(scene, 0);
+    law.hold(&fixture, 0);
 }

@@ -1,6 +1,7 @@
 //! Every configuration in the documents passes `config check`; some need certificates from openssl.
 
 use crate::support::documents::{blocks, documents};
+use crate::support::fixture::digest;
 use crate::support::keys::Keys;
 use crate::support::treekeeper::Treekeeper;
 use std::fs;
@@ -27,11 +28,7 @@ fn every_configuration_in_the_documents_is_ok() {
         fs::set_permissions(home.join(name), fs::Permissions::from_mode(0o600)).unwrap();
     }
     for name in ["backup.acl", "hosts.acl"] {
-        fs::write(
-            home.join(name),
-            format!("digest:{}", crate::support::commands::secured::digest("backup")),
-        )
-        .unwrap();
+        fs::write(home.join(name), format!("digest:{}", digest("backup"))).unwrap();
         fs::set_permissions(home.join(name), fs::Permissions::from_mode(0o600)).unwrap();
     }
     fs::write(

@@ -2,7 +2,7 @@
 
 use crate::support::commands::machine::configured;
 use crate::support::commands::machine::{DEPLOY, LIMITED};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::keys::{ClientCertificate, Keys, start_with_tls};
 use crate::support::treekeeper::Treekeeper;
@@ -12,9 +12,9 @@ use treekeeper_testkit::waiting::wait as until;
 fn hosts_with_a_certificate_each_deploy_and_present_a_renewed_one() {
     let keys = Keys::make();
     let mut zookeeper = start_with_tls(&keys, ClientCertificate::Required);
-    let scene = Scene::on(&zookeeper.address());
+    let fixture = Fixture::builder().on(&zookeeper.address()).build();
     let secure = zookeeper.secure_address();
-    let syncer = Treekeeper::new(&secure, scene.repository.path());
+    let syncer = Treekeeper::new(&secure, fixture.repository.path());
     let of_syncer = keys.issue("ops", "ops");
     let harden = |hosts: &str| {
         syncer.configure(&format!(
@@ -23,11 +23,11 @@ fn hosts_with_a_certificate_each_deploy_and_present_a_renewed_one() {
         syncer.run(&["acl", "harden", "--apply"]).expect(0);
     };
     harden("'x509:CN=web-1', 'x509:CN=web-2'");
-    let first = scene.commit("first", &[("a.zk", "/a\n  n = 1\n")]);
+    let first = fixture.commit("first", &[("a.zk", "/a\n  n = 1\n")]);
     syncer.run(&["sync"]).expect(0);
     let mut agents = ["web-1", "web-2"].map(|name| {
         let machine = configured(
-            &scene,
+            &fixture,
             name,
             &format!("{DEPLOY}{LIMITED}{}", keys.issue(name, name)),
         );
@@ -41,7 +41,7 @@ fn hosts_with_a_certificate_each_deploy_and_present_a_renewed_one() {
     zookeeper.start_again();
     until("the TLS port", || syncer.run(&["ls"]).status == 0);
     harden("'x509:CN=web-1', 'x509:CN=renewed'");
-    let second = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let second = fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     syncer.run(&["sync"]).expect(0);
     for (agent, _) in &mut agents {
         agent.line_with(&format!("deployed {second:.12}"));

@@ -2,15 +2,19 @@
 
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::Desk;
+use crate::support::fixture::{APP_FILES, Fixture};
 
 /// A subreaper inherits orphans as process 1 does.
 #[test]
 fn as_the_init_process_it_reaps_orphans_and_passes_signals_on() {
-    let desk = Desk::configured("a secret of some length", |_| {
-        "[[notify]]\ncommand = ['sh', '-c', 'true & echo $! > orphan.new; mv orphan.new orphan']\n".to_owned()
-    });
-    let serve = desk.treekeeper.command(&["serve", "--listen", "127.0.0.1:0"]);
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook("a secret of some length")
+        .configuration(
+            "[[notify]]\ncommand = ['sh', '-c', 'true & echo $! > orphan.new; mv orphan.new orphan']\n",
+        )
+        .build();
+    let serve = fixture.treekeeper.command(&["serve", "--listen", "127.0.0.1:0"]);
     let script = "import ctypes, os, sys; ctypes.CDLL(None).prctl(36, 1, 0, 0, 0); os.execv(sys.argv[1], sys.argv[1:])";
     let arguments: Vec<&str> = serve
         .get_args()

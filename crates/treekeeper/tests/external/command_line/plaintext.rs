@@ -5,9 +5,9 @@ use insta::assert_snapshot;
 use treekeeper_testkit::proxy::Proxy;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use super::encrypted::{Keyed, PLANTED, ZNODES};
+use super::encrypted::{PLANTED, ZNODES, commit_encrypted, configure_age, synced_with_key, with_key};
 use crate::support::commands::machine::{configured, text, words};
-use crate::support::commands::secured::{digest, rule};
+use crate::support::fixture::{Fixture, digest, rule};
 use crate::support::other_client::wait;
 
 /// Fails, and quotes the marker.
@@ -19,8 +19,7 @@ fn failing() -> String {
 }
 
 /// Checks the reports and treekeeper's znodes.
-fn assert_marker_is_nowhere(keyed: &Keyed) {
-    let secured = &keyed.secured;
+fn assert_marker_is_nowhere(fixture: &Fixture) {
     for command in [
         "status",
         "status --json",
@@ -28,15 +27,12 @@ fn assert_marker_is_nowhere(keyed: &Keyed) {
         "audit --json",
         "hosts --json",
     ] {
-        let output = secured
-            .scene
-            .treekeeper
-            .run(&command.split(' ').collect::<Vec<_>>());
+        let output = fixture.treekeeper.run(&command.split(' ').collect::<Vec<_>>());
         assert!(!(output.stdout + &output.stderr).contains(PLANTED), "{command}");
     }
     for node in ["/treekeeper", "/hosts"]
         .iter()
-        .flat_map(|top| secured.keeper.dump(top))
+        .flat_map(|top| fixture.keeper().dump(top))
     {
         assert!(
             !String::from_utf8_lossy(&node.data).contains(PLANTED),
@@ -54,39 +50,37 @@ fn a_hook_that_decrypted_data_triggers_is_reported_without_its_output() {
         ("[[after_sync]]\npaths = ['/spring/**']\nrequired = true\n", 9),
         ("[health]\nevery = '100ms'\nfailures = 1\n", 9),
     ] {
-        let keyed = Keyed::synced();
-        keyed.configure("", &format!("{section}{}", failing()));
-        keyed.commit("two", &[]);
-        let said = keyed.secured.run("sync --wait -v", status);
+        let fixture = synced_with_key();
+        configure_age(&fixture, "", &format!("{section}{}", failing()));
+        commit_encrypted(&fixture, "two", &[]);
+        let said = fixture.transcript("sync --wait -v", status);
         assert!(
             said.contains("only with --show-secrets") && !said.contains(PLANTED),
             "{said}"
         );
-        assert_marker_is_nowhere(&keyed);
+        assert_marker_is_nowhere(&fixture);
 
-        keyed.commit("three", &[]);
-        let (_, screen) = keyed
-            .secured
-            .scene
+        commit_encrypted(&fixture, "three", &[]);
+        let (_, screen) = fixture
             .treekeeper
             .run_on_terminal("sync --force --wait --show-secrets", "");
         assert!(screen.contains(PLANTED), "{section}{screen}");
-        assert_marker_is_nowhere(&keyed);
+        assert_marker_is_nowhere(&fixture);
     }
 }
 
 #[test]
 fn a_hook_of_other_znodes_keeps_its_reason() {
-    let keyed = Keyed::synced();
-    keyed.configure(
+    let fixture = synced_with_key();
+    configure_age(
+        &fixture,
         "",
         &format!("[[after_sync]]\npaths = ['/solr/plain.txt']\n{}", failing()),
     );
-    keyed.commit("two", &[]);
+    commit_encrypted(&fixture, "two", &[]);
     assert!(
-        keyed
-            .secured
-            .run("sync", 0)
+        fixture
+            .transcript("sync", 0)
             .contains(&format!("rejected {PLANTED}"))
     );
 }
@@ -94,24 +88,21 @@ fn a_hook_of_other_znodes_keeps_its_reason() {
 #[test]
 fn an_agent_keeps_the_output_about_decrypted_data_in_its_log() {
     let deploy = |from: &str, others: &[(&str, &str)]| {
-        let keyed = Keyed::new();
-        keyed.commit("one", others);
-        keyed.secured.run("sync", 0);
+        let fixture = with_key();
+        commit_encrypted(&fixture, "one", others);
+        fixture.transcript("sync", 0);
         let keys = format!(
             "[[agent.file]]\npath = 'HOME/file'\nfrom = '{from}'\ncheck = ['sh', '-c', 'cat $0; exit 2', '{{path}}']\n\
              [auth]\ndigest = {{ env = 'DIGEST' }}"
         );
-        let web = configured(&keyed.secured.scene, "web", &keys).with_environment("DIGEST", "keeper:secret");
+        let web = configured(&fixture, "web", &keys).with_environment("DIGEST", "keeper:secret");
         let said = web.run(&["agent", "--once"]).expect(1).stderr;
-        assert_marker_is_nowhere(&keyed);
+        assert_marker_is_nowhere(&fixture);
         let line = said
             .lines()
             .find(|line| line.contains("could not be deployed:"))
             .unwrap();
-        (
-            words(&keyed.secured.scene, &web, line),
-            text(&web, "run/output.log"),
-        )
+        (words(&fixture, &web, line), text(&web, "run/output.log"))
     };
     let (said, log) = deploy("/spring", &[]);
     assert_snapshot!(said, @"warning: <one short> could not be deployed: HOME/file failed its check: sh exited with code 2; its output can quote decrypted data, and is only in HOME/run/output.log on the host");
@@ -134,22 +125,22 @@ fn a_stranger_who_recreates_a_znode_gets_no_decrypted_data() {
         (vec![Acl::new(Permissions::ALL, "ip", "127.0.0.1")], true),
         (vec![others, ours], false),
     ] {
-        let keyed = Keyed::synced();
-        let (secured, stranger) = (&keyed.secured, &keyed.secured.scene.session);
+        let fixture = synced_with_key();
+        let stranger = fixture.session();
         stranger.delete("/app");
         stranger.create("/app", b"{}");
         wait(stranger.client().set_acl("/app", &acl, -1)).unwrap();
-        keyed.commit("two", &[]);
-        let said = secured.refused("sync", 3);
+        commit_encrypted(&fixture, "two", &[]);
+        let said = fixture.refused("sync", 3);
         assert!(
             said.contains("TK1024") && said.contains("grants more than its [[acl.rule]]"),
             "{said}"
         );
-        assert_eq!(secured.keeper.text("/app"), "{}");
+        assert_eq!(fixture.keeper().text("/app"), "{}");
 
-        keyed.configure("mode = 'enforce'\n", "");
-        secured.run("sync", if is_closed { 0 } else { 3 });
-        assert_eq!(secured.keeper.text("/app").contains(PLANTED), is_closed);
+        configure_age(&fixture, "mode = 'enforce'\n", "");
+        fixture.transcript("sync", if is_closed { 0 } else { 3 });
+        assert_eq!(fixture.keeper().text("/app").contains(PLANTED), is_closed);
         assert!(!is_closed || wait(stranger.client().get_data("/app")).is_err());
     }
 }
@@ -159,32 +150,33 @@ fn a_stranger_who_replaces_a_znode_after_the_check_of_its_acl_gets_no_decrypted_
     let (mut replaced, mut prevented) = (0, 0);
     // The first transaction places a guard, and the second is the sync's own.
     for moment in 0..2 {
-        let keyed = Keyed::synced();
-        let (secured, scene) = (&keyed.secured, &keyed.secured.scene);
-        let proxy = Proxy::start(&scene.connect);
-        keyed.commit("two", &[]);
+        let fixture = synced_with_key();
+        let proxy = Proxy::start(fixture.connect());
+        commit_encrypted(&fixture, "two", &[]);
         proxy.hold(moment);
-        let (treekeeper, through) = (&scene.treekeeper, proxy.connect(&scene.connect));
+        let (treekeeper, through) = (&fixture.treekeeper, proxy.connect(fixture.connect()));
         let output = std::thread::scope(|scope| {
             let sync = scope.spawn(|| treekeeper.run(&["sync", "--zookeeper", &through]));
-            proxy.at(moment, || match wait(scene.session.client().delete("/app", -1)) {
-                Ok(()) => {
-                    scene.session.create("/app", b"{}");
-                    replaced += 1;
+            proxy.at(moment, || {
+                match wait(fixture.session().client().delete("/app", -1)) {
+                    Ok(()) => {
+                        fixture.session().create("/app", b"{}");
+                        replaced += 1;
+                    }
+                    Err(_) => prevented += 1,
                 }
-                Err(_) => prevented += 1,
             });
             sync.join().unwrap()
         });
-        if let Ok((data, _)) = wait(scene.session.client().get_data("/app")) {
+        if let Ok((data, _)) = wait(fixture.session().client().get_data("/app")) {
             assert_eq!(&data[..], b"{}");
             assert!(output.expect(3).stderr.contains("TK1024"));
         } else {
             output.expect(0);
-            assert!(secured.keeper.text("/app").contains(&format!("{PLANTED}-two")));
+            assert!(fixture.keeper().text("/app").contains(&format!("{PLANTED}-two")));
         }
         for path in ZNODES {
-            assert_eq!(secured.keeper.children(path), [""; 0], "the guard is removed");
+            assert_eq!(fixture.keeper().children(path), [""; 0], "the guard is removed");
         }
     }
     assert!(replaced > 0 && prevented > 0, "{replaced} {prevented}");
@@ -192,40 +184,40 @@ fn a_stranger_who_replaces_a_znode_after_the_check_of_its_acl_gets_no_decrypted_
 
 #[test]
 fn decrypted_data_is_not_written_to_a_znode_that_cannot_be_guarded() {
-    let keyed = Keyed::synced();
-    let (secured, client) = (&keyed.secured, keyed.secured.keeper.client());
+    let fixture = synced_with_key();
+    let client = fixture.keeper().client();
     let narrow = Permissions::READ | Permissions::WRITE | Permissions::ADMIN;
     wait(client.set_acl("/app", &[Acl::new(narrow, "auth", "")], -1)).unwrap();
-    keyed.commit("two", &[]);
-    assert_snapshot!(secured.refused("sync", 3), @"refused[TK1024]: decrypted data is not written to /app, because another client could replace that znode meanwhile");
-    assert!(secured.keeper.text("/app").contains(&format!("{PLANTED}-one")));
-    assert_eq!(secured.refused("sync --dry-run", 3), secured.refused("sync", 3));
-    let plan = || secured.scene.treekeeper.stdout(&["plan", "--json"]);
+    commit_encrypted(&fixture, "two", &[]);
+    assert_snapshot!(fixture.refused("sync", 3), @"refused[TK1024]: decrypted data is not written to /app, because another client could replace that znode meanwhile");
+    assert!(fixture.keeper().text("/app").contains(&format!("{PLANTED}-one")));
+    assert_eq!(fixture.refused("sync --dry-run", 3), fixture.refused("sync", 3));
+    let plan = || fixture.treekeeper.stdout(&["plan", "--json"]);
     assert!(plan().contains("TK1024"), "{}", plan());
 
-    secured.open("/", Permissions::READ);
+    fixture.open("/", Permissions::READ);
     assert!(!plan().contains("TK1024"));
-    secured.run("sync", 0);
+    fixture.transcript("sync", 0);
 }
 
 #[test]
 fn neither_a_backup_nor_a_restore_opens_decrypted_data_to_an_address() {
-    let keyed = Keyed::synced();
-    let (secured, stranger) = (&keyed.secured, keyed.secured.scene.session.client());
+    let fixture = synced_with_key();
+    let stranger = fixture.session().client();
     let open = [Acl::new(Permissions::ALL, "ip", "127.0.0.1")];
-    secured
-        .keeper
+    fixture
+        .keeper()
         .set("/spring/greeting", format!("{PLANTED} by hand").as_bytes());
-    wait(secured.keeper.client().set_acl("/spring/greeting", &open, -1)).unwrap();
-    wait(secured.keeper.client().set_acl("/app", &open, -1)).unwrap();
-    keyed.configure("mode = 'enforce'\n", "");
-    secured.run("sync --repair", 0);
+    wait(fixture.keeper().client().set_acl("/spring/greeting", &open, -1)).unwrap();
+    wait(fixture.keeper().client().set_acl("/app", &open, -1)).unwrap();
+    configure_age(&fixture, "mode = 'enforce'\n", "");
+    fixture.transcript("sync --repair", 0);
     assert!(
-        secured
-            .run("restore 2", 0)
+        fixture
+            .transcript("restore 2", 0)
             .contains("the ACL of /app is not restored")
     );
-    let parts = secured.keeper.children("/treekeeper/backups").into_iter();
+    let parts = fixture.keeper().children("/treekeeper/backups").into_iter();
     for path in parts
         .map(|name| format!("/treekeeper/backups/{name}"))
         .chain(["/app".to_owned(), "/spring/greeting".to_owned()])
@@ -239,12 +231,11 @@ fn neither_a_backup_nor_a_restore_opens_decrypted_data_to_an_address() {
 
 #[test]
 fn a_decrypter_may_contact_only_the_configured_vault() {
-    let keyed = Keyed::new();
-    keyed.commit("one", &[]);
+    let fixture = with_key();
+    commit_encrypted(&fixture, "one", &[]);
     let allowed = |variables: &[(&str, &str)]| {
-        let scene = &keyed.secured.scene;
         let mut machine =
-            crate::support::treekeeper::Treekeeper::new(&scene.connect, scene.repository.path());
+            crate::support::treekeeper::Treekeeper::new(fixture.connect(), fixture.repository.path());
         machine.configure("[decrypt.age]\nrun = ['sh', '-c', 'printf %s $SOPS_HC_VAULT_ALLOWLIST > $HOME/list']\npaths = ['/**']");
         for (name, value) in variables {
             machine = machine.with_environment(name, value);
@@ -268,11 +259,12 @@ fn a_decrypter_may_contact_only_the_configured_vault() {
 
 #[test]
 fn a_syncer_without_credentials_keeps_the_copy_of_a_secret_to_its_address() {
-    let scene = crate::support::commands::scene::Scene::new();
-    scene.configure("[acl.principals]\nops = 'ip:127.0.0.1'\n[decrypt.age]\nrun = ['cat']\npaths = ['/app']");
+    let fixture = Fixture::new();
+    fixture
+        .configure("[acl.principals]\nops = 'ip:127.0.0.1'\n[decrypt.age]\nrun = ['cat']\npaths = ['/app']");
     let settings =
         "[[encrypted]]\nfiles = ['*.age']\nwith = 'age'\n".to_owned() + &rule("/app", "ops = 'cdrwa'");
-    scene.commit(
+    fixture.commit(
         "first",
         &[
             ("a.zk", "/app\n  motto = @'m.age'\n"),
@@ -280,14 +272,14 @@ fn a_syncer_without_credentials_keeps_the_copy_of_a_secret_to_its_address() {
             ("treekeeper.toml", &settings),
         ],
     );
-    scene.said(&["sync"]);
-    scene.session.set("/app", PLANTED.as_bytes());
-    scene.said(&["sync", "--repair"]);
-    let names = scene.session.children("/treekeeper/backups");
+    fixture.said(&["sync"]);
+    fixture.session().set("/app", PLANTED.as_bytes());
+    fixture.said(&["sync", "--repair"]);
+    let names = fixture.session().children("/treekeeper/backups");
     let copy = names.iter().find(|name| !name.ends_with("index")).unwrap();
     let (acl, _) = wait(
-        scene
-            .session
+        fixture
+            .session()
             .client()
             .get_acl(&format!("/treekeeper/backups/{copy}")),
     )

@@ -1,7 +1,6 @@
 //! `--server` over TLS, for people without access to ZooKeeper.
 
-use crate::support::commands::desk::token;
-use crate::support::commands::desk::{Desk, RARELY};
+use crate::support::fixture::{Fixture, RARELY};
 use crate::support::foreground::Foreground;
 use crate::support::keys::Keys;
 use crate::support::treekeeper::Treekeeper;
@@ -10,8 +9,8 @@ use treekeeper_testkit::waiting::wait;
 
 #[test]
 fn people_without_zookeeper_ask_the_daemon() {
-    let desk = Desk::new();
-    let token = token(&desk, "ada", "admin");
+    let fixture = Fixture::for_daemon();
+    let token = fixture.token("ada --role admin");
     let keys = Keys::make();
     let (certificate, key) = keys.client_files();
     let certificate = certificate.display().to_string();
@@ -29,7 +28,7 @@ fn people_without_zookeeper_ask_the_daemon() {
         "--tls-key",
         &key,
     ];
-    let mut daemon = Foreground::start_with_messages(&desk.treekeeper, &arguments);
+    let mut daemon = Foreground::start_with_messages(&fixture.treekeeper, &arguments);
     let line = daemon.line_with("treekeeper serves https://127.0.0.1:");
     let port = line.rsplit(':').next().expect("a port");
     let server = format!("https://localhost:{port}");
@@ -38,7 +37,7 @@ fn people_without_zookeeper_ask_the_daemon() {
     let run = |command: &[&str], status| {
         let asked = ["--server", &server, "--server-ca", &ca];
         let output = person.run(&[command, &asked].concat()).expect(status);
-        let commit = desk.repository.git(&["rev-parse", "HEAD"]);
+        let commit = fixture.repository.git(&["rev-parse", "HEAD"]);
         (output.stdout + &output.stderr)
             .replace(&format!(" --server {server} --server-ca {ca}"), " FLAGS")
             .replace(&commit, "COMMIT")
@@ -69,7 +68,7 @@ fn people_without_zookeeper_ask_the_daemon() {
     branch    up to date
     lock      free
     "#);
-    desk.session.set("/app", b"{\"n\":7}");
+    fixture.session().set("/app", b"{\"n\":7}");
     for (command, status, line) in [
         ("plan", 0, "drift is kept at /app\n"),
         ("diff", 2, "~ n: live 7, git 1\n"),

@@ -11,27 +11,27 @@ use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::waiting;
 use treekeeper_zookeeper::{Error, Identity};
 
-use crate::support::commands::desk::state;
 use crate::support::commands::machine::{host, machine};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::keys::{ClientCertificate, Keys, start_with_sasl_and, start_with_tls};
 use crate::support::other_client::{OtherClient, wait, with_sasl};
+use crate::support::requests::state;
 use crate::support::server::Server;
 use crate::support::server::status_of_release;
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n";
 
-fn scene_on(zookeeper: &ZooKeeper) -> Scene {
-    let scene = Scene::on(&zookeeper.address());
-    scene.commit("first", &[("a.zk", GOOD)]);
-    scene
+fn fixture_on(zookeeper: &ZooKeeper) -> Fixture {
+    let fixture = Fixture::builder().on(&zookeeper.address()).build();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    fixture
 }
 
 /// Returns the error and the hint of a command that fails.
-fn failure(scene: &Scene, arguments: &[&str]) -> String {
-    let said = scene.words(&scene.treekeeper.run(arguments).expect(1).stderr);
+fn failure(fixture: &Fixture, arguments: &[&str]) -> String {
+    let said = fixture.words(&fixture.treekeeper.run(arguments).expect(1).stderr);
     let lines = said.lines().filter(|line| !line.starts_with("INFO "));
     lines.collect::<Vec<_>>().join("\n")
 }
@@ -40,17 +40,17 @@ fn failure(scene: &Scene, arguments: &[&str]) -> String {
 fn local_sessions_without_upgrading_are_named() {
     let ensemble =
         treekeeper_testkit::launcher::Ensemble::start(2, &["localSessionsEnabled=true".to_owned()], &[]);
-    let scene = scene_on(&ensemble.members[0]);
-    assert_snapshot!(failure(&scene, &["sync"]), @"
+    let fixture = fixture_on(&ensemble.members[0]);
+    assert_snapshot!(failure(&fixture, &["sync"]), @"
     error[TK1139]: the ZooKeeper servers refuse ephemeral znodes: they use local sessions and do not upgrade them
     hint: set localSessionsUpgradingEnabled=true in zoo.cfg on every server
     ");
-    let findings = scene.treekeeper.run(&["doctor"]).expect(1).stdout;
+    let findings = fixture.treekeeper.run(&["doctor"]).expect(1).stdout;
     assert!(
         findings.contains("localSessionsUpgradingEnabled=true"),
         "{findings}"
     );
-    let agent = machine(&scene, "web-1", "true")
+    let agent = machine(&fixture, "web-1", "true")
         .run(&["agent", "--once"])
         .expect(1);
     assert!(agent.stderr.contains("local sessions"), "{}", agent.stderr);
@@ -60,15 +60,15 @@ fn local_sessions_without_upgrading_are_named() {
 fn without_persistent_watches_the_daemon_warns_and_rescans() {
     let manager = "-Dzookeeper.watchManagerName=org.apache.zookeeper.server.watch.WatchManagerOptimized";
     let zookeeper = ZooKeeper::start_with(&[], &[manager.to_owned()]);
-    let scene = scene_on(&zookeeper);
-    let findings = scene
+    let fixture = fixture_on(&zookeeper);
+    let findings = fixture
         .treekeeper
         .run(&["doctor"])
         .expect(status_of_release())
         .stdout;
     assert!(findings.contains("zookeeper.watchManagerName"), "{findings}");
     let arguments = ["serve", "--listen", "127.0.0.1:0", "--rescan", "1s"];
-    let mut daemon = Foreground::start_with_messages(&scene.treekeeper, &arguments);
+    let mut daemon = Foreground::start_with_messages(&fixture.treekeeper, &arguments);
     let address = daemon
         .line_with("treekeeper serves")
         .rsplit('/')
@@ -77,7 +77,7 @@ fn without_persistent_watches_the_daemon_warns_and_rescans() {
         .to_owned();
     assert_snapshot!(daemon.line_with("watch"), @"warning: the servers' watch manager (zookeeper.watchManagerName) does not support persistent watches, so drift is detected only at each rescan");
     waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
-    scene.session.set("/a", b"{}");
+    fixture.session().set("/a", b"{}");
     waiting::wait("a rescan to find the drift", || {
         state(&address)["drift"]["changed"] == 1
     });
@@ -91,13 +91,13 @@ fn without_persistent_watches_the_daemon_warns_and_rescans() {
 fn a_certificate_with_only_a_cn_is_explained() {
     let keys = Keys::make_for("");
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
-    let scene = scene_on(&zookeeper);
+    let fixture = fixture_on(&zookeeper);
     let ca = keys.ca_file();
-    scene.configure(&format!(
+    fixture.configure(&format!(
         "[limits]\nconnect_timeout = '60s'\n[auth.tls]\nca = '{}'\n",
         ca.display()
     ));
-    assert_snapshot!(failure(&scene, &["sync", "-z", &zookeeper.secure_address()]), @"
+    assert_snapshot!(failure(&fixture, &["sync", "-z", &zookeeper.secure_address()]), @"
     error[TK1103]: the certificate of the ZooKeeper server localhost needs a subjectAltName; a host name in the CN is not enough
     hint: reissue the certificate, and pass `-ext SAN=dns:localhost` to keytool
     ");
@@ -107,14 +107,14 @@ fn a_certificate_with_only_a_cn_is_explained() {
 fn a_server_that_admits_failed_logins_gets_no_anonymous_sync() {
     let (mut zookeeper, _jaas) =
         start_with_sasl_and("ops", "word", &["-Dzookeeper.allowSaslFailedClients=true"]);
-    let scene = scene_on(&zookeeper);
-    let file = scene.treekeeper.file("sasl", "ops:another");
-    scene.configure(&format!("[auth]\nsasl = {{ file = '{}' }}\n", file.display()));
-    assert_snapshot!(failure(&scene, &["sync"]), @"
+    let fixture = fixture_on(&zookeeper);
+    let file = fixture.treekeeper.file("sasl", "ops:another");
+    fixture.configure(&format!("[auth]\nsasl = {{ file = '{}' }}\n", file.display()));
+    assert_snapshot!(failure(&fixture, &["sync"]), @"
     error[TK1105]: ZooKeeper refused the credentials
     hint: check the credentials in [auth]
     ");
-    assert!(!scene.session.exists("/hosts"));
+    assert!(!fixture.session().exists("/hosts"));
 
     let mut options = with_sasl(&zookeeper.address(), "ops", "word");
     options.session_timeout = Duration::from_secs(60);
@@ -161,16 +161,16 @@ fn resolve(treekeeper: &Treekeeper, addresses: &[&str], age: Duration) -> String
 
 #[test]
 fn a_session_follows_its_server_to_another_address_past_a_silent_one() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let server = Server::shared().address();
     let port = server.rsplit(':').next().unwrap();
     let old_address = TcpListener::bind(format!("127.0.0.2:{port}")).unwrap();
-    let web = machine(&scene, "web-1", "true");
+    let web = machine(&fixture, "web-1", "true");
     let hosts = resolve(&web, &["127.0.0.2"], Duration::from_secs(100));
     let web = web
         .with_environment("LD_PRELOAD", "libnss_wrapper.so")
         .with_environment("NSS_WRAPPER_HOSTS", &hosts);
-    let connect = scene.connect.replace("127.0.0.1", "zk-0");
+    let connect = fixture.connect().replace("127.0.0.1", "zk-0");
     let _agent = Foreground::start(&web, &["agent", "--zookeeper", &connect]);
 
     old_address.set_nonblocking(true).unwrap();
@@ -185,11 +185,11 @@ fn a_session_follows_its_server_to_another_address_past_a_silent_one() {
         thread::spawn(move || io::copy(&mut from, &mut to));
     }
     waiting::wait("the host to deploy", || {
-        host(&scene, "web-1")["version"].is_string()
+        host(&fixture, "web-1")["version"].is_string()
     });
     let owner = || {
-        scene
-            .session
+        fixture
+            .session()
             .try_get("/hosts/web-1")
             .map(|(_, stat)| stat.ephemeral_owner)
     };
@@ -199,10 +199,10 @@ fn a_session_follows_its_server_to_another_address_past_a_silent_one() {
     resolve(&web, &["127.0.0.2", "127.0.0.1"], Duration::ZERO);
     near.shutdown(Shutdown::Both).unwrap();
     far.shutdown(Shutdown::Both).unwrap();
-    let second = scene.commit("second", &[("a.zk", "/a\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    let second = fixture.commit("second", &[("a.zk", "/a\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     waiting::wait("the host to deploy again", || {
-        host(&scene, "web-1")["version"] == second
+        host(&fixture, "web-1")["version"] == second
     });
     assert_eq!(owner(), before);
 }
@@ -211,16 +211,16 @@ fn a_session_follows_its_server_to_another_address_past_a_silent_one() {
 fn a_quota_that_the_server_enforces() {
     let lines = ["enforceQuota=true".to_owned()];
     let zookeeper = ZooKeeper::start_with(&lines, &[]);
-    let scene = Scene::on(&zookeeper.address());
-    scene.commit("first", &[("a.zk", "/a\n  /b\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let other_client = &scene.session;
+    let fixture = Fixture::builder().on(&zookeeper.address()).build();
+    fixture.commit("first", &[("a.zk", "/a\n  /b\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let other_client = fixture.session();
     other_client.create("/zookeeper/quota/a", b"");
     other_client.create("/zookeeper/quota/a/zookeeper_stats", b"count=2,bytes=0");
     let limits = b"count=-1,bytes=-1=;byteHardLimit=-1;countHardLimit=2";
     other_client.create("/zookeeper/quota/a/zookeeper_limits", limits);
-    scene.commit("next", &[("a.zk", "/a\n  /b\n  /c\n")]);
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    fixture.commit("next", &[("a.zk", "/a\n  /b\n  /c\n")]);
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -228,8 +228,8 @@ fn a_quota_that_the_server_enforces() {
     error[TK1109]: the server refused to write /a/c: a quota would be exceeded
     hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
     ");
-    let checked = scene.treekeeper.run(&["plan", "--check"]).expect(1);
-    assert_snapshot!(scene.words(&checked.stderr), @r#"
+    let checked = fixture.treekeeper.run(&["plan", "--check"]).expect(1);
+    assert_snapshot!(fixture.words(&checked.stderr), @r#"
     Plan for commit <next short> "Edit" (branch main):
     error[TK1122]: the server would refuse it: creating /a/c: a quota would be exceeded
     hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it

@@ -1,8 +1,8 @@
 //! The lock holder refuses all others, whatever way they take the lock.
 
 use super::*;
+use crate::support::fixture::{Fixture, KAZOO_LOCK};
 use crate::support::locks::{OtherClientLock, Style};
-use crate::support::scene::KAZOO_LOCK;
 use crate::support::treekeeper::Treekeeper;
 
 const REFUSED: &str = "ERROR Refused to update zookeeper tree, couldn't obtain cluster lock";
@@ -14,108 +14,108 @@ fn other_holders_refuse_us_and_we_refuse_them() {
         ("kazoo", &[Style::Kazoo]),
         ("both", &[Style::Zktools, Style::Kazoo]),
     ] {
-        let scene = Scene::new();
-        let commit = scene.commit(BEFORE);
+        let fixture = Fixture::for_faults();
+        let commit = fixture.commit_tree(BEFORE);
         for style in styles {
-            let mut other_client = OtherClientLock::new(*style, &scene.connect);
+            let mut other_client = OtherClientLock::new(*style, fixture.connect());
             other_client.hold();
-            let output = scene.sync(&["--lock", lock]).expect(6);
+            let output = fixture.sync(&["--lock", lock]).expect(6);
             assert_eq!(output.log().last().unwrap(), REFUSED);
             assert!(
                 talk(&output).contains("the lock is held by /"),
                 "{}",
                 output.stderr
             );
-            assert!(!scene.session.exists("/app"));
+            assert!(!fixture.session().exists("/app"));
             other_client.release();
         }
         // None of our candidates is left.
         for style in styles {
             assert!(
-                OtherClientLock::new(*style, &scene.connect).try_hold(),
+                OtherClientLock::new(*style, fixture.connect()).try_hold(),
                 "{lock}: {style:?}"
             );
         }
-        scene
+        fixture
             .sync_with(&["--lock", lock], 0, || {
                 for style in styles {
                     assert!(
-                        !OtherClientLock::new(*style, &scene.connect).try_hold(),
+                        !OtherClientLock::new(*style, fixture.connect()).try_hold(),
                         "{lock}: {style:?}"
                     );
                 }
             })
             .expect(0);
-        assert_eq!(scene.version(), commit);
+        assert_eq!(fixture.version(), commit);
         for style in styles {
             assert!(
-                OtherClientLock::new(*style, &scene.connect).try_hold(),
+                OtherClientLock::new(*style, fixture.connect()).try_hold(),
                 "{lock}: {style:?}"
             );
         }
-        assert_eq!(scene.session.exists(LOCK), lock != "kazoo");
-        assert_eq!(scene.session.exists(KAZOO_LOCK), lock != "zktools");
+        assert_eq!(fixture.session().exists(LOCK), lock != "kazoo");
+        assert_eq!(fixture.session().exists(KAZOO_LOCK), lock != "zktools");
     }
 }
 
 #[test]
 fn lock_wait_gets_the_lock_when_the_holder_goes() {
-    let (scene, [_, after]) = scene();
-    let mut other_client = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let (fixture, [_, after]) = fixture();
+    let mut other_client = OtherClientLock::new(Style::Zktools, fixture.connect());
     other_client.hold();
-    let running = scene.start(&["--lock-wait", "60"]);
-    wait("our candidate", || scene.candidates().len() == 2);
+    let running = fixture.start_sync(&["--lock-wait", "60"]);
+    wait("our candidate", || fixture.candidates().len() == 2);
     assert!(running.is_running());
-    assert_eq!(scene.tree("/app"), TREE_BEFORE);
+    assert_eq!(fixture.tree("/app"), TREE_BEFORE);
     other_client.release();
     running.finish().expect(0);
-    expect_after(&scene, &after);
+    expect_after(&fixture, &after);
 }
 
 #[test]
 fn lock_wait_ends() {
-    let (scene, [before, _]) = scene();
-    let mut other_client = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let (fixture, [before, _]) = fixture();
+    let mut other_client = OtherClientLock::new(Style::Zktools, fixture.connect());
     other_client.hold();
-    let output = scene.sync(&["--lock-wait", "1"]).expect(6);
+    let output = fixture.sync(&["--lock-wait", "1"]).expect(6);
     assert_eq!(output.log().last().unwrap(), REFUSED);
     assert!(
         output.stderr.contains("even after waiting 1 s"),
         "{}",
         output.stderr
     );
-    expect_before(&scene, &before);
+    expect_before(&fixture, &before);
     other_client.release();
-    assert_eq!(scene.candidates(), Vec::<String>::new());
+    assert_eq!(fixture.candidates(), Vec::<String>::new());
 }
 
 #[test]
 fn another_lock_style_is_refused_until_it_is_adopted() {
-    let (scene, [before, after]) = scene();
-    let output = scene.sync(&["--lock", "kazoo"]).expect(3);
+    let (fixture, [before, after]) = fixture();
+    let output = fixture.sync(&["--lock", "kazoo"]).expect(3);
     insta::assert_snapshot!(talk(&output), @"
     refused[TK1005]: earlier syncs of this tree took the zktools lock, but this one would take the kazoo lock
     hint: use the repository and the settings of the earlier syncs
     hint: to take over the cluster, run `treekeeper sync --adopt --lock kazoo`
     ");
-    expect_before(&scene, &before);
-    assert!(!scene.session.exists(KAZOO_LOCK));
-    scene.sync(&["--lock", "kazoo", "--adopt"]).expect(0);
-    expect_after(&scene, &after);
-    let next = scene.commit(BEFORE);
-    scene.sync(&[]).expect(3);
-    assert_eq!(scene.version(), after);
-    scene.sync(&["--lock", "kazoo"]).expect(0);
-    expect_before(&scene, &next);
+    expect_before(&fixture, &before);
+    assert!(!fixture.session().exists(KAZOO_LOCK));
+    fixture.sync(&["--lock", "kazoo", "--adopt"]).expect(0);
+    expect_after(&fixture, &after);
+    let next = fixture.commit_tree(BEFORE);
+    fixture.sync(&[]).expect(3);
+    assert_eq!(fixture.version(), after);
+    fixture.sync(&["--lock", "kazoo"]).expect(0);
+    expect_before(&fixture, &next);
 }
 
 #[test]
 fn treekeepers_exclude_each_other() {
-    let (scene, [_, after]) = scene();
-    let other = Treekeeper::new(&scene.connect, scene.repository.path());
-    scene
+    let (fixture, [_, after]) = fixture();
+    let other = Treekeeper::new(fixture.connect(), fixture.repository.path());
+    fixture
         .sync_with(&[], 0, || drop(other.run(&["sync"]).expect(6)))
         .expect(0);
-    expect_after(&scene, &after);
+    expect_after(&fixture, &after);
     other.run(&["sync"]).expect(0);
 }

@@ -8,7 +8,7 @@ use treekeeper_testkit::proxy::{Fate, Proxy};
 use treekeeper_testkit::random::Random;
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::Treekeeper;
 
 const STEPS: usize = 24;
@@ -24,15 +24,15 @@ struct Overwritten {
     data: Vec<u8>,
 }
 
-fn live(scene: &Scene) -> BTreeMap<String, Vec<u8>> {
+fn live(fixture: &Fixture) -> BTreeMap<String, Vec<u8>> {
     let paths = (0..ZNODES).map(|number| format!("/app/k{number}"));
     paths
-        .filter_map(|path| Some((path.clone(), scene.session.try_get(&path)?.0)))
+        .filter_map(|path| Some((path.clone(), fixture.session().try_get(&path)?.0)))
         .collect()
 }
 
-fn history(scene: &Scene) -> BTreeMap<u64, Value> {
-    let printed = scene.treekeeper.stdout(&["history", "--json"]);
+fn history(fixture: &Fixture) -> BTreeMap<u64, Value> {
+    let printed = fixture.treekeeper.stdout(&["history", "--json"]);
     let printed: Value = serde_json::from_str(&printed).unwrap();
     let entries = printed["deployments"].as_array().unwrap().iter();
     entries
@@ -40,28 +40,28 @@ fn history(scene: &Scene) -> BTreeMap<u64, Value> {
         .collect()
 }
 
-fn stored(scene: &Scene) -> Vec<String> {
-    if scene.session.exists("/treekeeper/backups") {
-        scene.session.children("/treekeeper/backups")
+fn stored(fixture: &Fixture) -> Vec<String> {
+    if fixture.session().exists("/treekeeper/backups") {
+        fixture.session().children("/treekeeper/backups")
     } else {
         Vec::new()
     }
 }
 
-fn write_some(scene: &Scene, random: &mut Random) {
+fn write_some(fixture: &Fixture, random: &mut Random) {
     for _ in 0..=random.below(ZNODES) {
         let path = format!("/app/k{}", random.below(ZNODES));
         let bytes = (0..8 + random.below(7_000)).map(|_| random.next().to_le_bytes()[0]);
         let data: Vec<u8> = [0xff].into_iter().chain(bytes).collect();
-        scene.session.create_if_absent(&path, b"");
-        scene.session.set(&path, &data);
+        fixture.session().create_if_absent(&path, b"");
+        fixture.session().set(&path, &data);
     }
 }
 
 /// Runs a command, and in half of the cases interrupts it at one of its transactions.
-fn run(scene: &Scene, arguments: &[&str], random: &mut Random) {
-    let proxy = Proxy::start(&scene.connect);
-    let treekeeper = Treekeeper::new(&proxy.connect(&scene.connect), scene.repository.path());
+fn run(fixture: &Fixture, arguments: &[&str], random: &mut Random) {
+    let proxy = Proxy::start(fixture.connect());
+    let treekeeper = Treekeeper::new(&proxy.connect(fixture.connect()), fixture.repository.path());
     treekeeper.configure(CONFIG);
     let held = if random.happens(50) {
         random.below(6)
@@ -83,27 +83,27 @@ fn run(scene: &Scene, arguments: &[&str], random: &mut Random) {
 
 /// Plays a seed, and returns how many values came back and how many backups were evicted.
 fn play(seed: u64) -> (usize, usize) {
-    let (scene, mut random) = (
-        Scene::synced(&[("a.zk", "/app\n  /k0\n  /k1\n")]),
+    let (fixture, mut random) = (
+        Fixture::synced(&[("a.zk", "/app\n  /k0\n  /k1\n")]),
         Random::new(seed),
     );
     let mut overwritten: Vec<Overwritten> = Vec::new();
     for step in 0..STEPS {
-        write_some(&scene, &mut random);
-        let (before, parts) = (live(&scene), stored(&scene));
-        let last = *history(&scene).keys().last().unwrap();
+        write_some(&fixture, &mut random);
+        let (before, parts) = (live(&fixture), stored(&fixture));
+        let last = *history(&fixture).keys().last().unwrap();
         match overwritten.last().filter(|_| random.happens(40)) {
-            Some(it) => run(&scene, &["restore", &it.number.to_string()], &mut random),
-            None => run(&scene, &["sync", "--repair"], &mut random),
+            Some(it) => run(&fixture, &["restore", &it.number.to_string()], &mut random),
+            None => run(&fixture, &["sync", "--repair"], &mut random),
         }
-        let (after, entries) = (live(&scene), history(&scene));
+        let (after, entries) = (live(&fixture), history(&fixture));
         let mut gone: Vec<_> = before
             .into_iter()
             .filter(|(path, data)| after.get(path) != Some(data))
             .collect();
         if gone.is_empty() {
-            let is_new_or_gone = |name: &String| parts.contains(name) != stored(&scene).contains(name);
-            let all = parts.iter().cloned().chain(stored(&scene));
+            let is_new_or_gone = |name: &String| parts.contains(name) != stored(&fixture).contains(name);
+            let all = parts.iter().cloned().chain(stored(&fixture));
             let changed: Vec<String> = all.filter(is_new_or_gone).collect();
             assert!(
                 changed.is_empty(),
@@ -128,15 +128,15 @@ fn play(seed: u64) -> (usize, usize) {
             );
         }
     }
-    let entries = history(&scene);
+    let entries = history(&fixture);
     let evicted = entries.values().filter_map(|entry| entry["evicted"].as_array());
     let evicted: BTreeSet<u64> = evicted.flatten().filter_map(Value::as_u64).collect();
-    scene.said(&["sync", "--repair"]);
+    fixture.said(&["sync", "--repair"]);
     overwritten.retain(|it| !evicted.contains(&it.number));
     for Overwritten { number, path, data } in &overwritten {
-        scene.said(&["restore", &number.to_string(), path]);
+        fixture.said(&["restore", &number.to_string(), path]);
         assert!(
-            scene.session.get(path) == *data,
+            fixture.session().get(path) == *data,
             "seed {seed}: {path} of backup {number}"
         );
     }

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::request;
-use crate::support::fleet::Fleet;
+use crate::support::fixture::Fixture;
+use crate::support::requests::request;
 use crate::support::treekeeper::Output;
 
 /// A state of the cluster `prod-1`, which has passed a first commit.
@@ -14,7 +14,7 @@ struct Case {
     name: &'static str,
     /// The response to a failed check, and further configuration.
     configuration: (&'static str, &'static str),
-    cause: fn(&Fleet),
+    cause: fn(&Fixture),
     /// The condition in JSON, the sync status and the health.
     words: [&'static str; 3],
     /// Of `status --exit-code`, and of `monitor --cluster`.
@@ -27,19 +27,19 @@ const STAGES: &str = "[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\n";
 #[rustfmt::skip]
 const CASES: [Case; 13] = [
     Case { name: "in sync", configuration: PLAIN, cause: |_| {}, words: ["in-sync", "synced", "healthy"], exits: [0, 0] },
-    Case { name: "behind", configuration: ("report", "[serve]\nsync = 'manual'\n"), cause: |fleet| drop(fleet.push(2)),
+    Case { name: "behind", configuration: ("report", "[serve]\nsync = 'manual'\n"), cause: |fixture| drop(fixture.push(2)),
         words: ["pending", "out-of-sync", "healthy"], exits: [2, 0] },
     Case { name: "drifted", configuration: PLAIN, cause: drift, words: ["drifted", "out-of-sync", "healthy"], exits: [2, 0] },
     Case { name: "blocked", configuration: ("report", "[delete]\nznodes_max = 0\n"), cause: delete,
         words: ["blocked", "out-of-sync", "healthy"], exits: [2, 0] },
-    Case { name: "stopped", configuration: PLAIN, cause: |fleet| act(fleet, "stop"),
+    Case { name: "stopped", configuration: PLAIN, cause: |fixture| act(fixture, "stop"),
         words: ["stopped", "synced", "suspended"], exits: [5, 2] },
-    Case { name: "paused", configuration: PLAIN, cause: |fleet| act(fleet, "pause --sync --until 2h"),
+    Case { name: "paused", configuration: PLAIN, cause: |fixture| act(fixture, "pause --sync --until 2h"),
         words: ["paused", "synced", "suspended"], exits: [2, 0] },
     Case { name: "pinned", configuration: PLAIN, cause: pin, words: ["blocked", "out-of-sync", "healthy"], exits: [2, 0] },
-    Case { name: "failed", configuration: PLAIN, cause: |fleet| drop(fleet.push(0)),
+    Case { name: "failed", configuration: PLAIN, cause: |fixture| drop(fixture.push(0)),
         words: ["unhealthy", "synced", "degraded"], exits: [2, 2] },
-    Case { name: "rolled back", configuration: ("rollback", ""), cause: |fleet| drop(fleet.push(0)),
+    Case { name: "rolled back", configuration: ("rollback", ""), cause: |fixture| drop(fixture.push(0)),
         words: ["blocked", "out-of-sync", "degraded"], exits: [2, 1] },
     Case { name: "rolled back in a stage", configuration: ("rollback", STAGES), cause: promote_bad,
         words: ["pending", "out-of-sync", "degraded"], exits: [2, 1] },
@@ -68,39 +68,41 @@ const IDENTICAL: [&str; 12] = [
     "blame /app",
 ];
 
-fn act(fleet: &Fleet, command: &str) {
-    fleet.run(&format!("{command} --cluster prod-1")).expect(0);
+fn act(fixture: &Fixture, command: &str) {
+    fixture.run(&format!("{command} --cluster prod-1")).expect(0);
 }
 
-fn drift(fleet: &Fleet) {
-    fleet.clusters["prod-1"].1.set("/app", b"{\"workers\":9}");
+fn drift(fixture: &Fixture) {
+    fixture.clusters["prod-1"].session.set("/app", b"{\"workers\":9}");
 }
 
-fn delete(fleet: &Fleet) {
-    let added = fleet.commit(&[("app.zk", "/app\n  workers = 1\n  /child\n")]);
-    fleet.wait_for("prod-1", &added, "passed");
-    fleet.push(2);
+fn delete(fixture: &Fixture) {
+    let added = fixture.push_files(&[("app.zk", "/app\n  workers = 1\n  /child\n")]);
+    fixture.wait_for_verdict("prod-1", &added, "passed");
+    fixture.push(2);
 }
 
-fn pin(fleet: &Fleet) {
-    fleet.wait_for("prod-1", &fleet.push(2), "passed");
-    fleet.wait_until_idle();
-    act(fleet, "rollback 1");
+fn pin(fixture: &Fixture) {
+    fixture.wait_for_verdict("prod-1", &fixture.push(2), "passed");
+    fixture.wait_until_idle();
+    act(fixture, "rollback 1");
 }
 
-fn promote_bad(fleet: &Fleet) {
-    let bad = fleet.push(0);
-    fleet.run(&format!("promote prod {bad} --reason test")).expect(0);
+fn promote_bad(fixture: &Fixture) {
+    let bad = fixture.push(0);
+    fixture
+        .run(&format!("promote prod {bad} --reason test"))
+        .expect(0);
 }
 
-fn hold_dev(fleet: &Fleet) {
-    fleet.run("pause --sync --until 2h --cluster dev-1").expect(0);
-    fleet.run("stop --cluster dev-1").expect(0);
-    fleet.push(2);
+fn hold_dev(fixture: &Fixture) {
+    fixture.run("pause --sync --until 2h --cluster dev-1").expect(0);
+    fixture.run("stop --cluster dev-1").expect(0);
+    fixture.push(2);
 }
 
-fn await_approval(fleet: &Fleet) {
-    fleet.wait_for("dev-1", &fleet.push(2), "passed");
+fn await_approval(fixture: &Fixture) {
+    fixture.wait_for_verdict("dev-1", &fixture.push(2), "passed");
 }
 
 #[test]
@@ -113,31 +115,31 @@ fn every_front_end_gives_the_same_answer_in_every_state() {
 }
 
 fn check(case: &Case) {
-    let mut fleet = Fleet::new(&["dev-1", "prod-1"]);
+    let mut fixture = Fixture::builder().clusters(&["dev-1", "prod-1"]).build();
     let (on_failure, more) = case.configuration;
-    fleet.configure(&format!(
+    fixture.configure_clusters(&format!(
         "on_drift = 'overwrite'\n{}{more}",
-        fleet.health("0s", on_failure)
+        fixture.health("0s", on_failure)
     ));
-    let (first, token) = (fleet.push(1), fleet.token("ada --role admin"));
-    fleet.treekeeper = fleet.treekeeper.with_environment("TREEKEEPER_TOKEN", &token);
-    fleet.run("sync --wait --cluster dev-1").expect(0);
+    let (first, token) = (fixture.push(1), fixture.token("ada --role admin"));
+    fixture.treekeeper = fixture.treekeeper.with_environment("TREEKEEPER_TOKEN", &token);
+    fixture.run("sync --wait --cluster dev-1").expect(0);
     if more.contains("approve") {
-        fleet.run(&format!("approve prod {first}")).expect(0);
+        fixture.run(&format!("approve prod {first}")).expect(0);
     }
-    fleet.run("sync --wait --cluster prod-1").expect(0);
-    let (_daemon, address) = fleet.serve_on_webhooks(&["--tokens", "tokens"]);
-    (case.cause)(&fleet);
+    fixture.run("sync --wait --cluster prod-1").expect(0);
+    let (_daemon, address) = fixture.serve_on_webhooks(&["--tokens", "tokens"]);
+    (case.cause)(&fixture);
     let cluster = if more.contains("down") { "down" } else { "prod-1" };
-    let mut scene = Scene {
+    let mut comparison = Comparison {
         case,
-        fleet: &fleet,
+        fixture: &fixture,
         cluster,
         address: &address,
         token: &token,
         hints: BTreeSet::new(),
     };
-    let published = || scene.get(&format!("/api/v1/clusters/{cluster}/status"));
+    let published = || comparison.get(&format!("/api/v1/clusters/{cluster}/status"));
     wait(case.name, || {
         let status: Value = serde_json::from_str(&published()).unwrap_or_default();
         words(&status) == case.words
@@ -145,11 +147,11 @@ fn check(case: &Case) {
                 it.is_empty() || status["target"] != status["commit"] || case.name == "stopped"
             })
     });
-    scene.compare_statuses();
-    scene.compare_other_commands();
-    scene.compare_pages();
-    for hint in &scene.hints {
-        let output = fleet.run(hint);
+    comparison.compare_statuses();
+    comparison.compare_other_commands();
+    comparison.compare_pages();
+    for hint in &comparison.hints {
+        let output = fixture.run(hint);
         assert_ne!(output.status, 64, "{}: {hint}: {}", case.name, output.stderr);
     }
 }
@@ -163,9 +165,10 @@ fn words(status: &Value) -> [&str; 3] {
     .map(|it| it.as_str().unwrap_or_default())
 }
 
-struct Scene<'a> {
+/// Compares the answers of the front ends in one case.
+struct Comparison<'a> {
     case: &'a Case,
-    fleet: &'a Fleet,
+    fixture: &'a Fixture,
     cluster: &'a str,
     address: &'a str,
     token: &'a str,
@@ -173,7 +176,7 @@ struct Scene<'a> {
     hints: BTreeSet<String>,
 }
 
-impl Scene<'_> {
+impl Comparison<'_> {
     fn get(&self, path: &str) -> String {
         let head = format!(
             "GET {path} HTTP/1.1\r\nHost: {}\r\nAuthorization: Bearer {}",
@@ -186,8 +189,8 @@ impl Scene<'_> {
     fn both(&mut self, command: &str) -> [Output; 2] {
         let server = format!(" --server http://{}", self.address);
         let mut outputs = [
-            self.fleet.run(command),
-            self.fleet.run(&format!("{command}{server}")),
+            self.fixture.run(command),
+            self.fixture.run(&format!("{command}{server}")),
         ];
         for output in &mut outputs {
             let text = format!("{}{}", output.stdout, output.stderr);
@@ -329,8 +332,9 @@ impl Scene<'_> {
 
     fn compare_pages(&mut self) {
         let (Case { name, words, .. }, cluster) = (self.case, self.cluster);
-        let (overview, fleet) = (self.get(&format!("/clusters/{cluster}/")), self.get("/fleet"));
-        let cell = fleet
+        let overview = self.get(&format!("/clusters/{cluster}/"));
+        let fleet_page = self.get("/fleet");
+        let cell = fleet_page
             .split("<li ")
             .find(|cell| cell.contains(&format!("<b>{cluster}</b>")))
             .expect("its cell");
@@ -364,15 +368,15 @@ impl Scene<'_> {
 
 #[test]
 fn a_hint_repeats_the_options_that_reach_the_cluster_and_name_the_commit() {
-    let fleet = Fleet::new(&["one"]);
-    let (old, _) = (fleet.push(1), fleet.push(2));
+    let fixture = Fixture::builder().clusters(&["one"]).build();
+    let (old, _) = (fixture.push(1), fixture.push(2));
     let options = format!(
         "--zookeeper {} --url {}",
-        fleet.clusters["one"].0,
-        fleet.repository.url()
+        fixture.clusters["one"].connect,
+        fixture.repository.url()
     );
-    fleet.run(&format!("sync {options}")).expect(0);
-    let refused = fleet
+    fixture.run(&format!("sync {options}")).expect(0);
+    let refused = fixture
         .run(&format!("sync --revision {old} {options}"))
         .expect(3)
         .stderr;
@@ -382,6 +386,6 @@ fn a_hint_repeats_the_options_that_reach_the_cluster_and_name_the_commit() {
         .and_then(|rest| rest.split_once('`'))
         .expect("a hint")
         .0;
-    fleet.run(hint).expect(0);
-    assert_eq!(fleet.version("one"), old);
+    fixture.run(hint).expect(0);
+    assert_eq!(fixture.version_of("one"), old);
 }

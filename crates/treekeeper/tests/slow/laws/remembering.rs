@@ -20,16 +20,16 @@ use treekeeper_testkit::random::Random;
 use treekeeper_testkit::wire::{ADD_WATCH, MULTI_READ};
 use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 
+use crate::support::fixture::{Fixture, PATIENT};
 use crate::support::in_process;
 use crate::support::other_client::wait;
-use crate::support::scene::{PATIENT, Scene};
 
 const ROUNDS: usize = 60;
 const ROOTS: usize = 5;
 
 /// One cluster, a session that lasts, and how to open others.
 struct Daemon {
-    scene: Scene,
+    fixture: Fixture,
     syncer: Syncer,
     repository: Repository,
     link: Connection,
@@ -42,14 +42,14 @@ impl Daemon {
 
     /// Returns one with these sections in its configuration.
     fn with(sections: &str) -> Daemon {
-        let scene = Scene::new();
-        let (settings, syncer) = in_process::syncer(&scene, &format!("{PATIENT}\n{sections}"));
+        let fixture = Fixture::for_faults();
+        let (settings, syncer) = in_process::syncer(&fixture, &format!("{PATIENT}\n{sections}"));
         Daemon {
             link: wait(Connection::open(syncer.connection_options()))
                 .unwrap()
                 .with_cache(),
             repository: settings.repository().unwrap().with_cache(),
-            scene,
+            fixture,
             syncer,
         }
     }
@@ -99,7 +99,7 @@ impl Daemon {
 
     /// Writes something as another client; what isn't possible is left out.
     fn edit(&self, random: &mut Random) {
-        let session = &self.scene.session;
+        let session = self.fixture.session();
         let top = format!("/r{}", random.below(ROOTS));
         let path = format!("{top}/n{}", random.below(8));
         let mode = if random.happens(20) {
@@ -142,13 +142,13 @@ fn files(random: &mut Random) -> Vec<(String, String)> {
 #[test]
 fn a_host_that_may_not_be_read_is_not_missed() {
     let mut daemon = Daemon::new();
-    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
+    daemon.fixture.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
     assert!(matches!(daemon.sync().outcome, Outcome::Applied));
     let acls = [Acl::new(Permissions::ALL, "digest", "ada:none")];
     // Newer servers tell nobody of a znode that they may not read.
-    let client = daemon.scene.session.client();
+    let client = daemon.fixture.session().client();
     wait(client.create("/hosts/secret", b"{}", &acls, CreateMode::Persistent)).unwrap();
-    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
+    daemon.fixture.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
     let receipt = daemon.sync();
     assert!(matches!(receipt.outcome, Outcome::Failed(_)), "{receipt:?}");
 }
@@ -156,14 +156,17 @@ fn a_host_that_may_not_be_read_is_not_missed() {
 #[test]
 fn a_host_that_may_no_longer_be_read_is_not_believed() {
     let mut daemon = Daemon::new();
-    let commit = daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
+    let commit = daemon.fixture.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
     assert!(matches!(daemon.sync().outcome, Outcome::Applied));
     let converged = format!("{{\"version\":\"{commit}\"}}");
-    daemon.scene.session.create("/hosts/web", converged.as_bytes());
+    daemon
+        .fixture
+        .session()
+        .create("/hosts/web", converged.as_bytes());
     daemon.check("the host is known");
     let acls = [Acl::anyone(Permissions::WRITE)];
-    wait(daemon.scene.session.client().set_acl("/hosts/web", &acls, -1)).unwrap();
-    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
+    wait(daemon.fixture.session().client().set_acl("/hosts/web", &acls, -1)).unwrap();
+    daemon.fixture.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
     let receipt = daemon.sync();
     assert!(matches!(receipt.outcome, Outcome::Failed(_)), "{receipt:?}");
 }
@@ -171,15 +174,15 @@ fn a_host_that_may_no_longer_be_read_is_not_believed() {
 #[test]
 fn what_is_below_a_znode_that_may_not_be_read_is_not_taken_for_absent() {
     let mut daemon = Daemon::new();
-    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
+    daemon.fixture.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
     assert!(matches!(daemon.sync().outcome, Outcome::Applied));
     let all_but_read = Permissions::CREATE | Permissions::DELETE | Permissions::WRITE | Permissions::ADMIN;
     let acls = [Acl::anyone(all_but_read)];
-    let client = daemon.scene.session.client();
+    let client = daemon.fixture.session().client();
     wait(client.set_acl("/treekeeper", &acls, -1)).unwrap();
     // Everything is read again, under watches that were allowed before.
     daemon.link.rescan(Duration::ZERO);
-    daemon.scene.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
+    daemon.fixture.repository.commit(&[("a.zk", "/a\n  x = 2\n")]);
     let receipt = daemon.sync();
     assert!(matches!(receipt.outcome, Outcome::Applied), "{receipt:?}");
 }
@@ -199,7 +202,7 @@ fn acls_follow_their_rules_whichever_syncer_has_changed_them_before() {
         let rules: String = ["a", "b"].into_iter().zip(rights).map(rule).collect();
         let settings = format!("# {round}\n{rules}");
         let files = [("a.zk", "/a\n/b\n"), ("treekeeper.toml", &*settings)];
-        daemon.scene.repository.commit(&files);
+        daemon.fixture.repository.commit(&files);
         let other = random.happens(30).then(|| {
             let link = wait(Connection::open(daemon.syncer.connection_options())).unwrap();
             std::mem::replace(&mut daemon.link, link)
@@ -213,7 +216,7 @@ fn acls_follow_their_rules_whichever_syncer_has_changed_them_before() {
             wait(std::mem::replace(&mut daemon.link, own).close());
         }
         for (path, place) in ["/a", "/b"].into_iter().zip(rights) {
-            let (acl, _) = wait(daemon.scene.session.client().get_acl(path)).unwrap();
+            let (acl, _) = wait(daemon.fixture.session().client().get_acl(path)).unwrap();
             let expected = Acl::new(grants[place].1, "ip", "192.0.2.1");
             assert!(acl.contains(&expected), "round {round}: {path} has {acl:?}");
         }
@@ -224,18 +227,18 @@ fn acls_follow_their_rules_whichever_syncer_has_changed_them_before() {
 fn thousands_of_roots_share_a_watch_that_reports_only_them() {
     let mut daemon = Daemon::new();
     let text: String = (0..2_500).map(|root| format!("/r{root}\n")).collect();
-    daemon.scene.deploy(&text);
-    let proxy = Proxy::start(&daemon.scene.connect);
+    daemon.fixture.deploy(&text);
+    let proxy = Proxy::start(daemon.fixture.connect());
     let mut access = daemon.syncer.connection_options();
-    access.session.connect = proxy.connect(&daemon.scene.connect);
+    access.session.connect = proxy.connect(daemon.fixture.connect());
     daemon.link = wait(Connection::open(access)).unwrap().with_cache();
     daemon.check("at first");
     assert_eq!(proxy.frames(ADD_WATCH), 1);
-    let session = &daemon.scene.session;
+    let session = daemon.fixture.session();
     session.set("/r7", b"{\"by\":\"hand\"}");
     session.create("/r8/extra", b"");
     session.delete("/r9");
-    let own = daemon.scene.stat("/r8/extra").mzxid;
+    let own = daemon.fixture.stat("/r8/extra").mzxid;
     session.create("/foreign", b"");
     daemon.check("after edits");
     assert_eq!(
@@ -243,10 +246,10 @@ fn thousands_of_roots_share_a_watch_that_reports_only_them() {
         Some(own),
         "/foreign is not read"
     );
-    daemon.scene.commit(&(text + "/foreign\n"));
+    daemon.fixture.commit_tree(&(text + "/foreign\n"));
     assert!(matches!(daemon.sync().outcome, Outcome::Applied));
     daemon.check("with a new root");
-    daemon.scene.session.set("/foreign", b"{\"by\":\"hand\"}");
+    daemon.fixture.session().set("/foreign", b"{\"by\":\"hand\"}");
     daemon.check("after an edit of the new root");
 }
 
@@ -259,11 +262,11 @@ fn what_is_remembered_is_what_a_new_session_reads() {
             0 => {
                 let files = files(&mut random);
                 let files: Vec<_> = files.iter().map(|(name, text)| (&name[..], &text[..])).collect();
-                daemon.scene.repository.commit(&files);
+                daemon.fixture.repository.commit(&files);
                 "a push"
             }
             1 => {
-                daemon.scene.proxy.cut();
+                daemon.fixture.proxy().cut();
                 "a cut"
             }
             _ => "edits",
@@ -289,7 +292,7 @@ fn what_is_remembered_is_what_a_new_session_reads() {
 fn a_plan_from_the_cache_of_another_session_is_current_and_reads_only_what_was_written() {
     let mut daemon = Daemon::new();
     let chain: String = (0..30).map(|depth| format!("{:depth$}/n\n", "")).collect();
-    daemon.scene.repository.commit(&[("a.zk", &chain)]);
+    daemon.fixture.repository.commit(&[("a.zk", &chain)]);
     assert!(matches!(daemon.sync().outcome, Outcome::Applied));
     daemon.check("after the sync");
     let (cache, mut requests) = CacheClient::new();
@@ -297,16 +300,19 @@ fn a_plan_from_the_cache_of_another_session_is_current_and_reads_only_what_was_w
         .unwrap()
         .with_shared_cache(cache);
     let deployed = wait(status::deployed(reader.session())).unwrap();
-    daemon.scene.session.set("/n/n", b"{\"by\":\"hand\"}");
+    daemon.fixture.session().set("/n/n", b"{\"by\":\"hand\"}");
     let job = drift(&daemon.syncer, &daemon.repository, &deployed, None);
     let (updates, _) = updates();
-    let (before, cancel) = (daemon.scene.proxy.frames(MULTI_READ), CancellationToken::new());
+    let (before, cancel) = (
+        daemon.fixture.proxy().frames(MULTI_READ),
+        CancellationToken::new(),
+    );
     let (receipt, ()) = wait(async {
         let lending = async { daemon.link.lend(requests.recv().await.unwrap()).await };
         tokio::join!(Box::pin(drive(job, &mut reader, &updates, &cancel)), lending)
     });
     // Reading the tree takes a request for each level.
-    assert!((1..10).contains(&(daemon.scene.proxy.frames(MULTI_READ) - before)));
+    assert!((1..10).contains(&(daemon.fixture.proxy().frames(MULTI_READ) - before)));
     let (plan, zxid) = (receipt.plan.unwrap(), reader.zxid());
     assert_eq!(plan.changes.len(), 1);
     // Nobody answers now, as when the daemon is busy.

@@ -4,21 +4,21 @@ use std::fs;
 
 use serde_json::Value;
 
-use super::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::Treekeeper;
 
 /// Returns a machine whose deploys are done by this script.
-pub fn machine(scene: &Scene, name: &str, script: &str) -> Treekeeper {
+pub fn machine(fixture: &Fixture, name: &str, script: &str) -> Treekeeper {
     configured(
-        scene,
+        fixture,
         name,
         &format!("role = 'web'\ndeploy = ['/bin/sh', '-c', '''{script}''']"),
     )
 }
 
 /// Returns a machine with more keys of `[agent]`; `HOME` in them is its home directory, where its run directory is.
-pub fn configured(scene: &Scene, name: &str, keys: &str) -> Treekeeper {
-    let treekeeper = Treekeeper::without_repository(&scene.connect);
+pub fn configured(fixture: &Fixture, name: &str, keys: &str) -> Treekeeper {
+    let treekeeper = Treekeeper::without_repository(fixture.connect());
     let config = format!("[agent]\nhost = '{name}'\nrun_directory = 'HOME/run'\n{keys}\n");
     treekeeper.configure(&config.replace("HOME", &home(&treekeeper)));
     treekeeper
@@ -30,8 +30,8 @@ pub fn home(machine: &Treekeeper) -> String {
 }
 
 /// Returns what the host's node says; null if it isn't there.
-pub fn host(scene: &Scene, name: &str) -> Value {
-    match scene.session.try_get(&format!("/hosts/{name}")) {
+pub fn host(fixture: &Fixture, name: &str) -> Value {
+    match fixture.session().try_get(&format!("/hosts/{name}")) {
         Some((data, _)) => serde_json::from_slice(&data).expect("JSON"),
         None => Value::Null,
     }
@@ -43,8 +43,8 @@ pub fn text(machine: &Treekeeper, name: &str) -> String {
 }
 
 /// Returns what a machine printed, without what differs from run to run.
-pub fn words(scene: &Scene, machine: &Treekeeper, text: &str) -> String {
-    scene.words(&text.replace(&home(machine), "HOME"))
+pub fn words(fixture: &Fixture, machine: &Treekeeper, text: &str) -> String {
+    fixture.words(&text.replace(&home(machine), "HOME"))
 }
 
 /// Keys of `[agent]` with every limit on parallel deploys.

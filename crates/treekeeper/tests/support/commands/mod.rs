@@ -1,7 +1,4 @@
-//! The fixtures of the command-line tests.
+//! Agents and a Solr node for the command-line tests.
 
-pub mod desk;
 pub mod machine;
-pub mod scene;
-pub mod secured;
 pub mod solr_mock;

@@ -8,7 +8,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use serde_json::{Value, json};
 
-use super::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::other_client::OtherClient;
 use crate::support::treekeeper::Output;
@@ -53,7 +53,7 @@ pub struct Node {
 
 /// A cluster with the collections `shop` and `logs`, whose first commit was synced before `[solr]` was configured.
 pub struct Shop {
-    pub scene: Scene,
+    pub fixture: Fixture,
     pub url: String,
     pub first: String,
     node: Arc<Mutex<Node>>,
@@ -78,26 +78,26 @@ pub fn start_node(connect: &str) -> (String, Arc<Mutex<Node>>) {
 impl Shop {
     /// Starts the node; `more` follows `url` in the machine configuration.
     pub fn new(more: &str) -> Shop {
-        let scene = Scene::new();
+        let fixture = Fixture::new();
         for path in ["/collections", "/live_nodes", &format!("/live_nodes/{NODE}")] {
-            scene.session.create(path, b"");
+            fixture.session().create(path, b"");
         }
         for name in ["shop", "logs"] {
             let replica = json!({"core": core(name), "node_name": NODE, "state": "active"});
             let state =
                 json!({name: {"configName": name, "shards": {"shard1": {"replicas": {"1": replica}}}}});
             let path = format!("/collections/{name}");
-            scene.session.create(&path, b"");
-            scene
-                .session
+            fixture.session().create(&path, b"");
+            fixture
+                .session()
                 .create(&format!("{path}/state.json"), state.to_string().as_bytes());
         }
-        let (url, node) = start_node(&scene.connect);
+        let (url, node) = start_node(fixture.connect());
         let mut shop = Shop {
             url,
             first: String::new(),
             node,
-            scene,
+            fixture,
         };
         shop.first = shop.commit("first", "<config/>");
         shop.run("sync").expect(0);
@@ -106,7 +106,7 @@ impl Shop {
     }
 
     pub fn configure(&self, more: &str) {
-        self.scene
+        self.fixture
             .configure(&format!("[solr]\nurl = '{}'\n{more}", self.url));
     }
 
@@ -121,17 +121,19 @@ impl Shop {
             ("c/logs/solrconfig.xml", "<config/>"),
             ("README.md", name),
         ];
-        self.scene.commit(name, &files)
+        self.fixture.commit(name, &files)
     }
 
     /// Runs a command that is written as words.
     pub fn run(&self, command: &str) -> Output {
-        self.scene.treekeeper.run(&command.split(' ').collect::<Vec<_>>())
+        self.fixture
+            .treekeeper
+            .run(&command.split(' ').collect::<Vec<_>>())
     }
 
     /// Runs a command that must end with `status`, and returns its output without the log lines.
     pub fn said(&self, command: &str, status: i32) -> String {
-        let said = self.scene.both(&self.run(command).expect(status));
+        let said = self.fixture.both(&self.run(command).expect(status));
         let lines = said.lines().filter(|line| !line.starts_with("INFO"));
         lines
             .collect::<Vec<_>>()
@@ -142,7 +144,7 @@ impl Shop {
     /// Starts a daemon, and returns it with its address.
     pub fn serve(&self, more: &[&str]) -> (Foreground, String) {
         let arguments = [&["serve", "--listen", "127.0.0.1:0", "--poll", "1s"], more].concat();
-        let mut daemon = Foreground::start_with_messages(&self.scene.treekeeper, &arguments);
+        let mut daemon = Foreground::start_with_messages(&self.fixture.treekeeper, &arguments);
         let line = daemon.line_with("treekeeper serves");
         let address = line
             .split("http://")
@@ -164,14 +166,14 @@ impl Shop {
     }
 
     pub fn version(&self) -> Value {
-        self.scene.session.json("/hosts")["version"].take()
+        self.fixture.session().json("/hosts")["version"].take()
     }
 
     /// Returns the state of the verdict on a commit.
     pub fn verdict(&self, commit: &str) -> Value {
         let ledger = self
-            .scene
-            .session
+            .fixture
+            .session()
             .try_get("/treekeeper/promotion")
             .unwrap_or_default();
         let ledger: Value = serde_json::from_slice(&ledger.0).unwrap_or_default();

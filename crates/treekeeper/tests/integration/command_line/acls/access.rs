@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::other_client::{OtherClient, wait, with_digest};
 use crate::support::proxy::Proxy;
 
@@ -21,14 +21,14 @@ fn tree(number: usize) -> String {
 }
 
 /// A synced cluster whose next commit changes every znode.
-fn waiting() -> Scene {
-    let scene = Scene::synced(&[("a.zk", &tree(1))]);
-    scene.commit("next", &[("a.zk", &tree(2))]);
-    scene
+fn waiting() -> Fixture {
+    let fixture = Fixture::synced(&[("a.zk", &tree(1))]);
+    fixture.commit("next", &[("a.zk", &tree(2))]);
+    fixture
 }
 
-fn set_acl(scene: &Scene, path: &str, acls: &[Acl]) {
-    wait(scene.session.client().set_acl(path, acls, -1)).expect("the ACL can be set");
+fn set_acl(fixture: &Fixture, path: &str, acls: &[Acl]) {
+    wait(fixture.session().client().set_acl(path, acls, -1)).expect("the ACL can be set");
 }
 
 fn world(permission: Permissions) -> Acl {
@@ -41,19 +41,19 @@ fn looking() -> Acl {
 }
 
 /// Refuses the waiting commit as one transaction and in batches, and returns the output, which is the same.
-fn refused_both_ways(scene: &Scene) -> String {
-    let single = scene.refusal(&["sync"], 1);
-    scene.configure(BATCHED);
-    let batched = scene.refusal(&["sync"], 1);
+fn refused_both_ways(fixture: &Fixture) -> String {
+    let single = fixture.refusal(&["sync"], 1);
+    fixture.configure(BATCHED);
+    let batched = fixture.refusal(&["sync"], 1);
     assert_eq!(batched, single);
     single
 }
 
 #[test]
 fn a_znode_that_may_not_be_written() {
-    let scene = waiting();
-    set_acl(&scene, "/a/e", &[looking()]);
-    assert_snapshot!(refused_both_ways(&scene), @r"
+    let fixture = waiting();
+    set_acl(&fixture, "/a/e", &[looking()]);
+    assert_snapshot!(refused_both_ways(&fixture), @r"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -61,8 +61,8 @@ fn a_znode_that_may_not_be_written() {
     error[TK1104]: ZooKeeper denies setting /a/e; nothing was written
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
-    set_acl(&scene, "/a/e", &[world(Permissions::ALL)]);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    set_acl(&fixture, "/a/e", &[world(Permissions::ALL)]);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -83,18 +83,18 @@ fn a_znode_that_may_not_be_written() {
 
 #[test]
 fn every_denial_is_reported() {
-    let scene = waiting();
+    let fixture = waiting();
     for path in ["/a/z", "/a/b", "/a"] {
-        set_acl(&scene, path, &[looking()]);
+        set_acl(&fixture, path, &[looking()]);
     }
-    scene.commit(
+    fixture.commit(
         "more",
         &[(
             "a.zk",
             &format!("{}  /new\n", tree(2).replace("  /c\n    n = 2\n", "")),
         )],
     );
-    assert_snapshot!(refused_both_ways(&scene), @r"
+    assert_snapshot!(refused_both_ways(&fixture), @r"
     INFO VCS Version: <more>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -106,18 +106,18 @@ fn every_denial_is_reported() {
 
 #[test]
 fn an_identity_of_another_machine_or_user_is_not_ours() {
-    let scene = waiting();
+    let fixture = waiting();
     let elsewhere = |scheme: &str, id: &str| [looking(), Acl::new(Permissions::ALL, scheme, id)];
-    set_acl(&scene, "/a/c", &elsewhere("ip", "10.1.2.3"));
-    set_acl(&scene, "/a/e", &elsewhere("ip", "10.0.0.0/8"));
+    set_acl(&fixture, "/a/c", &elsewhere("ip", "10.1.2.3"));
+    set_acl(&fixture, "/a/e", &elsewhere("ip", "10.0.0.0/8"));
     set_acl(
-        &scene,
+        &fixture,
         "/a/g",
         &elsewhere("digest", "jim:8sjKNVBwrJxHXsrsIhcsUqFsYtc="),
     );
-    set_acl(&scene, "/a/h", &elsewhere("ip", "127.0.0.0/8"));
-    set_acl(&scene, "/a/i", &elsewhere("ip", "127.0.0.1"));
-    assert_snapshot!(refused_both_ways(&scene), @r"
+    set_acl(&fixture, "/a/h", &elsewhere("ip", "127.0.0.0/8"));
+    set_acl(&fixture, "/a/i", &elsewhere("ip", "127.0.0.1"));
+    assert_snapshot!(refused_both_ways(&fixture), @r"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -129,12 +129,12 @@ fn an_identity_of_another_machine_or_user_is_not_ours() {
 
 #[test]
 fn a_znode_that_may_not_be_read() {
-    let scene = waiting();
-    set_acl(&scene, "/a/e", &[world(Permissions::ADMIN)]);
-    let before = scene.session.children("/a");
+    let fixture = waiting();
+    set_acl(&fixture, "/a/e", &[world(Permissions::ADMIN)]);
+    let before = fixture.session().children("/a");
     let said = |arguments: &[&str]| {
-        let output = scene.treekeeper.run(arguments).expect(1);
-        scene.words(&output.stderr)
+        let output = fixture.treekeeper.run(arguments).expect(1);
+        fixture.words(&output.stderr)
     };
     assert_snapshot!(said(&["sync"]), @"
     INFO VCS Version: <next>
@@ -143,7 +143,7 @@ fn a_znode_that_may_not_be_read() {
     error[TK1104]: ZooKeeper denies reading /a/e
     hint: grant read permission to treekeeper's identity, or add the znode to `ignore` in [ownership] if git does not manage it
     ");
-    scene.configure(BATCHED);
+    fixture.configure(BATCHED);
     said(&["sync"]);
     assert_snapshot!(said(&["plan"]), @"
     error[TK1104]: ZooKeeper denies reading /a/e
@@ -153,16 +153,16 @@ fn a_znode_that_may_not_be_read() {
     error[TK1104]: the tree is incomplete: no permission to read 1 znode
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
-    set_acl(&scene, "/a/e", &[world(Permissions::ALL)]);
-    assert_eq!(scene.session.children("/a"), before);
-    assert_eq!(scene.session.text("/a/b"), r#"{"n":1}"#);
+    set_acl(&fixture, "/a/e", &[world(Permissions::ALL)]);
+    assert_eq!(fixture.session().children("/a"), before);
+    assert_eq!(fixture.session().text("/a/b"), r#"{"n":1}"#);
 }
 
 #[test]
 fn hosts_that_may_not_be_written() {
-    let scene = waiting();
-    set_acl(&scene, "/hosts", &[looking()]);
-    assert_snapshot!(refused_both_ways(&scene), @r"
+    let fixture = waiting();
+    set_acl(&fixture, "/hosts", &[looking()]);
+    assert_snapshot!(refused_both_ways(&fixture), @r"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -170,11 +170,11 @@ fn hosts_that_may_not_be_written() {
     error[TK1104]: ZooKeeper denies writing /hosts; nothing was written
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
-    assert_snapshot!(scene.refusal(&["stop"], 1), @"
+    assert_snapshot!(fixture.refusal(&["stop"], 1), @"
     error[TK1104]: permission denied when setting the version
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
-    assert_snapshot!(scene.refusal(&["pause"], 1), @"
+    assert_snapshot!(fixture.refusal(&["pause"], 1), @"
     error[TK1104]: permission denied when setting the version
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
@@ -182,9 +182,9 @@ fn hosts_that_may_not_be_written() {
 
 #[test]
 fn a_state_that_may_not_be_written() {
-    let scene = waiting();
-    set_acl(&scene, "/treekeeper/state", &[looking()]);
-    assert_snapshot!(refused_both_ways(&scene), @r"
+    let fixture = waiting();
+    set_acl(&fixture, "/treekeeper/state", &[looking()]);
+    assert_snapshot!(refused_both_ways(&fixture), @r"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -196,9 +196,9 @@ fn a_state_that_may_not_be_written() {
 
 #[test]
 fn a_lock_that_may_not_be_taken() {
-    let scene = waiting();
-    set_acl(&scene, "/ZktoolsLocks/,hosts", &[looking()]);
-    assert_snapshot!(refused_both_ways(&scene), @r"
+    let fixture = waiting();
+    set_acl(&fixture, "/ZktoolsLocks/,hosts", &[looking()]);
+    assert_snapshot!(refused_both_ways(&fixture), @r"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     error[TK1104]: ZooKeeper denies creating a candidate in /ZktoolsLocks/,hosts
@@ -208,14 +208,14 @@ fn a_lock_that_may_not_be_taken() {
 
 #[test]
 fn an_edit_that_is_denied() {
-    let scene = waiting();
-    set_acl(&scene, "/a/e", &[looking()]);
-    assert_snapshot!(scene.refusal(&["set", "/a/e", "n=3"], 1), @r"
+    let fixture = waiting();
+    set_acl(&fixture, "/a/e", &[looking()]);
+    assert_snapshot!(fixture.refusal(&["set", "/a/e", "n=3"], 1), @r"
     error[TK1104]: ZooKeeper denies setting /a/e; nothing was written
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
-    let file = scene.treekeeper.file("f.zk", "/a\n  /e\n    /new\n");
-    assert_snapshot!(scene.refusal(&["import", file.to_str().unwrap()], 1), @r"
+    let file = fixture.treekeeper.file("f.zk", "/a\n  /e\n    /new\n");
+    assert_snapshot!(fixture.refusal(&["import", file.to_str().unwrap()], 1), @r"
     error[TK1104]: ZooKeeper denies setting /a/e, creating in /a/e; nothing was written
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
@@ -229,18 +229,18 @@ fn few_of_many_that_may_not_be_written() {
         let nodes = (100..700).map(|node| format!("  /n{node}\n    n = {number}\n"));
         format!("/a\n  n = {number}\n{}", nodes.collect::<String>())
     };
-    let scene = Scene::synced(&[("a.zk", &tree(1))]);
-    scene.commit("next", &[("a.zk", &tree(2).replace("  /n650\n    n = 2\n", ""))]);
+    let fixture = Fixture::synced(&[("a.zk", &tree(1))]);
+    fixture.commit("next", &[("a.zk", &tree(2).replace("  /n650\n    n = 2\n", ""))]);
     for path in ["/a/n233", "/a/n432", "/a"] {
-        set_acl(&scene, path, &[looking()]);
+        set_acl(&fixture, path, &[looking()]);
     }
-    scene.configure(BATCHED);
-    let proxy = Proxy::start(&scene.connect);
-    let connect = proxy.connect(&scene.connect);
-    let sync = || scene.treekeeper.run(&["sync", "--zookeeper", &connect]);
-    let before = scene.freeze();
+    fixture.configure(BATCHED);
+    let proxy = Proxy::start(fixture.connect());
+    let connect = proxy.connect(fixture.connect());
+    let sync = || fixture.treekeeper.run(&["sync", "--zookeeper", &connect]);
+    let before = fixture.freeze();
     let said = sync().expect(1).stderr;
-    assert_eq!(scene.freeze(), before, "it wrote, and said:\n{said}");
+    assert_eq!(fixture.freeze(), before, "it wrote, and said:\n{said}");
     assert!(
         said.contains(
             "ZooKeeper denies setting /a, deleting in /a, setting /a/n233, setting /a/n432; nothing"
@@ -248,7 +248,7 @@ fn few_of_many_that_may_not_be_written() {
         "{said}"
     );
     for path in ["/a/n233", "/a/n432", "/a"] {
-        set_acl(&scene, path, &[world(Permissions::ALL)]);
+        set_acl(&fixture, path, &[world(Permissions::ALL)]);
     }
     let asked = proxy.frames(GET_ACL);
     sync().expect(0);
@@ -259,13 +259,13 @@ fn few_of_many_that_may_not_be_written() {
         asked + of_parents,
         "the server had judged all of it"
     );
-    assert_eq!(scene.session.text("/a/n233"), r#"{"n":2}"#);
-    assert!(!scene.session.exists("/a/n650"));
+    assert_eq!(fixture.session().text("/a/n233"), r#"{"n":2}"#);
+    assert!(!fixture.session().exists("/a/n650"));
 }
 
 /// Returns a znode's ACL as `scheme:id:BITS`, read as `keeper`.
-fn acl(scene: &Scene, path: &str) -> Vec<String> {
-    let session = OtherClient::with(with_digest(&scene.connect, "keeper:word"));
+fn acl(fixture: &Fixture, path: &str) -> Vec<String> {
+    let session = OtherClient::with(with_digest(fixture.connect(), "keeper:word"));
     let (acls, _) = wait(session.client().get_acl(path)).expect("the ACL can be read");
     let text = |acl: &Acl| {
         format!(
@@ -278,36 +278,36 @@ fn acl(scene: &Scene, path: &str) -> Vec<String> {
 
 #[test]
 fn new_znodes_take_the_acl_of_their_parent() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  /b\n/o\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n/o\n")]);
     let network = Acl::new(Permissions::ALL, "ip", "127.0.0.0/8");
-    set_acl(&scene, "/a/b", &[world(Permissions::READ), network]);
-    let secret = scene.treekeeper.file("digest", "keeper:word\n");
-    scene.configure(&format!("[auth]\ndigest = {{ file = '{}' }}\n", secret.display()));
-    scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n      /d\n  /e\n/o\n/p\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    set_acl(&fixture, "/a/b", &[world(Permissions::READ), network]);
+    let secret = fixture.treekeeper.file("digest", "keeper:word\n");
+    fixture.configure(&format!("[auth]\ndigest = {{ file = '{}' }}\n", secret.display()));
+    fixture.commit("next", &[("a.zk", "/a\n  /b\n    /c\n      /d\n  /e\n/o\n/p\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     let closed = ["world:anyone:1", "ip:127.0.0.0/8:31"];
-    assert_eq!(acl(&scene, "/a/b/c"), closed);
-    assert_eq!(acl(&scene, "/a/b/c/d"), closed);
+    assert_eq!(acl(&fixture, "/a/b/c"), closed);
+    assert_eq!(acl(&fixture, "/a/b/c/d"), closed);
     for path in ["/a/e", "/p", "/treekeeper/history/0000000002"] {
-        assert_eq!(acl(&scene, path), ["world:anyone:31"], "{path}");
+        assert_eq!(acl(&fixture, path), ["world:anyone:31"], "{path}");
     }
 }
 
 #[test]
 fn a_configured_acl_keeps_no_host_from_reading_the_version() {
-    let scene = Scene::new();
-    let secret = scene.treekeeper.file("digest", "keeper:word\n");
+    let fixture = Fixture::new();
+    let secret = fixture.treekeeper.file("digest", "keeper:word\n");
     let configured = |acl: &str| {
         let text = format!(
             "[auth]\nacl = {acl}\ndigest = {{ file = '{}' }}\n",
             secret.display()
         );
-        scene.configure(&text);
+        fixture.configure(&text);
     };
     configured("'creator'");
-    scene.commit("first", &[("a.zk", "/a\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let (a, hosts) = (acl(&scene, "/a"), acl(&scene, "/hosts"));
+    fixture.commit("first", &[("a.zk", "/a\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let (a, hosts) = (acl(&fixture, "/a"), acl(&fixture, "/hosts"));
     assert!(
         matches!(&a[..], [one] if one.starts_with("digest:keeper:")),
         "{a:?}"
@@ -315,13 +315,13 @@ fn a_configured_acl_keeps_no_host_from_reading_the_version() {
     // Agents create their znodes there, each with an identity of its own.
     assert_eq!(hosts, ["world:anyone:31"]);
     configured("['world:anyone:r', 'auth::cdrwa']");
-    scene.commit("second", &[("a.zk", "/a\n  /b\n")]);
-    scene.treekeeper.run(&["sync", "--force"]).expect(0);
-    assert_eq!(acl(&scene, "/a/b"), ["world:anyone:1", a[0].as_str()]);
+    fixture.commit("second", &[("a.zk", "/a\n  /b\n")]);
+    fixture.treekeeper.run(&["sync", "--force"]).expect(0);
+    assert_eq!(acl(&fixture, "/a/b"), ["world:anyone:1", a[0].as_str()]);
     let refusal = |acl: &str| {
         configured(acl);
-        let said = scene.treekeeper.run(&["status"]).expect(1).stderr;
-        said.replace(scene.treekeeper.home().to_str().expect("UTF-8"), "HOME")
+        let said = fixture.treekeeper.run(&["status"]).expect(1).stderr;
+        said.replace(fixture.treekeeper.home().to_str().expect("UTF-8"), "HOME")
     };
     assert_snapshot!(refusal("'closed'"), @r#"
     error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:7: invalid value for acl
@@ -344,26 +344,26 @@ fn a_configured_acl_keeps_no_host_from_reading_the_version() {
 /// Whoever reviews a plan learns who will be able to read what is new.
 #[test]
 fn who_can_read_new_znodes_is_reported() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  /b\n")]);
-    let secret = scene.treekeeper.file("digest", "keeper:word\n");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n")]);
+    let secret = fixture.treekeeper.file("digest", "keeper:word\n");
     let text = format!(
         "[auth]\nacl = 'creator'\ndigest = {{ file = '{}' }}\n",
         secret.display()
     );
-    scene.configure(&text);
-    scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n  /d\n")]);
-    let planned = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.words(&planned.stderr), @r#"
+    fixture.configure(&text);
+    fixture.commit("next", &[("a.zk", "/a\n  /b\n    /c\n  /d\n")]);
+    let planned = fixture.treekeeper.run(&["plan"]).expect(0);
+    assert_snapshot!(fixture.words(&planned.stderr), @r#"
     Plan for commit <next short> "Edit" (branch main):
     note: /a/b/c and another new znode get the ACL auth::cdrwa; only treekeeper can read them
     "#);
-    let json = scene.treekeeper.run(&["plan", "--json"]).expect(0).stdout;
+    let json = fixture.treekeeper.run(&["plan", "--json"]).expect(0).stdout;
     let json: serde_json::Value = serde_json::from_str(&json).expect("JSON");
     assert_snapshot!(json["restricted"], @r#"[{"acl":["auth::cdrwa"],"first":"/a/b/c","readers":["treekeeper"],"znodes":2}]"#);
-    let doctor = scene.treekeeper.run(&["doctor"]).stdout;
+    let doctor = fixture.treekeeper.run(&["doctor"]).stdout;
     let line = doctor.lines().find(|line| line.contains("new znodes"));
     assert_snapshot!(line.expect("doctor looks at them"), @"warning  new znodes    below /, only treekeeper can read them");
-    assert_snapshot!(scene.words(&scene.treekeeper.run(&["sync"]).expect(0).stderr), @r#"
+    assert_snapshot!(fixture.words(&fixture.treekeeper.run(&["sync"]).expect(0).stderr), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -378,12 +378,12 @@ fn who_can_read_new_znodes_is_reported() {
 /// What may not be read is left out and named.
 #[test]
 fn entries_that_may_not_be_read() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     for number in 2..4 {
-        scene.commit("next", &[("a.zk", &format!("/a\n  n = {number}\n"))]);
-        scene.treekeeper.run(&["sync"]).expect(0);
+        fixture.commit("next", &[("a.zk", &format!("/a\n  n = {number}\n"))]);
+        fixture.treekeeper.run(&["sync"]).expect(0);
     }
-    scene.session.create("/hosts/web-1", b"{}");
+    fixture.session().create("/hosts/web-1", b"{}");
     let closed = [
         Acl::new(Permissions::READ, "ip", "10.9.8.7"),
         world(Permissions::ADMIN),
@@ -393,20 +393,20 @@ fn entries_that_may_not_be_read() {
         "/treekeeper/roots",
         "/hosts/web-1",
     ] {
-        set_acl(&scene, path, &closed);
+        set_acl(&fixture, path, &closed);
     }
-    let history = scene.treekeeper.run(&["history"]).expect(0).stdout;
+    let history = fixture.treekeeper.run(&["history"]).expect(0).stdout;
     assert_snapshot!(history.lines().last().expect("a table"), @"(number 2 cannot be read: permission denied)");
-    let status = scene.treekeeper.run(&["status"]).expect(0).stdout;
+    let status = fixture.treekeeper.run(&["status"]).expect(0).stdout;
     let denied = status.lines().filter(|line| line.starts_with("denied"));
     assert_snapshot!(denied.collect::<Vec<_>>().join("\n"), @"
     denied    no permission to read /treekeeper/roots
     denied    no permission to read /hosts/web-1
     ");
     for path in ["/treekeeper/roots", "/hosts/web-1"] {
-        set_acl(&scene, path, &[world(Permissions::ALL)]);
+        set_acl(&fixture, path, &[world(Permissions::ALL)]);
     }
-    let back = scene.treekeeper.run(&["rollback", "1", "--dry-run"]).stderr;
+    let back = fixture.treekeeper.run(&["rollback", "1", "--dry-run"]).stderr;
     let warnings = back.lines().filter(|line| line.starts_with("warning"));
     assert_snapshot!(warnings.collect::<Vec<_>>().join("\n"), @"warning: skipping history entry 2, which cannot be read: permission denied");
 }
@@ -414,20 +414,20 @@ fn entries_that_may_not_be_read() {
 /// A plan over a snapshot ends as one over the live tree, where that has znodes which may not be read.
 #[test]
 fn a_snapshot_has_what_may_not_be_read_as_unread() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  /b\n")]);
-    scene.session.create("/a/private", b"x");
-    set_acl(&scene, "/a/private", &[world(Permissions::ADMIN)]);
-    scene.commit("next", &[("a.zk", "/a\n  /b\n    /c\n")]);
-    let file = scene.treekeeper.home().join("live.json");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n")]);
+    fixture.session().create("/a/private", b"x");
+    set_acl(&fixture, "/a/private", &[world(Permissions::ADMIN)]);
+    fixture.commit("next", &[("a.zk", "/a\n  /b\n    /c\n")]);
+    let file = fixture.treekeeper.home().join("live.json");
     let file = file.to_str().expect("UTF-8");
     for (protected, exit) in [("[]", 1), ("['/a/private']", 0)] {
-        scene.configure(&format!("[delete]\nprotect = {protected}\n"));
-        scene.treekeeper.run(&["export", "--snapshot", file]).expect(0);
-        let live = scene.treekeeper.run(&["plan"]).expect(exit);
-        let over = scene.treekeeper.run(&["plan", "--against", file]).expect(exit);
+        fixture.configure(&format!("[delete]\nprotect = {protected}\n"));
+        fixture.treekeeper.run(&["export", "--snapshot", file]).expect(0);
+        let live = fixture.treekeeper.run(&["plan"]).expect(exit);
+        let over = fixture.treekeeper.run(&["plan", "--against", file]).expect(exit);
         assert_eq!(
-            scene.words(&over.stdout),
-            scene.words(&live.stdout),
+            fixture.words(&over.stdout),
+            fixture.words(&live.stdout),
             "{protected}"
         );
     }

@@ -3,12 +3,12 @@
 use insta::assert_snapshot;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::other_client::wait;
 
 #[test]
 fn open_znodes_exposed_secrets_and_blind_spots_are_reported() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let world = |permissions| vec![Acl::new(permissions, "world", "anyone")];
     let read = Permissions::READ;
     let znodes = [
@@ -31,13 +31,13 @@ fn open_znodes_exposed_secrets_and_blind_spots_are_reported() {
         ),
     ];
     for (path, data, _) in &znodes {
-        scene.session.create(path, data.as_bytes());
+        fixture.session().create(path, data.as_bytes());
     }
     for (path, _, acl) in &znodes {
-        wait(scene.session.client().set_acl(path, acl, -1)).expect("the ACL can be set");
+        wait(fixture.session().client().set_acl(path, acl, -1)).expect("the ACL can be set");
     }
     let audit = |arguments: &[&str], status| {
-        scene
+        fixture
             .treekeeper
             .run(&[&["acl", "audit"], arguments].concat())
             .expect(status)

@@ -10,8 +10,7 @@ use treekeeper_zookeeper::{Acl, CreateMode, Error, ErrorCode, Permissions};
 use crate::command_line::serving::serve_proxied::{ask, sign_in};
 use crate::support::commands::machine::configured;
 use crate::support::commands::machine::{DEPLOY, LIMITED};
-use crate::support::commands::scene::Scene;
-use crate::support::commands::secured::{Secured, digest};
+use crate::support::fixture::{Fixture, digest};
 use crate::support::foreground::Foreground;
 use crate::support::other_client::{OtherClient, wait, with_digest};
 use crate::support::treekeeper::Treekeeper;
@@ -24,10 +23,10 @@ const OWN: [&str; 5] = [
     "/role-locks",
 ];
 /// Configures the syncer with these agents; `more` has further sections.
-pub fn configure(secured: &Secured, agents: &[&str], more: &str) {
+pub fn configure(fixture: &Fixture, agents: &[&str], more: &str) {
     let agents: Vec<_> = agents.iter().map(|it| format!("digest:{}", digest(it))).collect();
     let reader = digest("reader");
-    secured.configure(
+    fixture.configure_login(
         "keeper",
         &format!(
             "principals.hosts = {agents:?}\nprincipals.monitor = 'digest:{reader}'\n\
@@ -37,8 +36,8 @@ pub fn configure(secured: &Secured, agents: &[&str], more: &str) {
 }
 
 /// Returns the report of `doctor`, in which only the version of the server may fail.
-fn doctor(secured: &Secured) -> String {
-    let report = secured.scene.treekeeper.run(&["doctor"]).stdout;
+fn doctor(fixture: &Fixture) -> String {
+    let report = fixture.treekeeper.run(&["doctor"]).stdout;
     let failures = report.lines().filter(|line| line.starts_with("fail"));
     let others: Vec<_> = failures.filter(|line| !line.contains("ZOOKEEPER-4925")).collect();
     assert_eq!(others, [""; 0], "{report}");
@@ -46,27 +45,27 @@ fn doctor(secured: &Secured) -> String {
 }
 
 /// Returns a machine that knows only its own password.
-fn machine(scene: &Scene, name: &str) -> Treekeeper {
+fn machine(fixture: &Fixture, name: &str) -> Treekeeper {
     let auth = "[auth]\ndigest = { env = 'DIGEST' }";
-    configured(scene, name, &format!("{DEPLOY}{LIMITED}{auth}"))
+    configured(fixture, name, &format!("{DEPLOY}{LIMITED}{auth}"))
         .with_environment("DIGEST", &format!("{name}:secret"))
 }
 
-pub fn agent(scene: &Scene, name: &str) -> (Treekeeper, Foreground) {
-    let machine = machine(scene, name);
+pub fn agent(fixture: &Fixture, name: &str) -> (Treekeeper, Foreground) {
+    let machine = machine(fixture, name);
     let agent = Foreground::start_with_messages(&machine, &["agent"]);
     (machine, agent)
 }
 
-pub fn commit(secured: &Secured, number: u32) -> String {
+pub fn commit_numbered(fixture: &Fixture, number: u32) -> String {
     let tree = format!("/a\n  n = {number}\n/role-locks\n  /web\n");
-    secured.scene.commit(&format!("c{number}"), &[("a.zk", &tree)])
+    fixture.commit(&format!("c{number}"), &[("a.zk", &tree)])
 }
 
-pub fn converge(secured: &Secured, commit: &str, hosts: &[&str]) {
+pub fn converge(fixture: &Fixture, commit: &str, hosts: &[&str]) {
     for host in hosts {
         until(host, || {
-            let node = secured.keeper.try_get(&format!("/hosts/{host}"));
+            let node = fixture.keeper().try_get(&format!("/hosts/{host}"));
             node.is_some_and(|(data, _)| {
                 serde_json::from_slice::<serde_json::Value>(&data).unwrap()["version"] == commit
             })
@@ -91,8 +90,8 @@ fn own_znodes(client: &OtherClient) -> Vec<String> {
 }
 
 /// Tries everything on each of treekeeper's znodes as this client, and returns what succeeded, and the znodes.
-fn attack(secured: &Secured, client: &OtherClient) -> (Vec<String>, Vec<String>) {
-    let (paths, client, mut done) = (own_znodes(&secured.keeper), client.client(), Vec::new());
+fn attack(fixture: &Fixture, client: &OtherClient) -> (Vec<String>, Vec<String>) {
+    let (paths, client, mut done) = (own_znodes(fixture.keeper()), client.client(), Vec::new());
     for path in &paths {
         let child = format!("{path}/intruder");
         // The wrong versions keep an allowed request from changing anything: the server checks the ACL first.
@@ -108,7 +107,7 @@ fn attack(secured: &Secured, client: &OtherClient) -> (Vec<String>, Vec<String>)
             (
                 "create",
                 wait(client.create(&child, b"", &Acl::open(), CreateMode::Ephemeral))
-                    .and_then(|_| wait(secured.keeper.client().delete(&child, -1))),
+                    .and_then(|_| wait(fixture.keeper().client().delete(&child, -1))),
             ),
         ];
         let is_stopped = |result: &Result<(), Error>| {
@@ -124,88 +123,87 @@ fn attack(secured: &Secured, client: &OtherClient) -> (Vec<String>, Vec<String>)
     (done, paths)
 }
 
-fn set_acl(secured: &Secured, path: &str, agents: Permissions, anyone: Option<Permissions>) {
+fn set_acl(fixture: &Fixture, path: &str, agents: Permissions, anyone: Option<Permissions>) {
     let mut acl = vec![Acl::new(Permissions::ALL, "digest", &digest("keeper"))];
     acl.extend(["web-1", "web-2"].map(|host| Acl::new(agents, "digest", &digest(host))));
     acl.extend(anyone.map(|it| Acl::new(it, "world", "anyone")));
-    wait(secured.keeper.client().set_acl(path, &acl, -1)).unwrap();
+    wait(fixture.keeper().client().set_acl(path, &acl, -1)).unwrap();
 }
 
-fn close_root(secured: &Secured) {
-    set_acl(secured, "/", Permissions::READ, Some(Permissions::READ));
+fn close_root(fixture: &Fixture) {
+    set_acl(fixture, "/", Permissions::READ, Some(Permissions::READ));
 }
 
 #[test]
 fn an_anonymous_client_can_do_nothing_to_the_znodes_of_any_feature() {
-    let secured = Secured::new("");
-    let scene = &secured.scene;
-    let hook = scene.repository.place("hook");
+    let fixture = Fixture::builder().logins("").build();
+    let hook = fixture.repository.place("hook");
     let features = format!(
         "[hosts]\ncanary = ['web-1']\n[health]\nrun = ['true']\nperiod = '0s'\n[[notify]]\ncommand = ['false']\n\
          [[after_sync]]\npaths = ['/a']\nrequired = true\nrun = ['sh', '-c', 'while [ -e {0} ]; do sleep 0.05; done']\n\
          [[after_sync]]\npaths = ['/a']\nrun = ['false']\n",
         hook.display()
     );
-    let made = scene
+    let made = fixture
         .treekeeper
         .run(&["token", "new", "ada", "--role", "admin"])
         .expect(0);
     let token = made.stderr.trim_end().rsplit(' ').next().unwrap();
-    scene.treekeeper.file("token", token);
+    fixture.treekeeper.file("token", token);
     let features = format!(
         "{features}[serve]\ntokens = {:?}\n",
-        scene.treekeeper.file("tokens", &made.stdout)
+        fixture.treekeeper.file("tokens", &made.stdout)
     );
-    configure(&secured, &["web-1", "web-2"], &features);
-    secured.run("acl harden --apply", 0);
-    close_root(&secured);
+    configure(&fixture, &["web-1", "web-2"], &features);
+    fixture.transcript("acl harden --apply", 0);
+    close_root(&fixture);
     let mut seen = BTreeSet::new();
     let mut check = || {
-        let (done, paths) = attack(&secured, &scene.session);
+        let (done, paths) = attack(&fixture, fixture.session());
         assert_eq!(done, [""; 0]);
         seen.extend(paths);
     };
 
-    let first = commit(&secured, 1);
-    secured.run("sync", 0);
-    let ((web_1, _first), (web_2, _second)) = (agent(scene, "web-1"), agent(scene, "web-2"));
-    converge(&secured, &first, &["web-1", "web-2"]);
-    let (mut daemon, address) = secured.serve(&["--drift", "heal", "--poll", "1s"]);
-    secured.keeper.set("/a", b"by hand");
+    let first = commit_numbered(&fixture, 1);
+    fixture.transcript("sync", 0);
+    let ((web_1, _first), (web_2, _second)) = (agent(&fixture, "web-1"), agent(&fixture, "web-2"));
+    converge(&fixture, &first, &["web-1", "web-2"]);
+    let (mut daemon, address) = fixture.serve(&["--drift", "heal", "--poll", "1s"]);
+    fixture.keeper().set("/a", b"by hand");
     daemon.line_with("Healed");
-    secured.run(&format!("sync --server http://{address} --token-file token"), 0);
+    fixture.transcript(&format!("sync --server http://{address} --token-file token"), 0);
     let cookie = format!(
         "Cookie: {}\r\nOrigin: http://localhost",
         sign_in(&address, "/login", token)
     );
     assert_eq!(ask(&address, "POST /logout", &cookie).0, 303);
-    until("the logout", || secured.keeper.exists("/treekeeper/logouts"));
+    until("the logout", || fixture.keeper().exists("/treekeeper/logouts"));
 
     // The locks, the slots and the owed command exist only while a deploy lasts.
     let hold = web_1.file("hold", "");
     std::fs::write(&hook, "").unwrap();
-    let second = commit(&secured, 2);
+    let second = commit_numbered(&fixture, 2);
     until("the deploy and the command", || {
-        let is_deploying = secured.keeper.json("/hosts/web-1")["state"] == "deploying";
-        is_deploying && secured.keeper.exists("/treekeeper/follow-up-claim")
+        let is_deploying = fixture.keeper().json("/hosts/web-1")["state"] == "deploying";
+        is_deploying && fixture.keeper().exists("/treekeeper/follow-up-claim")
     });
     check();
     [hold, hook]
         .iter()
         .for_each(|file| std::fs::remove_file(file).unwrap());
-    converge(&secured, &second, &["web-1", "web-2"]);
+    converge(&fixture, &second, &["web-1", "web-2"]);
 
-    secured.run("pause --heal /a --until 1h", 0);
-    secured.run("set /a n=7", 0);
+    fixture.transcript("pause --heal /a --until 1h", 0);
+    fixture.transcript("set /a n=7", 0);
     web_2.file("fail", "");
-    commit(&secured, 3);
+    commit_numbered(&fixture, 3);
     until("the stop by the agent", || {
-        secured.run("audit", 0).contains("web-2")
+        fixture.transcript("audit", 0).contains("web-2")
     });
-    assert!(secured.run("status", 0).contains("ALL STOP"));
+    assert!(fixture.transcript("status", 0).contains("ALL STOP"));
     check();
     daemon.messages_until_ended("-TERM");
-    secured.run("acl harden", 0);
+    fixture.transcript("acl harden", 0);
 
     let kinds: BTreeSet<String> = seen
         .iter()
@@ -267,21 +265,20 @@ fn an_anonymous_client_can_do_nothing_to_the_znodes_of_any_feature() {
 
 #[test]
 fn the_command_shows_applies_and_follows_a_new_host() {
-    let secured = Secured::new("");
-    let scene = &secured.scene;
-    let first = commit(&secured, 1);
-    secured.run("sync", 0);
-    assert_snapshot!(secured.refused("acl harden", 1), @"error[TK1110]: the machine configuration has no [acl.hardening]");
-    let (_web_1, _first) = agent(scene, "web-1");
-    converge(&secured, &first, &["web-1"]);
+    let fixture = Fixture::builder().logins("").build();
+    let first = commit_numbered(&fixture, 1);
+    fixture.transcript("sync", 0);
+    assert_snapshot!(fixture.refused("acl harden", 1), @"error[TK1110]: the machine configuration has no [acl.hardening]");
+    let (_web_1, _first) = agent(&fixture, "web-1");
+    converge(&fixture, &first, &["web-1"]);
     until("the release of the locks", || {
         let is_held = |path: &String| {
             path.matches('/').count() == 3 && !path.contains("history") && !path.contains("roster")
         };
-        !own_znodes(&secured.keeper).iter().any(is_held)
+        !own_znodes(fixture.keeper()).iter().any(is_held)
     });
-    configure(&secured, &["web-1"], "");
-    assert_snapshot!(secured.run("acl harden", 2), @"
+    configure(&fixture, &["web-1"], "");
+    assert_snapshot!(fixture.transcript("acl harden", 2), @"
     Syncers: digest:keeper
     Agents:  digest:web-1
     Readers: digest:reader
@@ -306,28 +303,32 @@ fn the_command_shows_applies_and_follows_a_new_host() {
     warning: the ACL of / lets anyone delete a top-level znode without children, such as a lock or /hosts, and create it again with another ACL; keep `d` and `a` there for the syncers and the applications that need them
     hint: `treekeeper acl harden --apply` sets them
     ");
-    assert!(secured.run("doctor", 1).contains("not as [acl.hardening] says"));
-    assert!(secured.run("acl harden --apply", 0).contains("Hardened: "));
-    close_root(&secured);
-    assert!(doctor(&secured).contains("znodes have their ACLs"));
-    assert!(secured.run("audit", 0).contains("acl harden"));
+    assert!(
+        fixture
+            .transcript("doctor", 1)
+            .contains("not as [acl.hardening] says")
+    );
+    assert!(fixture.transcript("acl harden --apply", 0).contains("Hardened: "));
+    close_root(&fixture);
+    assert!(doctor(&fixture).contains("znodes have their ACLs"));
+    assert!(fixture.transcript("audit", 0).contains("acl harden"));
 
     // The first agent keeps running, and does not know of the second.
-    configure(&secured, &["web-1", "web-2"], "");
-    secured.run("acl harden --apply", 0);
-    let (_web_2, _second) = agent(scene, "web-2");
-    converge(&secured, &first, &["web-2"]);
-    let second = commit(&secured, 2);
-    secured.run("sync", 0);
-    converge(&secured, &second, &["web-1", "web-2"]);
+    configure(&fixture, &["web-1", "web-2"], "");
+    fixture.transcript("acl harden --apply", 0);
+    let (_web_2, _second) = agent(&fixture, "web-2");
+    converge(&fixture, &first, &["web-2"]);
+    let second = commit_numbered(&fixture, 2);
+    fixture.transcript("sync", 0);
+    converge(&fixture, &second, &["web-1", "web-2"]);
     assert_eq!(
-        secured.acl("/hosts/web-2"),
+        fixture.acl("/hosts/web-2"),
         "keeper:cdrwa reader:r web-1:cdrw web-2:cdrw v0"
     );
-    secured.run("hosts drain web-2", 0);
-    secured.run("acl harden", 0);
+    fixture.transcript("hosts drain web-2", 0);
+    fixture.transcript("acl harden", 0);
 
-    let reader = machine(scene, "reader");
+    let reader = machine(&fixture, "reader");
     for command in ["status", "hosts", "history", "audit"] {
         reader.run(&[command]).expect(0);
     }
@@ -340,8 +341,8 @@ fn the_command_shows_applies_and_follows_a_new_host() {
     );
     let by = |user: &str| {
         attack(
-            &secured,
-            &OtherClient::with(with_digest(&scene.connect, &format!("{user}:secret"))),
+            &fixture,
+            &OtherClient::with(with_digest(fixture.connect(), &format!("{user}:secret"))),
         )
         .0
     };
@@ -364,17 +365,17 @@ fn the_command_shows_applies_and_follows_a_new_host() {
 
 #[test]
 fn a_mistake_in_the_principals_changes_nothing() {
-    let secured = Secured::new("");
-    commit(&secured, 1);
-    secured.run("sync", 0);
+    let fixture = Fixture::builder().logins("").build();
+    commit_numbered(&fixture, 1);
+    fixture.transcript("sync", 0);
     let refusal = |keys: &str, status| {
-        secured.configure(
+        fixture.configure_login(
             "keeper",
             &format!("principals.odd = 'nonsense:x'\n[acl.hardening]\n{keys}"),
         );
-        let said = secured.refused("acl harden --apply", status);
-        assert_eq!(secured.acl("/treekeeper"), "anyone:cdrwa v0");
-        assert!(!secured.keeper.exists("/treekeeper/principals"));
+        let said = fixture.refused("acl harden --apply", status);
+        assert_eq!(fixture.acl("/treekeeper"), "anyone:cdrwa v0");
+        assert!(!fixture.keeper().exists("/treekeeper/principals"));
         said
     };
     assert_snapshot!(refusal("syncers = ['solr']", 3), @"refused[TK1023]: hardening would lock this client out: its identity (digest:keeper, ip:127.0.0.1) is not among the syncers");
@@ -386,34 +387,33 @@ fn a_mistake_in_the_principals_changes_nothing() {
 
 #[test]
 fn a_cluster_that_was_hardened_by_hand_stays_closed_and_works() {
-    let secured = Secured::new("");
-    let scene = &secured.scene;
-    commit(&secured, 1);
-    secured.run("sync", 0);
-    secured.keeper.create("/agent-locks", b"");
+    let fixture = Fixture::builder().logins("").build();
+    commit_numbered(&fixture, 1);
+    fixture.transcript("sync", 0);
+    fixture.keeper().create("/agent-locks", b"");
     let change = Permissions::CREATE | Permissions::DELETE | Permissions::READ | Permissions::WRITE;
-    for path in own_znodes(&secured.keeper) {
+    for path in own_znodes(fixture.keeper()) {
         let agents = if path.starts_with("/Zk") {
             Permissions::READ
         } else {
             change
         };
         set_acl(
-            &secured,
+            &fixture,
             &path,
             agents,
             (path == "/hosts").then_some(Permissions::READ),
         );
     }
-    close_root(&secured);
-    secured.keeper.set("/a", b"by hand");
-    let second = commit(&secured, 2);
-    secured.run("sync", 0);
-    let ((_web_1, _first), (_web_2, _second)) = (agent(scene, "web-1"), agent(scene, "web-2"));
-    converge(&secured, &second, &["web-1", "web-2"]);
-    secured.run("hosts drain web-2", 0);
+    close_root(&fixture);
+    fixture.keeper().set("/a", b"by hand");
+    let second = commit_numbered(&fixture, 2);
+    fixture.transcript("sync", 0);
+    let ((_web_1, _first), (_web_2, _second)) = (agent(&fixture, "web-1"), agent(&fixture, "web-2"));
+    converge(&fixture, &second, &["web-1", "web-2"]);
+    fixture.transcript("hosts drain web-2", 0);
     // Agents cannot see the digests, so their entries are readable, and the directories of their locks are open.
-    let (mut done, _) = attack(&secured, &scene.session);
+    let (mut done, _) = attack(&fixture, fixture.session());
     done.retain(|it| {
         !it.contains("/agent-locks/")
             && !it.starts_with("list")
@@ -427,13 +427,13 @@ fn a_cluster_that_was_hardened_by_hand_stays_closed_and_works() {
     read /hosts/web-2
     read /treekeeper/roster/web-1
     ");
-    assert!(doctor(&secured).contains("/treekeeper is closed, but anyone can read or change"));
+    assert!(doctor(&fixture).contains("/treekeeper is closed, but anyone can read or change"));
 
-    configure(&secured, &["web-1", "web-2"], "");
+    configure(&fixture, &["web-1", "web-2"], "");
     drop((_first, _second));
     until("the hosts to leave", || {
-        secured.keeper.children("/hosts").is_empty()
+        fixture.keeper().children("/hosts").is_empty()
     });
-    secured.run("acl harden --apply", 0);
-    assert_eq!(attack(&secured, &scene.session).0, [""; 0]);
+    fixture.transcript("acl harden --apply", 0);
+    assert_eq!(attack(&fixture, fixture.session()).0, [""; 0]);
 }

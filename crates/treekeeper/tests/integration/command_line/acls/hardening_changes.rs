@@ -6,15 +6,14 @@ use sha1::{Digest, Sha1};
 use treekeeper_testkit::waiting::wait as until;
 use treekeeper_zookeeper::Permissions;
 
-use super::hardening::{agent, commit, configure, converge};
-use crate::support::commands::secured::{Secured, digest, rule};
+use super::hardening::{agent, commit_numbered, configure, converge};
+use crate::support::fixture::{Fixture, digest, rule};
 use crate::support::other_client::wait;
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
 fn the_password_of_the_syncers_changes_and_earlier_backups_are_restored() {
-    let secured = Secured::new("");
-    let scene = &secured.scene;
+    let fixture = Fixture::builder().logins("").build();
     let hash = |password: &str| {
         format!(
             "digest:keeper:{}",
@@ -23,7 +22,7 @@ fn the_password_of_the_syncers_changes_and_earlier_backups_are_restored() {
     };
     let machine = |password: &str, hashes: &[&str]| {
         let hashes: Vec<_> = hashes.iter().map(|it| hash(it)).collect();
-        let machine = Treekeeper::new(&scene.connect, scene.repository.path());
+        let machine = Treekeeper::new(fixture.connect(), fixture.repository.path());
         machine.configure(&format!(
             "[auth]\ndigest = {{ env = 'DIGEST' }}\n[acl]\nmode = 'enforce'\nprincipals.self = {hashes:?}\n\
              principals.hosts = 'digest:{}'\n[acl.hardening]\nagents = ['hosts']",
@@ -39,11 +38,11 @@ fn the_password_of_the_syncers_changes_and_earlier_backups_are_restored() {
         }
     };
     let rules = rule("/a", "self = 'cdrwa'");
-    let first = scene.commit("first", &[("a.zk", "/a\n  n = 1\n"), ("treekeeper.toml", &rules)]);
+    let first = fixture.commit("first", &[("a.zk", "/a\n  n = 1\n"), ("treekeeper.toml", &rules)]);
     step("secret", &["secret"]);
-    let (_web, _agent) = agent(scene, "web-1");
-    converge(&secured, &first, &["web-1"]);
-    secured.keeper.set("/a", b"by hand");
+    let (_web, _agent) = agent(&fixture, "web-1");
+    converge(&fixture, &first, &["web-1"]);
+    fixture.keeper().set("/a", b"by hand");
     step("secret", &["secret"]);
     step("secret", &["secret", "new"]);
     step("new", &["new"]);
@@ -51,7 +50,7 @@ fn the_password_of_the_syncers_changes_and_earlier_backups_are_restored() {
     let new = machine("new", &["new"]);
     new.run(&["restore", "2"]).expect(0);
     assert!(new.stdout(&["get", "--raw", "/a"]).contains("by hand"));
-    scene.commit(
+    fixture.commit(
         "second",
         &[("a.zk", "/a\n  n = 2\n"), ("treekeeper.toml", &rules)],
     );
@@ -59,7 +58,7 @@ fn the_password_of_the_syncers_changes_and_earlier_backups_are_restored() {
     new.run(&["acl", "harden"]).expect(0);
     for path in ["/a", "/treekeeper/state", "/hosts/web-1"] {
         assert!(
-            wait(secured.keeper.client().get_data(path)).is_err(),
+            wait(fixture.keeper().client().get_data(path)).is_err(),
             "the old password reads {path}"
         );
     }
@@ -67,16 +66,16 @@ fn the_password_of_the_syncers_changes_and_earlier_backups_are_restored() {
 
 #[test]
 fn no_command_prints_the_hash_in_a_saved_acl() {
-    let secured = Secured::new("");
-    commit(&secured, 1);
-    secured.run("sync", 0);
-    secured.keeper.create("/a/theirs", b"by-hand");
-    secured.open("/a/theirs", Permissions::READ);
-    secured.run("sync --repair", 0);
-    let names = secured.keeper.children("/treekeeper/backups");
+    let fixture = Fixture::builder().logins("").build();
+    commit_numbered(&fixture, 1);
+    fixture.transcript("sync", 0);
+    fixture.keeper().create("/a/theirs", b"by-hand");
+    fixture.open("/a/theirs", Permissions::READ);
+    fixture.transcript("sync --repair", 0);
+    let names = fixture.keeper().children("/treekeeper/backups");
     let name = names.iter().find(|it| !it.ends_with("index")).unwrap();
     let copy = format!("/treekeeper/backups/{name}");
-    let (stored, id) = (secured.keeper.text(&copy), digest("keeper"));
+    let (stored, id) = (fixture.keeper().text(&copy), digest("keeper"));
     let (hash, checksum) = (&id["keeper:".len()..], stored.lines().nth(1).unwrap());
     assert!(stored.contains(hash), "{stored}");
     let commands = [
@@ -90,7 +89,7 @@ fn no_command_prints_the_hash_in_a_saved_acl() {
     for is_damaged in [false, true] {
         for command in &commands {
             let words: Vec<_> = command.split(' ').collect();
-            let shown = secured.scene.treekeeper.run(&words).expect(0).stdout;
+            let shown = fixture.treekeeper.run(&words).expect(0).stdout;
             assert!(shown.contains("backup 2"), "{command}: {shown}");
             assert!(
                 !shown.contains(hash) && !shown.contains(checksum),
@@ -98,47 +97,45 @@ fn no_command_prints_the_hash_in_a_saved_acl() {
             );
             assert_eq!(shown.contains("by-hand"), !is_damaged, "{command}: {shown}");
         }
-        secured.keeper.set(&copy, format!("{stored}!").as_bytes());
+        fixture.keeper().set(&copy, format!("{stored}!").as_bytes());
     }
 }
 
 #[test]
 fn a_changed_acl_of_a_copy_is_not_restored() {
-    let secured = Secured::new("");
-    commit(&secured, 1);
-    secured.run("sync", 0);
-    secured.keeper.create("/a/theirs", b"data");
-    secured.open("/a/theirs", Permissions::READ);
-    secured.run("sync --repair", 0);
-    let names = secured.keeper.children("/treekeeper/backups");
+    let fixture = Fixture::builder().logins("").build();
+    commit_numbered(&fixture, 1);
+    fixture.transcript("sync", 0);
+    fixture.keeper().create("/a/theirs", b"data");
+    fixture.open("/a/theirs", Permissions::READ);
+    fixture.transcript("sync --repair", 0);
+    let names = fixture.keeper().children("/treekeeper/backups");
     let copy = format!(
         "/treekeeper/backups/{}",
         names.iter().find(|it| !it.ends_with("index")).unwrap()
     );
     assert_eq!(
-        secured.acl(&copy),
+        fixture.acl(&copy),
         "keeper:cdrwa v0",
         "the copy has the hash of a digest"
     );
-    secured.open(&copy, Permissions::ALL);
-    secured.run("restore 2", 0);
-    assert_eq!(secured.acl("/a/theirs"), "anyone:r keeper:cdrwa v0");
+    fixture.open(&copy, Permissions::ALL);
+    fixture.transcript("restore 2", 0);
+    assert_eq!(fixture.acl("/a/theirs"), "anyone:r keeper:cdrwa v0");
 }
 
 #[test]
 fn a_daemon_follows_the_file_of_a_principal_and_a_reader_sees_its_status() {
-    let secured = Secured::new("");
-    let scene = &secured.scene;
-    configure(&secured, &["web-1"], "");
-    secured.run("acl harden --apply", 0);
-    secured.configure("keeper", "mode = 'enforce'");
+    let fixture = Fixture::builder().logins("").build();
+    configure(&fixture, &["web-1"], "");
+    fixture.transcript("acl harden --apply", 0);
+    fixture.configure_login("keeper", "mode = 'enforce'");
     let rules = rule("/a", "self = 'cdrwa', solr = 'r'");
-    let commit = |name, tree| scene.commit(name, &[("a.zk", tree), ("treekeeper.toml", &rules)]);
-    let first = commit("first", "/a\n  n = 1\n");
-    let (mut daemon, _) = secured.serve(&["--poll", "1s", "--drift", "heal"]);
+    let first = fixture.commit_with_settings("first", "/a\n  n = 1\n", &rules);
+    let (mut daemon, _) = fixture.serve(&["--poll", "1s", "--drift", "heal"]);
     daemon.line_with(&format!("Synced to {first:.12}"));
-    let reader =
-        Treekeeper::new(&scene.connect, scene.repository.path()).with_environment("DIGEST", "reader:secret");
+    let reader = Treekeeper::new(fixture.connect(), fixture.repository.path())
+        .with_environment("DIGEST", "reader:secret");
     reader.configure(&format!(
         "[auth]\ndigest = {{ env = 'DIGEST' }}\n[acl.principals]\nsolr = 'digest:{}'",
         digest("solr")
@@ -146,14 +143,14 @@ fn a_daemon_follows_the_file_of_a_principal_and_a_reader_sees_its_status() {
     reader.run(&["status", "--fetch"]).expect(0);
 
     std::fs::write(
-        scene.repository.place("solr"),
+        fixture.repository.place("solr"),
         format!("# Solr\r\n\r\ndigest:{}\r\n", digest("ci")),
     )
     .unwrap();
     until("the new principal", || {
-        secured.acl("/a").starts_with("ci:r keeper:cdrwa")
+        fixture.acl("/a").starts_with("ci:r keeper:cdrwa")
     });
-    let second = commit("second", "/a\n  n = 2\n");
+    let second = fixture.commit_with_settings("second", "/a\n  n = 2\n", &rules);
     daemon.line_with(&format!("Synced to {second:.12}"));
     let status = reader.stdout(&["status"]);
     assert!(
@@ -164,21 +161,21 @@ fn a_daemon_follows_the_file_of_a_principal_and_a_reader_sees_its_status() {
 
 #[test]
 fn the_plan_of_a_reader_claims_no_drift_below_a_znode_that_it_cannot_read() {
-    let secured = Secured::new("");
+    let fixture = Fixture::builder().logins("").build();
     let settings = format!(
         "on_drift = 'never-overwrite'\n{}",
         rule("/closed/**", "self = 'cdrwa'")
     );
-    secured.scene.commit(
+    fixture.commit(
         "first",
         &[
             ("a.zk", "/closed\n  /key\n    n = 1\n"),
             ("treekeeper.toml", &settings),
         ],
     );
-    secured.run("sync", 0);
-    secured.configure("reader", "");
-    let plan = secured.run("plan", 0);
+    fixture.transcript("sync", 0);
+    fixture.configure_login("reader", "");
+    let plan = fixture.transcript("plan", 0);
     assert!(
         !plan.contains("drift is kept") && plan.contains("/closed cannot be read, and is not checked"),
         "{plan}"

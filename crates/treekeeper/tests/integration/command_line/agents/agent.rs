@@ -5,26 +5,28 @@ use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::commands::machine::{host, machine};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 
 #[test]
 fn hosts_deploy_what_a_sync_asks_for_and_the_next_sync_waits_for_them() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let web = machine(
-        &scene,
+        &fixture,
         "web-1",
         "echo \"$TREEKEEPER_VERSION for $TREEKEEPER_HOST\" > deployed; cat >> deployed",
     );
     let agent = Foreground::start_with_messages(&web, &["agent"]);
-    let first = scene.session.json("/hosts")["version"].clone();
-    wait("the first version", || host(&scene, "web-1")["version"] == first);
-    let commit = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.said(&["sync"]);
-    wait("the second version", || {
-        host(&scene, "web-1")["version"] == commit.as_str()
+    let first = fixture.session().json("/hosts")["version"].clone();
+    wait("the first version", || {
+        host(&fixture, "web-1")["version"] == first
     });
-    let record = host(&scene, "web-1");
+    let commit = fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.said(&["sync"]);
+    wait("the second version", || {
+        host(&fixture, "web-1")["version"] == commit.as_str()
+    });
+    let record = host(&fixture, "web-1");
     assert_eq!(
         (&record["state"], &record["role"]),
         (&"done".into(), &"web".into())
@@ -38,7 +40,7 @@ fn hosts_deploy_what_a_sync_asks_for_and_the_next_sync_waits_for_them() {
         (&commit.as_str().into(), &first)
     );
 
-    let second = machine(&scene, "web-1", "true");
+    let second = machine(&fixture, "web-1", "true");
     std::fs::remove_dir_all(second.home().join("run")).ok();
     std::os::unix::fs::symlink(web.home().join("run"), second.home().join("run")).expect("a link");
     let refused = second.run(&["agent"]).expect(6);
@@ -53,7 +55,7 @@ fn hosts_deploy_what_a_sync_asks_for_and_the_next_sync_waits_for_them() {
     assert_eq!(web.run(&["monitor"]).expect(0).stdout, format!("{commit}\n"));
     agent.signal("-TERM");
     assert_eq!(agent.finish().0, 0);
-    wait("the host to be gone", || host(&scene, "web-1") == Value::Null);
+    wait("the host to be gone", || host(&fixture, "web-1") == Value::Null);
     // What runs is known after a restart.
     std::fs::remove_file(web.home().join("run/deployed")).expect("it is there");
     let held = web.run(&["agent", "--once"]).expect(0);
@@ -63,68 +65,68 @@ fn hosts_deploy_what_a_sync_asks_for_and_the_next_sync_waits_for_them() {
 
 #[test]
 fn a_version_that_fails_on_one_host_stops_all() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let web = machine(
-        &scene,
+        &fixture,
         "web-1",
         "echo no room left, password=canary-7 >&2; exit 3",
     );
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);
     wait("the stop", || {
-        scene.session.json("/hosts")["version"] == Value::Null
+        fixture.session().json("/hosts")["version"] == Value::Null
     });
-    let record = host(&scene, "web-1");
+    let record = host(&fixture, "web-1");
     assert_eq!(record["error"], "/bin/sh exited with code 3");
     assert_eq!(record["error_tail"], "no room left, password=•••");
     assert_eq!(record["version"], Value::Null);
-    assert_snapshot!(scene.words(&agent.messages_until_ended("-TERM").replace(&web.home().display().to_string(), "HOME")), @"
+    assert_snapshot!(fixture.words(&agent.messages_until_ended("-TERM").replace(&web.home().display().to_string(), "HOME")), @"
     deploying <first short>
     warning: <first short> could not be deployed: /bin/sh exited with code 3: no room left, password=•••
     the full output is in HOME/run/output.log
     warning: raised ALL STOP, so no other host deploys this version
     ");
     assert_eq!(web.run(&["monitor"]).expect(2).stdout, "Host not registered\n");
-    let status = scene.treekeeper.run(&["status", "--exit-code"]).expect(5);
+    let status = fixture.treekeeper.run(&["status", "--exit-code"]).expect(5);
     assert!(status.stdout.contains("ALL STOP"), "{}", status.stdout);
 }
 
 #[test]
 fn once_fails_if_the_version_could_not_be_deployed() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let web = machine(&scene, "web-1", "exit 3");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let web = machine(&fixture, "web-1", "exit 3");
     let failed = web.run(&["agent", "--once"]).expect(1);
     let expected = "error: the version could not be deployed\n";
     assert!(failed.stderr.ends_with(expected), "{}", failed.stderr);
-    assert_eq!(scene.session.json("/hosts")["version"], Value::Null);
+    assert_eq!(fixture.session().json("/hosts")["version"], Value::Null);
 }
 
 #[test]
 fn nothing_is_deployed_under_a_pause() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.said(&["pause"]);
-    let web = machine(&scene, "web-1", "touch deployed");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.said(&["pause"]);
+    let web = machine(&fixture, "web-1", "touch deployed");
     web.run(&["agent", "--once"]).expect(0);
     assert!(!web.home().join("run/deployed").exists());
 }
 
 #[test]
 fn the_history_keeps_how_long_the_hosts_took_to_converge() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    let web = machine(&scene, "web-1", "sleep 0.3");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let web = machine(&fixture, "web-1", "sleep 0.3");
     let _agent = Foreground::start_with_messages(&web, &["agent"]);
     let converged = || {
         wait("the host", || {
-            host(&scene, "web-1")["version"] == scene.session.json("/hosts")["version"]
+            host(&fixture, "web-1")["version"] == fixture.session().json("/hosts")["version"]
         });
     };
     converged();
     for number in [2, 3] {
-        scene.commit("next", &[("a.zk", &format!("/a\n  n = {number}\n"))]);
-        scene.said(&["sync"]);
+        fixture.commit("next", &[("a.zk", &format!("/a\n  n = {number}\n"))]);
+        fixture.said(&["sync"]);
         converged();
     }
     let history: Value =
-        serde_json::from_str(&scene.treekeeper.stdout(&["history", "--json"])).expect("JSON");
+        serde_json::from_str(&fixture.treekeeper.stdout(&["history", "--json"])).expect("JSON");
     let took = |index: usize| history["deployments"][index]["converge_ms"].as_i64();
     assert!(took(1) >= Some(300), "{history}");
     // The agent started after the first deployment, so that time says nothing about the deploy.
@@ -133,13 +135,13 @@ fn the_history_keeps_how_long_the_hosts_took_to_converge() {
 
 #[test]
 fn a_host_whose_znode_was_set_back_reports_again() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    let web = machine(&scene, "web-1", "true");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let web = machine(&fixture, "web-1", "true");
     let _agent = Foreground::start_with_messages(&web, &["agent"]);
-    let version = scene.session.json("/hosts")["version"].clone();
-    wait("the deploy", || host(&scene, "web-1")["state"] == "done");
+    let version = fixture.session().json("/hosts")["version"].clone();
+    wait("the deploy", || host(&fixture, "web-1")["state"] == "done");
     // A restore from a snapshot does this to a session that survives it, and wakes the agent.
-    scene.session.set("/hosts/web-1", br#"{"state":"deploying"}"#);
-    scene.session.set("/hosts", &scene.session.get("/hosts"));
-    wait("the report", || host(&scene, "web-1")["version"] == version);
+    fixture.session().set("/hosts/web-1", br#"{"state":"deploying"}"#);
+    fixture.session().set("/hosts", &fixture.session().get("/hosts"));
+    wait("the report", || host(&fixture, "web-1")["version"] == version);
 }

@@ -13,46 +13,46 @@ use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Client, ConnectError, End, Options, SessionKey};
 
 use crate::support::commands::machine::{configured, home, host, machine, text};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::other_client;
 use crate::support::treekeeper::Treekeeper;
 
 /// Returns the session that has the host's node.
-pub fn owner(scene: &Scene, name: &str) -> i64 {
-    let node = scene.session.try_get(&format!("/hosts/{name}"));
+pub fn owner(fixture: &Fixture, name: &str) -> i64 {
+    let node = fixture.session().try_get(&format!("/hosts/{name}"));
     node.map_or(0, |(_, stat)| stat.ephemeral_owner)
 }
 
 #[test]
 fn a_failed_deploy_is_tried_again() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let script = "echo try >> HOME/tries; test $(wc -l < HOME/tries) = 3";
     let keys = format!("deploy = ['/bin/sh', '-c', '{script}']\nretry_pause = '1ms'\nretries = ");
-    let web = configured(&scene, "web-1", &format!("{keys}2"));
+    let web = configured(&fixture, "web-1", &format!("{keys}2"));
     web.run(&["agent", "--once"]).expect(0);
     assert_eq!(text(&web, "tries"), "try\n".repeat(3));
-    let other = configured(&scene, "web-2", &format!("{keys}1"));
+    let other = configured(&fixture, "web-2", &format!("{keys}1"));
     other.run(&["agent", "--once"]).expect(1);
     assert_eq!(text(&other, "tries"), "try\n".repeat(2));
-    assert_eq!(scene.session.json("/hosts")["version"], Value::Null);
+    assert_eq!(fixture.session().json("/hosts")["version"], Value::Null);
 }
 
 #[test]
 fn an_agent_that_was_killed_goes_on_where_it_was() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let script = "test -e ../go && exit; echo $$ > process; sleep 20";
-    let web = machine(&scene, "web-1", script);
+    let web = machine(&fixture, "web-1", script);
     let killed = Foreground::start(&web, &["agent"]);
     wait("the deploy", || !text(&web, "run/process").is_empty());
-    let session = owner(&scene, "web-1");
+    let session = owner(&fixture, "web-1");
     killed.signal("-KILL");
     killed.finish();
     web.file("go", "");
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);
-    let version = scene.session.json("/hosts")["version"].clone();
-    wait("the version", || host(&scene, "web-1")["version"] == version);
-    assert_eq!(owner(&scene, "web-1"), session);
+    let version = fixture.session().json("/hosts")["version"].clone();
+    wait("the version", || host(&fixture, "web-1")["version"] == version);
+    assert_eq!(owner(&fixture, "web-1"), session);
     let stat = format!("/proc/{}/stat", text(&web, "run/process").trim());
     let stat = std::fs::read_to_string(stat);
     let is_there = stat.is_ok();
@@ -61,7 +61,7 @@ fn an_agent_that_was_killed_goes_on_where_it_was() {
         stat.is_ok_and(|stat| stat.contains(") Z ")) || !is_there,
         "the old deploy still runs"
     );
-    let said = scene.words(&agent.messages_until_ended("-TERM"));
+    let said = fixture.words(&agent.messages_until_ended("-TERM"));
     insta::assert_snapshot!(said, @"
     the previous agent was killed; resuming its session
     warning: the previous agent was killed; terminated its command
@@ -76,22 +76,22 @@ const WATCHED: &str = "exec 9> ../busy; flock -n 9 || echo $TREEKEEPER_VERSION >
 
 #[test]
 fn an_agent_killed_at_any_step_loses_no_version_and_never_deploys_twice_at_a_time() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let web = machine(&scene, "web-1", WATCHED);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let web = machine(&fixture, "web-1", WATCHED);
     let deployed = |version: &Value| {
         let (deployed, version) = (text(&web, "deployed"), version.to_string());
         version == "null" || deployed.lines().any(|line| line == version)
     };
     for step in 0..15 {
-        scene
-            .session
+        fixture
+            .session()
             .set("/hosts", format!("{{\"version\":{step}}}").as_bytes());
         let agent = Foreground::start(&web, &["agent"]);
         // Nothing is waited for: it is killed a little later in its work each time.
         std::thread::sleep(Duration::from_millis(step * 10));
         agent.signal("-KILL");
         agent.finish();
-        let reported = &host(&scene, "web-1")["version"];
+        let reported = &host(&fixture, "web-1")["version"];
         assert!(deployed(reported), "{reported} was never deployed");
     }
     web.run(&["agent", "--once"]).expect(0);
@@ -101,7 +101,7 @@ fn an_agent_killed_at_any_step_loses_no_version_and_never_deploys_twice_at_a_tim
 }
 
 /// Ends the agent's session at the servers, by its own key.
-pub fn expire(scene: &Scene, web: &Treekeeper) {
+pub fn expire(fixture: &Fixture, web: &Treekeeper) {
     let kept: Value = serde_json::from_str(&text(web, "run/session")).unwrap();
     let digits = kept["key"]["password"].as_str().unwrap().as_bytes().chunks(2);
     let byte = |pair| u8::from_str_radix(std::str::from_utf8(pair).unwrap(), 16).unwrap();
@@ -113,7 +113,7 @@ pub fn expire(scene: &Scene, web: &Treekeeper) {
         let password = password.clone();
         let options = Options {
             resume: Some(SessionKey { id, password }),
-            ..Options::new(&scene.connect)
+            ..Options::new(fixture.connect())
         };
         matches!(
             other_client::wait(Client::connect(options)),
@@ -124,36 +124,36 @@ pub fn expire(scene: &Scene, web: &Treekeeper) {
 
 #[test]
 fn a_session_that_ends_during_a_deploy_loses_nothing() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.session.set("/hosts", br#"{"version":0}"#);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.session().set("/hosts", br#"{"version":0}"#);
     let script = "echo $TREEKEEPER_VERSION >> ../begun; test $TREEKEEPER_VERSION = 0 && exit; until test -e ../go; do sleep 0.05; done; test $TREEKEEPER_VERSION != 2";
-    let web = machine(&scene, "web-1", script);
+    let web = machine(&fixture, "web-1", script);
     let agent = Foreground::start(&web, &["agent"]);
-    wait("the first version", || host(&scene, "web-1")["version"] == 0);
+    wait("the first version", || host(&fixture, "web-1")["version"] == 0);
     for version in [1, 2] {
-        scene
-            .session
+        fixture
+            .session()
             .set("/hosts", format!("{{\"version\":{version}}}").as_bytes());
         wait("the deploy", || {
             text(&web, "begun").ends_with(&format!("{version}\n"))
         });
-        let session = owner(&scene, "web-1");
-        expire(&scene, &web);
+        let session = owner(&fixture, "web-1");
+        expire(&fixture, &web);
         wait("the next session", || {
-            ![0, session].contains(&owner(&scene, "web-1"))
+            ![0, session].contains(&owner(&fixture, "web-1"))
         });
-        assert_eq!(host(&scene, "web-1")["state"], "deploying");
+        assert_eq!(host(&fixture, "web-1")["state"], "deploying");
         web.file("go", "");
         wait("the report", || {
-            host(&scene, "web-1")["version"] == 1 && host(&scene, "web-1")["state"] != "deploying"
+            host(&fixture, "web-1")["version"] == 1 && host(&fixture, "web-1")["state"] != "deploying"
         });
         std::fs::remove_file(web.home().join("go")).unwrap();
     }
     // The second one has failed: that is said on the next session, and stops all.
     wait("the stop", || {
-        scene.session.json("/hosts")["version"] == Value::Null
+        fixture.session().json("/hosts")["version"] == Value::Null
     });
-    assert_eq!(host(&scene, "web-1")["state"], "error");
+    assert_eq!(host(&fixture, "web-1")["state"], "error");
     let begun = text(&web, "begun");
     assert_eq!(
         begun.lines().filter(|line| *line == "1" || *line == "2").count(),
@@ -165,41 +165,45 @@ fn a_session_that_ends_during_a_deploy_loses_nothing() {
 
 #[test]
 fn an_agent_of_the_same_name_waits_for_a_deploy_whose_session_has_ended() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let place = scene.treekeeper.home().display().to_string();
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let place = fixture.treekeeper.home().display().to_string();
     // It fails unless it is alone.
     let script =
         format!("mkdir {place}/busy && until test -e {place}/go; do sleep 0.05; done; rmdir {place}/busy");
     let keys = format!("session_timeout = '2s'\ndeploy = ['/bin/sh', '-c', '{script}']");
-    let machines = [0, 1].map(|_| configured(&scene, "web-1", &keys));
+    let machines = [0, 1].map(|_| configured(&fixture, "web-1", &keys));
     let first = Foreground::start(&machines[0], &["agent"]);
-    wait("the deploy", || scene.treekeeper.home().join("busy").exists());
+    wait("the deploy", || fixture.treekeeper.home().join("busy").exists());
     first.signal("-STOP");
-    wait("the end of the session", || owner(&scene, "web-1") == 0);
+    wait("the end of the session", || owner(&fixture, "web-1") == 0);
     let second = Foreground::start(&machines[1], &["agent"]);
     wait("the other to wait", || {
-        host(&scene, "web-1")["state"] == "waiting"
+        host(&fixture, "web-1")["state"] == "waiting"
     });
     first.signal("-CONT");
-    scene.treekeeper.file("go", "");
-    let version = scene.session.json("/hosts")["version"].clone();
-    wait("the version", || host(&scene, "web-1")["version"] == version);
-    assert_eq!(scene.session.json("/hosts")["version"], version, "nothing failed");
+    fixture.treekeeper.file("go", "");
+    let version = fixture.session().json("/hosts")["version"].clone();
+    wait("the version", || host(&fixture, "web-1")["version"] == version);
+    assert_eq!(
+        fixture.session().json("/hosts")["version"],
+        version,
+        "nothing failed"
+    );
     drop((first, second));
 }
 
 #[test]
 fn a_host_that_goes_back_after_half_of_a_deploy_deploys_the_old_version_again() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let old = scene.session.json("/hosts")["version"].clone();
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let old = fixture.session().json("/hosts")["version"].clone();
     let script = "echo $TREEKEEPER_VERSION > ../installed; test $TREEKEEPER_VERSION != new";
-    let web = machine(&scene, "web-1", script);
+    let web = machine(&fixture, "web-1", script);
     web.run(&["agent", "--once"]).expect(0);
-    scene.session.set("/hosts", br#"{"version":"new"}"#);
+    fixture.session().set("/hosts", br#"{"version":"new"}"#);
     web.run(&["agent", "--once"]).expect(1);
     assert_eq!(text(&web, "installed"), "new\n");
-    scene
-        .session
+    fixture
+        .session()
         .set("/hosts", format!("{{\"version\":{old}}}").as_bytes());
     web.run(&["agent", "--once"]).expect(0);
     assert_eq!(text(&web, "installed").trim(), old.as_str().unwrap());
@@ -210,8 +214,8 @@ fn a_host_that_goes_back_after_half_of_a_deploy_deploys_the_old_version_again() 
 
 #[test]
 fn a_run_directory_that_can_not_be_written_fails_the_deploy() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let web = machine(&scene, "web-1", "touch ../deployed");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let web = machine(&fixture, "web-1", "touch ../deployed");
     // Like a full disk: no file can take this place.
     std::fs::create_dir_all(web.home().join("run/host_version/full")).unwrap();
     let failed = web.run(&["agent", "--once"]).expect(1);
@@ -221,19 +225,21 @@ fn a_run_directory_that_can_not_be_written_fails_the_deploy() {
         failed.stderr
     );
     assert!(text(&web, "run/status").ends_with(" error"));
-    assert_eq!(scene.session.json("/hosts")["version"], Value::Null);
+    assert_eq!(fixture.session().json("/hosts")["version"], Value::Null);
 }
 
 #[test]
 fn a_host_that_was_registered_by_hand_keeps_its_version() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let version = scene.session.json("/hosts")["version"].clone();
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let version = fixture.session().json("/hosts")["version"].clone();
     let node = serde_json::json!({"name": "by hand", "version": version});
-    scene.session.create("/hosts/web-1", node.to_string().as_bytes());
-    let web = machine(&scene, "web-1", "touch deployed");
+    fixture
+        .session()
+        .create("/hosts/web-1", node.to_string().as_bytes());
+    let web = machine(&fixture, "web-1", "touch deployed");
     let agent = Foreground::start(&web, &["agent"]);
-    wait("the agent", || owner(&scene, "web-1") != 0);
-    wait("its version", || host(&scene, "web-1")["version"] == version);
+    wait("the agent", || owner(&fixture, "web-1") != 0);
+    wait("its version", || host(&fixture, "web-1")["version"] == version);
     agent.signal("-TERM");
     assert_eq!(agent.finish().0, 0);
     assert!(!web.home().join("run/deployed").exists());
@@ -241,32 +247,32 @@ fn a_host_that_was_registered_by_hand_keeps_its_version() {
 
 #[test]
 fn a_node_that_is_lost_is_made_again_and_another_agents_is_left() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let web = configured(&scene, "web-1", "deploy = ['true']\nsession_timeout = '2s'");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let web = configured(&fixture, "web-1", "deploy = ['true']\nsession_timeout = '2s'");
     let first = Foreground::start(&web, &["agent"]);
-    wait("the agent", || owner(&scene, "web-1") != 0);
-    let session = owner(&scene, "web-1");
-    let other = configured(&scene, "web-1", "deploy = ['true']\nsession_timeout = '2s'");
+    wait("the agent", || owner(&fixture, "web-1") != 0);
+    let session = owner(&fixture, "web-1");
+    let other = configured(&fixture, "web-1", "deploy = ['true']\nsession_timeout = '2s'");
     let refused = other.run(&["agent", "--once"]).expect(6);
     let last = refused.stderr.lines().next_back().unwrap_or_default();
     assert_eq!(last, "error: another agent is running: it holds /hosts/web-1");
-    assert_eq!(owner(&scene, "web-1"), session);
+    assert_eq!(owner(&fixture, "web-1"), session);
     // Deleted by hand, it is there again with the next deploy at the latest.
-    scene.session.delete("/hosts/web-1");
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.said(&["sync"]);
-    wait("the node", || owner(&scene, "web-1") == session);
+    fixture.session().delete("/hosts/web-1");
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.said(&["sync"]);
+    wait("the node", || owner(&fixture, "web-1") == session);
     drop(first);
 }
 
 #[test]
 fn hosts_with_one_lock_deploy_one_at_a_time() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let place = scene.treekeeper.home().display().to_string();
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let place = fixture.treekeeper.home().display().to_string();
     let script = format!("mkdir {place}/busy && sleep 0.2 && rmdir {place}/busy");
     let keys = format!("lock = '/shop'\ndeploy = ['/bin/sh', '-c', '{script}']");
     let hosts = ["web-1", "web-2", "web-3"];
-    let machines = hosts.map(|name| configured(&scene, name, &keys));
+    let machines = hosts.map(|name| configured(&fixture, name, &keys));
     let running: Vec<_> = machines
         .iter()
         .map(|web| web.start(&["agent", "--once"]))
@@ -274,41 +280,44 @@ fn hosts_with_one_lock_deploy_one_at_a_time() {
     for machine in running {
         machine.finish().expect(0);
     }
-    assert_eq!(scene.session.children("/agent-locks/,shop"), Vec::<String>::new());
+    assert_eq!(
+        fixture.session().children("/agent-locks/,shop"),
+        Vec::<String>::new()
+    );
 }
 
 #[test]
 fn a_lock_outlives_the_session_of_a_host_that_deploys() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let place = scene.treekeeper.home().display().to_string();
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let place = fixture.treekeeper.home().display().to_string();
     let script =
         format!("mkdir {place}/busy && until test -e {place}/go; do sleep 0.05; done && rmdir {place}/busy");
     let keys = format!("lock = '/shop'\ndeploy = ['/bin/sh', '-c', '{script}']");
-    let [one, two] = ["web-1", "web-2"].map(|name| configured(&scene, name, &keys));
+    let [one, two] = ["web-1", "web-2"].map(|name| configured(&fixture, name, &keys));
     let _first = Foreground::start(&one, &["agent"]);
-    wait("the deploy", || scene.treekeeper.home().join("busy").exists());
+    wait("the deploy", || fixture.treekeeper.home().join("busy").exists());
     let mut second = Foreground::start_with_messages(&two, &["agent"]);
     second.line_with("waiting in the deploy queue");
-    expire(&scene, &one);
+    expire(&fixture, &one);
     second.line_with("a host with the same lock may still be deploying: web-1");
-    scene.treekeeper.file("go", "");
-    let version = scene.session.json("/hosts")["version"].clone();
+    fixture.treekeeper.file("go", "");
+    let version = fixture.session().json("/hosts")["version"].clone();
     wait("both", || {
         ["web-1", "web-2"]
             .iter()
-            .all(|name| host(&scene, name)["version"] == version)
+            .all(|name| host(&fixture, name)["version"] == version)
     });
     wait("the release", || {
-        scene.session.children("/agent-locks/held,shop").is_empty()
+        fixture.session().children("/agent-locks/held,shop").is_empty()
     });
 }
 
 #[test]
 fn an_agent_that_was_killed_with_the_lock_does_not_wait_for_itself() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let keys =
         "lock = '/shop'\ndeploy = ['/bin/sh', '-c', 'test -e ../begun || { touch ../begun; sleep 60; }']";
-    let web = configured(&scene, "web-1", keys);
+    let web = configured(&fixture, "web-1", keys);
     let killed = Foreground::start(&web, &["agent"]);
     wait("the deploy", || web.home().join("begun").exists());
     killed.signal("-KILL");
@@ -322,75 +331,83 @@ fn an_agent_that_was_killed_with_the_lock_does_not_wait_for_itself() {
 
 #[test]
 fn an_agent_frees_only_the_slots_that_it_took() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let web = configured(&scene, "web-1", "deploy = ['true']");
-    scene.session.create("/treekeeper/slots", b"{}");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let web = configured(&fixture, "web-1", "deploy = ['true']");
+    fixture.session().create("/treekeeper/slots", b"{}");
     let of_twin = br#"{"host":"web-1","at":"elsewhere:/run","seconds":600}"#;
-    scene.session.create("/treekeeper/slots/0", of_twin);
-    scene
-        .session
+    fixture.session().create("/treekeeper/slots/0", of_twin);
+    fixture
+        .session()
         .create("/treekeeper/slots/1", br#"{"host":"web-1","seconds":600}"#);
     web.run(&["agent", "--once"]).expect(0);
-    assert_eq!(scene.session.children("/treekeeper/slots"), ["0"]);
-    scene.said(&["hosts", "remove", "web-1"]);
-    assert!(scene.session.children("/treekeeper/slots").is_empty());
+    assert_eq!(fixture.session().children("/treekeeper/slots"), ["0"]);
+    fixture.said(&["hosts", "remove", "web-1"]);
+    assert!(fixture.session().children("/treekeeper/slots").is_empty());
 }
 
 #[test]
 fn a_canary_that_is_away_with_all_others_still_goes_first() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let [canary, other] = ["canary", "other"].map(|name| configured(&scene, name, "deploy = ['true']"));
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let [canary, other] = ["canary", "other"].map(|name| configured(&fixture, name, "deploy = ['true']"));
     for machine in [&canary, &other] {
         machine.run(&["agent", "--once"]).expect(0);
     }
-    scene.configure("[hosts]\ncanary = ['canary']\n");
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.said(&["sync"]);
+    fixture.configure("[hosts]\ncanary = ['canary']\n");
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.said(&["sync"]);
     Foreground::start_with_messages(&other, &["agent"]).line_with("the canary canary deploys it first");
 }
 
 #[test]
 fn a_host_that_deploys_has_not_converged_on_the_version_that_it_replaces() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let version = scene.session.json("/hosts")["version"].clone();
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let version = fixture.session().json("/hosts")["version"].clone();
     let node = serde_json::json!({"version": version, "state": "deploying"});
-    scene.session.create("/hosts/web-1", node.to_string().as_bytes());
-    scene.treekeeper.run(&["status", "--exit-code"]).expect(4);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.treekeeper.run(&["sync"]).expect(4);
+    fixture
+        .session()
+        .create("/hosts/web-1", node.to_string().as_bytes());
+    fixture.treekeeper.run(&["status", "--exit-code"]).expect(4);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(4);
 }
 
 #[test]
 fn a_role_that_is_controlled_goes_host_by_host_and_stops_at_a_failure() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.session.create("/role-locks", b"");
-    scene.session.create("/role-locks/web", b"");
-    machine(&scene, "web-1", "true")
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.session().create("/role-locks", b"");
+    fixture.session().create("/role-locks/web", b"");
+    machine(&fixture, "web-1", "true")
         .run(&["agent", "--once"])
         .expect(0);
-    assert_eq!(scene.session.children("/role-locks/web"), Vec::<String>::new());
-    let failing = machine(&scene, "web-2", "test -e ../go");
+    assert_eq!(
+        fixture.session().children("/role-locks/web"),
+        Vec::<String>::new()
+    );
+    let failing = machine(&fixture, "web-2", "test -e ../go");
     failing.run(&["agent", "--once"]).expect(1);
-    assert_eq!(scene.session.children("/role-locks/web"), ["lr-0000000001"]);
-    let data = scene.session.json("/role-locks/web/lr-0000000001");
+    assert_eq!(fixture.session().children("/role-locks/web"), ["lr-0000000001"]);
+    let data = fixture.session().json("/role-locks/web/lr-0000000001");
     assert_eq!(data["requestor"], "web-2");
-    scene.said(&["resume"]);
-    let last = machine(&scene, "web-3", "true");
+    fixture.said(&["resume"]);
+    let last = machine(&fixture, "web-3", "true");
     let waiting = last.start(&["agent", "--once"]);
     wait("its turn", || {
-        scene.session.children("/role-locks/web").len() == 2
+        fixture.session().children("/role-locks/web").len() == 2
     });
     assert!(waiting.is_running());
     failing.file("go", "");
     failing.run(&["agent", "--once"]).expect(0);
     waiting.finish().expect(0);
-    assert_eq!(scene.session.children("/role-locks/web"), Vec::<String>::new());
+    assert_eq!(
+        fixture.session().children("/role-locks/web"),
+        Vec::<String>::new()
+    );
 }
 
 #[test]
 fn prometheus_gets_the_number_of_deploys() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let web = configured(&scene, "web-1", "deploy = ['true']\nmetrics = '127.0.0.1:0'");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let web = configured(&fixture, "web-1", "deploy = ['true']\nmetrics = '127.0.0.1:0'");
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);
     let line = agent.line_with("serving metrics at");
     let address = line
@@ -417,8 +434,8 @@ fn prometheus_gets_the_number_of_deploys() {
 
 #[test]
 fn systemd_shows_how_far_the_agent_is() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let web = machine(&scene, "web-1", "true");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let web = machine(&fixture, "web-1", "true");
     let socket = web.home().join("notify");
     let heard = UnixDatagram::bind(&socket).unwrap();
     let web = web.with_environment("NOTIFY_SOCKET", &socket.display().to_string());
@@ -429,7 +446,7 @@ fn systemd_shows_how_far_the_agent_is() {
     while let Ok(length) = heard.recv(&mut message) {
         words = words + String::from_utf8_lossy(&message[..length]).trim_end() + "\n";
     }
-    insta::assert_snapshot!(scene.words(&words), @"
+    insta::assert_snapshot!(fixture.words(&words), @"
     READY=1
     STATUS=deploying <first short>
     STATUS=runs <first short>
@@ -439,17 +456,17 @@ fn systemd_shows_how_far_the_agent_is() {
 
 #[test]
 fn a_monitor_needs_no_deploy_command_and_reads_the_originals_configuration() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let bare = configured(&scene, "web-1", "");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let bare = configured(&fixture, "web-1", "");
     assert_eq!(bare.run(&["monitor"]).expect(2).stdout, "Host not registered\n");
-    let web = configured(&scene, "other", "deploy = ['true']");
+    let web = configured(&fixture, "other", "deploy = ['true']");
     let place = home(&web);
     let after = "echo after >> after";
     let ini = format!("[zkdeployment]\nhost-id: web-7\nrun-directory: {place}/old\nafter: {after}\n");
     let ini = web.file("agent.cfg", ini).display().to_string();
     let agent = Foreground::start(&web, &["agent", "--zkdeployment", &ini]);
-    let version = scene.session.json("/hosts")["version"].clone();
-    wait("the deploy", || host(&scene, "web-7")["version"] == version);
+    let version = fixture.session().json("/hosts")["version"].clone();
+    wait("the deploy", || host(&fixture, "web-7")["version"] == version);
     let said = web.run(&["monitor", "--zkdeployment", &ini]).expect(0).stdout;
     assert_eq!(said.trim(), version.as_str().unwrap());
     assert_eq!(text(&web, "old/after"), "after\n");

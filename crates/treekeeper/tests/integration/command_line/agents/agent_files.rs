@@ -9,7 +9,7 @@ use treekeeper_testkit::waiting::wait;
 
 use crate::command_line::program::json::check;
 use crate::support::commands::machine::{configured, host, text, words};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 
 const SHOP: &str = "/main\n  host = 'db-1'\n/shop\n  port = 80\n  /db\n    host => /main\n";
@@ -32,11 +32,11 @@ mode = '0600'";
 
 #[test]
 fn files_are_made_of_the_tree_before_the_deploy() {
-    let scene = Scene::synced(&[("shop.zk", SHOP)]);
-    let web = configured(&scene, "web-1", FILES);
+    let fixture = Fixture::synced(&[("shop.zk", SHOP)]);
+    let web = configured(&fixture, "web-1", FILES);
     web.file("shop.jinja", "{{ children.db.host }}:{{ port }}\n");
     let plan = web.run(&["agent", "--dry-run"]).expect(0).stdout;
-    assert_snapshot!(words(&scene, &web, &plan), @r#"
+    assert_snapshot!(words(&fixture, &web, &plan), @r#"
     web-1         runs nothing yet
     would deploy  <first>
     would write   HOME/shop.json
@@ -47,7 +47,7 @@ fn files_are_made_of_the_tree_before_the_deploy() {
     "#);
     let json = web.run(&["agent", "--dry-run", "--json"]).expect(0).stdout;
     check("agent", &json, "agent --dry-run");
-    assert!(!web.home().join("run").exists() && host(&scene, "web-1") == Value::Null);
+    assert!(!web.home().join("run").exists() && host(&fixture, "web-1") == Value::Null);
 
     web.run(&["agent", "--once"]).expect(0);
     assert_snapshot!(text(&web, "deployed.json"), @r#"
@@ -65,10 +65,10 @@ fn files_are_made_of_the_tree_before_the_deploy() {
     // What does not change is not written, and not reloaded.
     let written = |name| fs::metadata(web.home().join(name)).unwrap().modified().unwrap();
     let before = written("shop.json");
-    scene.commit("second", &[("shop.zk", &format!("{SHOP}/other\n"))]);
-    scene.said(&["sync"]);
+    fixture.commit("second", &[("shop.zk", &format!("{SHOP}/other\n"))]);
+    fixture.said(&["sync"]);
     let plan = web.run(&["agent", "--dry-run"]).expect(0).stdout;
-    assert_snapshot!(words(&scene, &web, &plan), @"
+    assert_snapshot!(words(&fixture, &web, &plan), @"
     web-1         runs <first>
     would deploy  <second>
     would run     /bin/sh -c cp HOME/shop.json HOME/deployed.json
@@ -79,7 +79,7 @@ fn files_are_made_of_the_tree_before_the_deploy() {
         (before, "reloaded\n".to_owned())
     );
     let plan = web.run(&["agent", "--dry-run"]).expect(0).stdout;
-    assert_snapshot!(words(&scene, &web, &plan), @"
+    assert_snapshot!(words(&fixture, &web, &plan), @"
     web-1         runs <second>
     would deploy  nothing: it is up to date
     ");
@@ -87,15 +87,15 @@ fn files_are_made_of_the_tree_before_the_deploy() {
 
 #[test]
 fn a_file_that_its_check_refuses_stays_and_stops_the_version() {
-    let scene = Scene::synced(&[("shop.zk", SHOP)]);
-    let web = configured(&scene, "web-1", FILES);
+    let fixture = Fixture::synced(&[("shop.zk", SHOP)]);
+    let web = configured(&fixture, "web-1", FILES);
     web.file("shop.jinja", "{{ children.db.host }}:{{ port }}\n");
     web.run(&["agent", "--once"]).expect(0);
     let old = text(&web, "shop.json");
-    scene.commit("second", &[("shop.zk", &SHOP.replace("80", "81"))]);
-    scene.said(&["sync"]);
+    fixture.commit("second", &[("shop.zk", &SHOP.replace("80", "81"))]);
+    fixture.said(&["sync"]);
     let failed = web.run(&["agent", "--once"]).expect(1);
-    assert_snapshot!(words(&scene, &web, &failed.stderr), @"
+    assert_snapshot!(words(&fixture, &web, &failed.stderr), @"
     deploying <second short>
     warning: <second short> could not be deployed: HOME/shop.conf failed its check: /bin/sh exited with code 1
     warning: raised ALL STOP, so no other host deploys this version
@@ -105,14 +105,14 @@ fn a_file_that_its_check_refuses_stays_and_stops_the_version() {
         (text(&web, "shop.json"), text(&web, "shop.conf")),
         (old, "db-1:80\n".to_owned())
     );
-    assert_eq!(scene.session.json("/hosts")["version"], Value::Null);
+    assert_eq!(fixture.session().json("/hosts")["version"], Value::Null);
 
     // So does a template that needs what the tree has not.
-    scene.commit("third", &[("shop.zk", "/shop\n  port = 90\n  /db\n")]);
-    scene.said(&["resume"]);
-    scene.said(&["sync", "--force"]);
+    fixture.commit("third", &[("shop.zk", "/shop\n  port = 90\n  /db\n")]);
+    fixture.said(&["resume"]);
+    fixture.said(&["sync", "--force"]);
     let plan = web.run(&["agent", "--dry-run"]).expect(1).stderr;
-    assert_snapshot!(words(&scene, &web, &plan), @"error: HOME/shop.conf cannot be rendered: HOME/shop.jinja:1: undefined value: `children.db.host` is undefined");
+    assert_snapshot!(words(&fixture, &web, &plan), @"error: HOME/shop.conf cannot be rendered: HOME/shop.jinja:1: undefined value: `children.db.host` is undefined");
     let hidden = fs::read_dir(web.home())
         .unwrap()
         .map(|entry| entry.unwrap().file_name());
@@ -129,24 +129,26 @@ fn files_are_of_one_version_also_beside_syncs_in_many_transactions() {
             text + &format!("  /{item}\n    n = {n}\n")
         })
     };
-    let scene = Scene::new();
-    scene.configure("[limits]\ntransaction_operations = 8\n");
-    scene.commit("first", &[("shop.zk", &shop(0))]);
-    scene.said(&["sync"]);
+    let fixture = Fixture::new();
+    fixture.configure("[limits]\ntransaction_operations = 8\n");
+    fixture.commit("first", &[("shop.zk", &shop(0))]);
+    fixture.said(&["sync"]);
     let keys = "deploy = ['/bin/sh', '-c', 'cat HOME/shop.conf >> HOME/seen']\n[[agent.file]]\n\
                 path = 'HOME/shop.conf'\nfrom = '/shop'\ntemplate = 'HOME/shop.jinja'";
-    let web = configured(&scene, "web-1", keys);
+    let web = configured(&fixture, "web-1", keys);
     web.file(
         "shop.jinja",
         "{% for name, item in children|items %}{{ item.n }} {% endfor %}\n",
     );
     let agent = Foreground::start(&web, &["agent"]);
     for n in 1..9 {
-        scene.commit("next", &[("shop.zk", &shop(n))]);
-        scene.said(&["sync", "--force"]);
+        fixture.commit("next", &[("shop.zk", &shop(n))]);
+        fixture.said(&["sync", "--force"]);
     }
-    let version = scene.session.json("/hosts")["version"].clone();
-    wait("the last version", || host(&scene, "web-1")["version"] == version);
+    let version = fixture.session().json("/hosts")["version"].clone();
+    wait("the last version", || {
+        host(&fixture, "web-1")["version"] == version
+    });
     let seen = text(&web, "seen");
     assert_eq!(seen.lines().next_back(), Some(&*"8 ".repeat(40)));
     for line in seen.lines() {
@@ -158,9 +160,9 @@ fn files_are_of_one_version_also_beside_syncs_in_many_transactions() {
 
 #[test]
 fn what_can_not_work_is_refused_before_the_host_is_registered() {
-    let scene = Scene::synced(&[("shop.zk", SHOP)]);
+    let fixture = Fixture::synced(&[("shop.zk", SHOP)]);
     let said = |keys: &str, template: &str| {
-        let web = configured(&scene, "web-1", keys);
+        let web = configured(&fixture, "web-1", keys);
         web.file("shop.jinja", template);
         let [started, checked, tried] =
             ["--once", "--check", "--dry-run"].map(|flag| web.run(&["agent", flag]).expect(1));
@@ -169,7 +171,7 @@ fn what_can_not_work_is_refused_before_the_host_is_registered() {
             (&checked.stderr, &tried.stderr)
         );
         assert!(!web.home().join("run").exists());
-        words(&scene, &web, &started.stderr)
+        words(&fixture, &web, &started.stderr)
     };
     let file = |keys: &str| format!("deploy = ['true']\n[[agent.file]]\npath = 'HOME/x'\n{keys}");
     let lines = [
@@ -217,7 +219,7 @@ fn what_can_not_work_is_refused_before_the_host_is_registered() {
     error: cannot read HOME/none.jinja: No such file or directory (os error 2)
     error[TK1110]: two [[agent.file]] sections write HOME/x
     "#);
-    let nested = configured(&scene, "web/1", "deploy = ['true']");
+    let nested = configured(&fixture, "web/1", "deploy = ['true']");
     assert_snapshot!(nested.run(&["agent", "--once"]).expect(1).stderr, @r#"error[TK1110]: host in [agent] is "web/1": character U+002F is not allowed in a znode name"#);
-    assert_eq!(scene.session.children("/hosts"), Vec::<String>::new());
+    assert_eq!(fixture.session().children("/hosts"), Vec::<String>::new());
 }

@@ -8,7 +8,7 @@ use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::commands::machine::{configured, home, host, text, words};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 
@@ -38,13 +38,13 @@ fn remove(web: &Treekeeper, name: &str) {
 
 #[test]
 fn a_lost_file_comes_back_from_what_was_deployed() {
-    let scene = Scene::synced(SHOP);
-    let web = configured(&scene, "web-1", ONE);
+    let fixture = Fixture::synced(SHOP);
+    let web = configured(&fixture, "web-1", ONE);
     web.run(&["agent", "--once"]).expect(0);
     assert_eq!(mode(&web, "run/subtrees.json"), 0o600);
-    scene.session.set("/shop", br#"{"port":666}"#);
+    fixture.session().set("/shop", br#"{"port":666}"#);
     remove(&web, "shop.env");
-    assert_snapshot!(words(&scene, &web, &web.stdout(&["agent", "--dry-run"])), @"
+    assert_snapshot!(words(&fixture, &web, &web.stdout(&["agent", "--dry-run"])), @"
     web-1         runs <first>
     would deploy  nothing: it is up to date
     would write   HOME/shop.env
@@ -52,13 +52,13 @@ fn a_lost_file_comes_back_from_what_was_deployed() {
     would run     /bin/sh -c echo reloaded >> HOME/ran
     ");
     let said = web.run(&["agent", "--once"]).expect(0).stderr;
-    assert_eq!(words(&scene, &web, &said), "repaired HOME/shop.env\n");
+    assert_eq!(words(&fixture, &web, &said), "repaired HOME/shop.env\n");
     assert_eq!(text(&web, "ran"), "reloaded\ndeployed\nreloaded\n");
 
     // Under ALL STOP it takes no new data, and it needs no ZooKeeper.
-    scene.commit("second", &[("shop.zk", "/shop\n  port = 81\n")]);
-    scene.said(&["sync"]);
-    scene.said(&["stop"]);
+    fixture.commit("second", &[("shop.zk", "/shop\n  port = 81\n")]);
+    fixture.said(&["sync"]);
+    fixture.said(&["stop"]);
     web.file("shop.env", "edited");
     web.run(&["agent", "--once"]).expect(0);
     assert_eq!(text(&web, "shop.env"), PORT_80);
@@ -73,13 +73,13 @@ fn a_lost_file_comes_back_from_what_was_deployed() {
 
 #[test]
 fn a_repair_of_the_tree_reaches_the_files() {
-    let scene = Scene::synced(SHOP);
-    scene.session.set("/shop", br#"{"port":666}"#);
-    let web = configured(&scene, "web-1", ONE);
+    let fixture = Fixture::synced(SHOP);
+    fixture.session().set("/shop", br#"{"port":666}"#);
+    let web = configured(&fixture, "web-1", ONE);
     let _agent = Foreground::start(&web, &["agent"]);
-    wait("the deploy", || host(&scene, "web-1")["version"].is_string());
+    wait("the deploy", || host(&fixture, "web-1")["version"].is_string());
     assert!(text(&web, "shop.env").contains("666"));
-    scene.said(&["sync", "--repair"]);
+    fixture.said(&["sync", "--repair"]);
     wait("the reload", || {
         text(&web, "ran") == "reloaded\ndeployed\nreloaded\n"
     });
@@ -88,25 +88,27 @@ fn a_repair_of_the_tree_reaches_the_files() {
 
 #[test]
 fn a_hangup_reloads_the_configuration_and_a_failed_repair_stops_nobody() {
-    let scene = Scene::synced(SHOP);
-    let web = configured(&scene, "web-1", ONE);
+    let fixture = Fixture::synced(SHOP);
+    let web = configured(&fixture, "web-1", ONE);
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);
-    wait("the deploy", || host(&scene, "web-1")["version"].is_string());
-    let monitor = |status| words(&scene, &web, &web.run(&["monitor"]).expect(status).stdout);
+    wait("the deploy", || host(&fixture, "web-1")["version"].is_string());
+    let monitor = |status| words(&fixture, &web, &web.run(&["monitor"]).expect(status).stdout);
     web.file("shop.env", "edited");
     assert_eq!(monitor(1), "<first>; HOME/shop.env was modified\n");
 
     web.file("refuse", "");
     agent.signal("-HUP");
-    wait("the report", || host(&scene, "web-1")["repair_error"].is_string());
+    wait("the report", || {
+        host(&fixture, "web-1")["repair_error"].is_string()
+    });
     assert_snapshot!(monitor(1), @"<first>; cannot repair the files: HOME/shop.env failed its check: /bin/sh exited with code 1");
-    assert_ne!(scene.session.json("/hosts")["version"], Value::Null);
+    assert_ne!(fixture.session().json("/hosts")["version"], Value::Null);
 
     remove(&web, "refuse");
     web.configure("nonsense");
     agent.signal("-HUP");
     agent.line_with("the previous one remains in effect");
-    wait("the repair", || host(&scene, "web-1")["repair_error"].is_null());
+    wait("the repair", || host(&fixture, "web-1")["repair_error"].is_null());
     assert_eq!(text(&web, "shop.env"), PORT_80);
 
     let keys = "[agent]\nhost = 'web-1'\nrun_directory = 'HOME/run'\n[[agent.file]]\npath = 'HOME/new'\nfrom = '/shop'\nformat = 'env'\n";
@@ -118,7 +120,7 @@ fn a_hangup_reloads_the_configuration_and_a_failed_repair_stops_nobody() {
 
 #[test]
 fn links_modes_and_missing_directories_are_as_the_operator_has_them() {
-    let scene = Scene::synced(SHOP);
+    let fixture = Fixture::synced(SHOP);
     let file = |path: &str, name: &str| {
         format!(
             "[[agent.file]]\npath = 'HOME/{path}'\nfrom = '/shop'\nformat = 'env'\nreload = ['/bin/sh', '-c', 'echo {name} $0 >> HOME/ran', '{{path}}']\n"
@@ -130,7 +132,7 @@ fn links_modes_and_missing_directories_are_as_the_operator_has_them() {
         file("new/deep/file", "x"),
     ]
     .concat();
-    let web = configured(&scene, "web-1", &keys);
+    let web = configured(&fixture, "web-1", &keys);
     fs::set_permissions(web.file("target", "old"), Permissions::from_mode(0o604)).unwrap();
     symlink("target", web.home().join("link")).unwrap();
     symlink("later/target", web.home().join("dangling")).unwrap();
@@ -145,22 +147,22 @@ fn links_modes_and_missing_directories_are_as_the_operator_has_them() {
         [0o604, 0o640, 0o640]
     );
     assert_eq!(
-        words(&scene, &web, &text(&web, "ran")),
+        words(&fixture, &web, &text(&web, "ran")),
         "z HOME/link\ny HOME/dangling\nx HOME/new/deep/file\n"
     );
 }
 
 #[test]
 fn a_place_or_a_script_that_cannot_work_fails_the_check() {
-    let scene = Scene::synced(SHOP);
+    let fixture = Fixture::synced(SHOP);
     let said = |keys: &str| {
-        let web = configured(&scene, "web-1", keys);
+        let web = configured(&fixture, "web-1", keys);
         fs::set_permissions(web.file("script", "#!/bin/sh\r\n"), Permissions::from_mode(0o755)).unwrap();
         fs::create_dir(web.home().join("directory")).unwrap();
         symlink("circle", web.home().join("circle")).unwrap();
         symlink("script", web.home().join("link")).unwrap();
         let said = web.run(&["agent", "--check"]).expect(1).stderr;
-        words(&scene, &web, said.lines().next().unwrap())
+        words(&fixture, &web, said.lines().next().unwrap())
     };
     let file = |path: &str| format!("[[agent.file]]\npath = 'HOME/{path}'\nfrom = '/shop'\n");
     let keys = [
@@ -181,15 +183,15 @@ fn a_place_or_a_script_that_cannot_work_fails_the_check() {
 
 #[test]
 fn what_a_deploy_leaves_running_fills_no_disk() {
-    let scene = Scene::synced(SHOP);
+    let fixture = Fixture::synced(SHOP);
     let script = "(until test -e HOME/go; do test -e HOME/run || exit; sleep 0.1; done; yes | head -c 30000000; touch HOME/printed) &";
     let web = configured(
-        &scene,
+        &fixture,
         "web-1",
         &format!("deploy = ['/bin/sh', '-c', '{script}']"),
     );
     let _agent = Foreground::start(&web, &["agent"]);
-    wait("the deploy", || host(&scene, "web-1")["version"].is_string());
+    wait("the deploy", || host(&fixture, "web-1")["version"].is_string());
     web.file("go", "");
     wait("the output", || web.home().join("printed").exists());
     let blocks =
@@ -199,8 +201,8 @@ fn what_a_deploy_leaves_running_fills_no_disk() {
 
 #[test]
 fn an_agent_waits_for_the_first_sync() {
-    let scene = Scene::new();
-    let web = configured(&scene, "web-1", "deploy = ['true']");
+    let fixture = Fixture::new();
+    let web = configured(&fixture, "web-1", "deploy = ['true']");
     let said = web.run(&["agent", "--once"]).expect(1).stderr;
     assert!(
         said.contains("nothing was deployed: /hosts has no version yet"),
@@ -208,7 +210,7 @@ fn an_agent_waits_for_the_first_sync() {
     );
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);
     agent.line_with("waiting for the first sync");
-    scene.commit("first", SHOP);
-    scene.said(&["sync"]);
-    wait("the deploy", || host(&scene, "web-1")["version"].is_string());
+    fixture.commit("first", SHOP);
+    fixture.said(&["sync"]);
+    wait("the deploy", || host(&fixture, "web-1")["version"].is_string());
 }

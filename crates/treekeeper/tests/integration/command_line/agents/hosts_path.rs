@@ -2,20 +2,20 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const OURS: &str = "[hosts]\npath = '/web-hosts'\n";
 
 #[test]
 fn a_node_of_another_program_is_not_taken_for_the_hosts() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", "/a\n")]);
-    scene.session.create("/hosts", b"10.0.0.1,10.0.0.2");
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", "/a\n")]);
+    fixture.session().create("/hosts", b"10.0.0.1,10.0.0.2");
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1114]: /hosts holds data that is not a JSON object
     hint: if it belongs to another program, set `path` in [hosts] to another znode; otherwise set the version with `treekeeper resume VERSION`
     ");
-    let doctor = scene.treekeeper.run(&["doctor"]).expect(1).stdout;
+    let doctor = fixture.treekeeper.run(&["doctor"]).expect(1).stdout;
     let finding: Vec<&str> = doctor
         .lines()
         .skip_while(|line| !line.contains("cluster"))
@@ -25,28 +25,30 @@ fn a_node_of_another_program_is_not_taken_for_the_hosts() {
     fail     cluster       /hosts holds data that is not a JSON object
              fix: if it belongs to another program, set `path` in [hosts] to another znode; otherwise run `treekeeper resume VERSION` with the commit that the hosts run
     ");
-    scene.configure(OURS);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(scene.session.text("/hosts"), "10.0.0.1,10.0.0.2");
-    assert!(scene.session.json("/web-hosts")["version"].is_string());
-    assert_snapshot!(scene.printed(&["status"]).lines().next().unwrap(), @"At version <first short>.");
+    fixture.configure(OURS);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(fixture.session().text("/hosts"), "10.0.0.1,10.0.0.2");
+    assert!(fixture.session().json("/web-hosts")["version"].is_string());
+    assert_snapshot!(fixture.printed(&["status"]).lines().next().unwrap(), @"At version <first short>.");
 }
 
 #[test]
 fn the_cluster_says_which_node_it_is() {
-    let scene = Scene::new();
-    let first = scene.commit("first", &[("a.zk", "/a\n")]);
-    scene.configure(OURS);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    let fixture = Fixture::new();
+    let first = fixture.commit("first", &[("a.zk", "/a\n")]);
+    fixture.configure(OURS);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     // A machine without the setting finds it, also to stop the cluster.
-    scene.configure("");
-    scene.treekeeper.run(&["stop"]).expect(0);
-    assert!(scene.session.json("/web-hosts")["version"].is_null());
-    scene.treekeeper.run(&["resume"]).expect(0);
-    assert_eq!(scene.session.json("/web-hosts")["version"], first);
-    scene.session.create("/web-hosts/web-1", b"{\"version\":\"old\"}");
-    scene.commit("second", &[("a.zk", "/a\n  n = 1\n")]);
-    assert_snapshot!(scene.refusal(&["sync"], 4), @"
+    fixture.configure("");
+    fixture.treekeeper.run(&["stop"]).expect(0);
+    assert!(fixture.session().json("/web-hosts")["version"].is_null());
+    fixture.treekeeper.run(&["resume"]).expect(0);
+    assert_eq!(fixture.session().json("/web-hosts")["version"], first);
+    fixture
+        .session()
+        .create("/web-hosts/web-1", b"{\"version\":\"old\"}");
+    fixture.commit("second", &[("a.zk", "/a\n  n = 1\n")]);
+    assert_snapshot!(fixture.refusal(&["sync"], 4), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
@@ -54,38 +56,38 @@ fn the_cluster_says_which_node_it_is() {
     hint: wait until the hosts report the version (see `treekeeper status`)
     hint: to continue without these hosts, run `treekeeper sync --force`
     ");
-    scene.session.delete("/web-hosts/web-1");
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert!(!scene.session.exists("/hosts"));
+    fixture.session().delete("/web-hosts/web-1");
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert!(!fixture.session().exists("/hosts"));
     // Another one is refused until it is to be taken over.
-    let third = scene.commit("third", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.configure("[hosts]\npath = '/hosts'\n");
-    assert_snapshot!(scene.refusal(&["sync"], 3), @"
+    let third = fixture.commit("third", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.configure("[hosts]\npath = '/hosts'\n");
+    assert_snapshot!(fixture.refusal(&["sync"], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1016]: this cluster keeps its hosts at /web-hosts, but this configuration uses /hosts
     hint: use the repository and the settings of the earlier syncs
     hint: to take over the cluster, run `treekeeper sync --adopt`
     ");
-    scene.treekeeper.run(&["sync", "--adopt"]).expect(0);
-    assert_eq!(scene.session.json("/hosts")["version"], third);
-    assert_ne!(scene.session.json("/web-hosts")["version"], third);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["sync", "--adopt"]).expect(0);
+    assert_eq!(fixture.session().json("/hosts")["version"], third);
+    assert_ne!(fixture.session().json("/web-hosts")["version"], third);
+    fixture.treekeeper.run(&["sync"]).expect(0);
 }
 
 #[test]
 fn it_is_no_part_of_the_tree() {
-    let scene = Scene::new();
-    scene.configure(OURS);
-    scene.commit("first", &[("a.zk", "/a\n/web-hosts\n  /web-1\n")]);
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    let fixture = Fixture::new();
+    fixture.configure(OURS);
+    fixture.commit("first", &[("a.zk", "/a\n/web-hosts\n  /web-1\n")]);
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     INFO VCS Version: <first>
     INFO ZK Version: initial
     error[TK1010]: /web-hosts is the hosts znode, and cannot be defined in a tree file
     ");
     let said = |config: &str| {
-        scene.configure(config);
-        scene.refusal(&["status"], 1)
+        fixture.configure(config);
+        fixture.refusal(&["status"], 1)
     };
     assert_snapshot!(said("[hosts]\npath = '/a/b'\n"), @"error[TK1110]: path in [hosts] is invalid: it is not a top-level znode, such as /hosts");
     assert_snapshot!(said("[hosts]\npath = '/treekeeper'\n"), @"error[TK1110]: path in [hosts] is invalid: it belongs to treekeeper, ZooKeeper or a lock");

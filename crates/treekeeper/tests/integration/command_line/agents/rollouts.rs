@@ -5,49 +5,49 @@ use treekeeper_testkit::waiting::wait;
 
 use super::agent_crashes::{expire, owner};
 use crate::support::commands::machine::{configured, host};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 
 /// Starts the agent of a host that deploys by this script.
-fn agent(scene: &Scene, name: &str, script: &str, more: &str) -> (Treekeeper, Foreground) {
+fn agent(fixture: &Fixture, name: &str, script: &str, more: &str) -> (Treekeeper, Foreground) {
     let keys = format!("session_timeout = '1s'\ndeploy = ['/bin/sh', '-c', '''{script}''']\n{more}");
-    let treekeeper = configured(scene, name, &keys);
+    let treekeeper = configured(fixture, name, &keys);
     let agent = Foreground::start(&treekeeper, &["agent"]);
     (treekeeper, agent)
 }
 
 #[test]
 fn the_others_deploy_a_version_once_the_canary_runs_it() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    scene.configure("[hosts]\ncanary = ['web-1']\n");
-    let first = scene.session.json("/hosts")["version"].clone();
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    fixture.configure("[hosts]\ncanary = ['web-1']\n");
+    let first = fixture.session().json("/hosts")["version"].clone();
     // It deploys the second version once there is a file `go`.
     let script = format!(
         "until [ \"$TREEKEEPER_VERSION\" = {} ] || [ -e go ]; do sleep 0.05; done",
         first.as_str().expect("a commit")
     );
-    let (canary, _canary_agent) = agent(&scene, "web-1", &script, "");
-    let (_other, _other_agent) = agent(&scene, "web-2", "true", "");
+    let (canary, _canary_agent) = agent(&fixture, "web-1", &script, "");
+    let (_other, _other_agent) = agent(&fixture, "web-2", "true", "");
     for name in ["web-1", "web-2"] {
-        wait("the first version", || host(&scene, name)["version"] == first);
+        wait("the first version", || host(&fixture, name)["version"] == first);
     }
-    let second = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.said(&["sync"]);
+    let second = fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.said(&["sync"]);
     wait("the other to wait", || {
-        host(&scene, "web-2")["state"] == "waiting"
+        host(&fixture, "web-2")["state"] == "waiting"
     });
     wait("the canary to deploy", || {
-        host(&scene, "web-1")["state"] == "deploying"
+        host(&fixture, "web-1")["state"] == "deploying"
     });
-    assert_snapshot!(scene.printed(&["hosts"]), @"
+    assert_snapshot!(fixture.printed(&["hosts"]), @"
     0 of 2 hosts converged.
     Rollout: waiting for the canary web-1, then 1 other host.
     host   role  version       state
     web-1  -     <first short>  deploying, 1 commit behind
     web-2  -     <first short>  waiting, 1 commit behind
     ");
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     Converging: 0 of 2 hosts at <second short>.
     state     converging
     sync      synced
@@ -64,19 +64,19 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     std::fs::write(canary.home().join("run/go"), "").expect("it can be written");
     for name in ["web-1", "web-2"] {
         wait("the second version", || {
-            host(&scene, name)["version"] == second.as_str()
+            host(&fixture, name)["version"] == second.as_str()
         });
     }
     drop(_canary_agent);
-    wait("the canary to be gone", || host(&scene, "web-1").is_null());
+    wait("the canary to be gone", || host(&fixture, "web-1").is_null());
     // Who comes later gets what the others have.
-    let (_late, _late_agent) = agent(&scene, "web-3", "true", "");
+    let (_late, _late_agent) = agent(&fixture, "web-3", "true", "");
     wait("the late host", || {
-        host(&scene, "web-3")["version"] == second.as_str()
+        host(&fixture, "web-3")["version"] == second.as_str()
     });
     // Without a canary nobody knows whether a version is good.
-    scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
-    assert_snapshot!(scene.refusal(&["sync"], 4), @"
+    fixture.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
+    assert_snapshot!(fixture.refusal(&["sync"], 4), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1018]: no canary is online: web-1
@@ -87,65 +87,65 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
 
 #[test]
 fn a_canary_that_is_removed_holds_up_nobody() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    scene.configure("[hosts]\ncanary = ['web-1']\n");
-    let (_canary, canary_agent) = agent(&scene, "web-1", "test ! -e hang || sleep 60", "");
-    let (_other, _other_agent) = agent(&scene, "web-2", "true", "");
-    let first = scene.session.json("/hosts")["version"].clone();
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    fixture.configure("[hosts]\ncanary = ['web-1']\n");
+    let (_canary, canary_agent) = agent(&fixture, "web-1", "test ! -e hang || sleep 60", "");
+    let (_other, _other_agent) = agent(&fixture, "web-2", "true", "");
+    let first = fixture.session().json("/hosts")["version"].clone();
     for name in ["web-1", "web-2"] {
-        wait("the first version", || host(&scene, name)["version"] == first);
+        wait("the first version", || host(&fixture, name)["version"] == first);
     }
     std::fs::write(_canary.home().join("run/hang"), "").expect("it can be written");
-    let second = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.said(&["sync"]);
+    let second = fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.said(&["sync"]);
     wait("the other to wait", || {
-        host(&scene, "web-2")["state"] == "waiting"
+        host(&fixture, "web-2")["state"] == "waiting"
     });
     drop(canary_agent);
-    wait("the canary to be gone", || host(&scene, "web-1").is_null());
-    assert_eq!(host(&scene, "web-2")["version"], first);
-    scene.said(&["hosts", "remove", "web-1"]);
+    wait("the canary to be gone", || host(&fixture, "web-1").is_null());
+    assert_eq!(host(&fixture, "web-2")["version"], first);
+    fixture.said(&["hosts", "remove", "web-1"]);
     wait("the other to deploy", || {
-        host(&scene, "web-2")["version"] == second.as_str()
+        host(&fixture, "web-2")["version"] == second.as_str()
     });
 }
 
 #[test]
 fn hosts_deploy_one_after_another_and_a_killed_one_holds_up_nobody() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    let first = scene.session.json("/hosts")["version"].clone();
-    let place = scene.treekeeper.home().join("alone");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let first = fixture.session().json("/hosts")["version"].clone();
+    let place = fixture.treekeeper.home().join("alone");
     // It fails unless it is alone.
     let alone = format!("mkdir '{0}' && sleep 0.2 && rmdir '{0}'", place.display());
     let limit = "max_parallel = 1";
     let agents: Vec<_> = ["a", "b", "c"]
-        .map(|name| agent(&scene, name, &alone, limit))
+        .map(|name| agent(&fixture, name, &alone, limit))
         .into();
     for name in ["a", "b", "c"] {
-        wait("the first version", || host(&scene, name)["version"] == first);
+        wait("the first version", || host(&fixture, name)["version"] == first);
     }
     drop(agents);
     wait("the hosts to be gone", || {
-        scene.session.children("/hosts").is_empty()
+        fixture.session().children("/hosts").is_empty()
     });
     // It hangs until there is a file `go`.
-    let (machine, hanging) = agent(&scene, "a", "[ -e go ] || sleep 20", limit);
-    let second = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let (machine, hanging) = agent(&fixture, "a", "[ -e go ] || sleep 20", limit);
+    let second = fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     wait("the slot to be taken", || {
-        scene.session.exists("/treekeeper/slots/0")
+        fixture.session().exists("/treekeeper/slots/0")
     });
-    let (_next, _next_agent) = agent(&scene, "b", "true", limit);
-    wait("the next to wait", || host(&scene, "b")["state"] == "waiting");
+    let (_next, _next_agent) = agent(&fixture, "b", "true", limit);
+    wait("the next to wait", || host(&fixture, "b")["state"] == "waiting");
     hanging.signal("-KILL");
-    scene.treekeeper.run(&["sync", "--force"]).expect(0);
-    wait("the host to be gone", || host(&scene, "a").is_null());
-    assert_eq!(scene.session.json("/treekeeper/slots/0")["host"], "a");
+    fixture.treekeeper.run(&["sync", "--force"]).expect(0);
+    wait("the host to be gone", || host(&fixture, "a").is_null());
+    assert_eq!(fixture.session().json("/treekeeper/slots/0")["host"], "a");
     // The next agent of the killed one's host frees the slot; of a host that is gone for good, a person does.
     std::fs::write(machine.home().join("run/go"), "").expect("it can be written");
     let again = Foreground::start(&machine, &["agent"]);
     for name in ["a", "b"] {
         wait("the next to deploy", || {
-            host(&scene, name)["version"] == second.as_str()
+            host(&fixture, name)["version"] == second.as_str()
         });
     }
     drop(again);
@@ -153,65 +153,77 @@ fn hosts_deploy_one_after_another_and_a_killed_one_holds_up_nobody() {
 
 #[test]
 fn the_slot_of_a_host_that_is_gone_is_freed_by_a_person_or_by_time() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let version = scene.session.json("/hosts")["version"].clone();
-    scene.session.create("/treekeeper/roster", b"{}");
-    scene.session.create("/treekeeper/roster/gone", b"{}");
-    scene.session.create("/treekeeper/slots", b"{}");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let version = fixture.session().json("/hosts")["version"].clone();
+    fixture.session().create("/treekeeper/roster", b"{}");
+    fixture.session().create("/treekeeper/roster/gone", b"{}");
+    fixture.session().create("/treekeeper/slots", b"{}");
     let slot = |seconds| format!("{{\"host\":\"gone\",\"seconds\":{seconds}}}");
-    scene.session.create("/treekeeper/slots/0", slot(600).as_bytes());
-    let (_a, _a_agent) = agent(&scene, "a", "true", "max_parallel = 1");
-    wait("it to wait", || host(&scene, "a")["state"] == "waiting");
-    scene.said(&["hosts", "remove", "gone"]);
-    wait("it to deploy", || host(&scene, "a")["version"] == version);
+    fixture
+        .session()
+        .create("/treekeeper/slots/0", slot(600).as_bytes());
+    let (_a, _a_agent) = agent(&fixture, "a", "true", "max_parallel = 1");
+    wait("it to wait", || host(&fixture, "a")["state"] == "waiting");
+    fixture.said(&["hosts", "remove", "gone"]);
+    wait("it to deploy", || host(&fixture, "a")["version"] == version);
     wait("the slot to be free", || {
-        scene.session.children("/treekeeper/slots").is_empty()
+        fixture.session().children("/treekeeper/slots").is_empty()
     });
-    scene.session.create("/treekeeper/slots/0", slot(1).as_bytes());
-    let (_b, _b_agent) = agent(&scene, "b", "true", "max_parallel = 1");
-    wait("the other to deploy", || host(&scene, "b")["version"] == version);
+    fixture
+        .session()
+        .create("/treekeeper/slots/0", slot(1).as_bytes());
+    let (_b, _b_agent) = agent(&fixture, "b", "true", "max_parallel = 1");
+    wait("the other to deploy", || {
+        host(&fixture, "b")["version"] == version
+    });
 }
 
 #[test]
 fn a_host_that_loses_its_session_keeps_its_slot_until_its_deploy_ends() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let version = scene.session.json("/hosts")["version"].clone();
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let version = fixture.session().json("/hosts")["version"].clone();
     let limit = "max_parallel = 1";
-    let (first, _first_agent) = agent(&scene, "a", "until [ -e go ]; do sleep 0.05; done", limit);
-    wait("it to deploy", || host(&scene, "a")["state"] == "deploying");
-    let (_second, _second_agent) = agent(&scene, "b", "true", limit);
-    wait("the other to wait", || host(&scene, "b")["state"] == "waiting");
-    let session = owner(&scene, "a");
-    expire(&scene, &first);
-    wait("the end of the session", || owner(&scene, "a") != session);
-    assert_eq!(scene.session.json("/treekeeper/slots/0")["host"], "a");
+    let (first, _first_agent) = agent(&fixture, "a", "until [ -e go ]; do sleep 0.05; done", limit);
+    wait("it to deploy", || host(&fixture, "a")["state"] == "deploying");
+    let (_second, _second_agent) = agent(&fixture, "b", "true", limit);
+    wait("the other to wait", || host(&fixture, "b")["state"] == "waiting");
+    let session = owner(&fixture, "a");
+    expire(&fixture, &first);
+    wait("the end of the session", || owner(&fixture, "a") != session);
+    assert_eq!(fixture.session().json("/treekeeper/slots/0")["host"], "a");
     std::fs::write(first.home().join("run/go"), "").expect("it can be written");
     for name in ["a", "b"] {
-        wait("the version", || host(&scene, name)["version"] == version);
+        wait("the version", || host(&fixture, name)["version"] == version);
     }
 }
 
 #[test]
 fn no_host_deploys_while_the_rollout_is_damaged() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let version = scene.session.json("/hosts")["version"].clone();
-    scene.session.create("/treekeeper/rollout", b"damaged");
-    let _running = agent(&scene, "web-1", "true", "");
-    wait("the host to wait", || host(&scene, "web-1")["state"] == "waiting");
-    assert_ne!(host(&scene, "web-1")["version"], version);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let version = fixture.session().json("/hosts")["version"].clone();
+    fixture.session().create("/treekeeper/rollout", b"damaged");
+    let _running = agent(&fixture, "web-1", "true", "");
+    wait("the host to wait", || {
+        host(&fixture, "web-1")["state"] == "waiting"
+    });
+    assert_ne!(host(&fixture, "web-1")["version"], version);
 
-    scene.session.delete("/treekeeper/rollout");
-    wait("the deploy", || host(&scene, "web-1")["version"] == version);
+    fixture.session().delete("/treekeeper/rollout");
+    wait("the deploy", || host(&fixture, "web-1")["version"] == version);
 }
 
 #[test]
 fn the_damaged_roster_entry_of_an_online_host_is_named() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene
-        .session
-        .create("/hosts/web-1", scene.session.text("/hosts").as_bytes());
-    scene.session.create("/treekeeper/roster", b"");
-    scene.session.create("/treekeeper/roster/web-1", b"damaged");
-    let status = scene.treekeeper.run(&["status", "--exit-code"]).expect(8).stdout;
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture
+        .session()
+        .create("/hosts/web-1", fixture.session().text("/hosts").as_bytes());
+    fixture.session().create("/treekeeper/roster", b"");
+    fixture.session().create("/treekeeper/roster/web-1", b"damaged");
+    let status = fixture
+        .treekeeper
+        .run(&["status", "--exit-code"])
+        .expect(8)
+        .stdout;
     assert!(status.contains("/treekeeper/roster/web-1"), "{status}");
 }

@@ -7,25 +7,24 @@ use insta::assert_snapshot;
 use treekeeper_testkit::repository::Repository;
 
 use crate::command_line::program::json::check;
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::Output;
 
 const MOUNTS: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n\
                       [[mount]]\nat = '/config/shop'\nfrom = 'shop.yaml'\nlayout = 'leaves'\n";
 
 /// Runs treekeeper in a directory of the work tree.
-fn run(scene: &Scene, directory: &str, arguments: &[&str], status: i32) -> Output {
-    let directory = scene.repository.path().join(directory);
-    scene.treekeeper.run_in(&directory, arguments).expect(status)
+fn run(fixture: &Fixture, directory: &str, arguments: &[&str], status: i32) -> Output {
+    let directory = fixture.repository.path().join(directory);
+    fixture.treekeeper.run_in(&directory, arguments).expect(status)
 }
 
 /// Commits the work tree, checks that nothing is left to do, and returns the lines that the commit changes.
-fn commit(scene: &Scene) -> String {
-    scene.repository.git(&["add", "--all", "."]);
-    scene.repository.commit_index("captured");
-    let plan = scene.printed(&["plan"]);
+fn accept_capture(fixture: &Fixture) -> String {
+    fixture.commit_work_tree("captured");
+    let plan = fixture.printed(&["plan"]);
     assert!(plan.contains("Nothing to change"), "{plan}");
-    let diff = scene
+    let diff = fixture
         .repository
         .git(&["show", "--format=", "--unified=0", "--no-renames"]);
     let is_shown = |line: &&str| line.starts_with(['+', '-']) && !line.contains("/dev/null");
@@ -34,8 +33,8 @@ fn commit(scene: &Scene) -> String {
 
 #[test]
 fn drift_of_every_source_goes_to_its_layer() {
-    let scene = Scene::new();
-    scene.commit(
+    let fixture = Fixture::new();
+    fixture.commit(
         "first",
         &[
             ("base/treekeeper.toml", MOUNTS),
@@ -55,10 +54,10 @@ fn drift_of_every_source_goes_to_its_layer() {
             ("envs/prod/shop.yaml", "server:\n  host: shop\n"),
         ],
     );
-    scene.configure("[git]\npath = ['base', 'envs/prod']\n");
-    scene.said(&["sync"]);
-    assert_snapshot!(scene.both(&run(&scene, ".", &["capture"], 0)), @"Nothing to capture: the live tree matches <first short>.");
-    let session = &scene.session;
+    fixture.configure("[git]\npath = ['base', 'envs/prod']\n");
+    fixture.said(&["sync"]);
+    assert_snapshot!(fixture.both(&run(&fixture, ".", &["capture"], 0)), @"Nothing to capture: the live tree matches <first short>.");
+    let session = fixture.session();
     session.set("/crm", br#"{"host":"db2","threads":4}"#);
     session.delete("/crm/old");
     session.create("/crm/new", br#"{"n":1}"#);
@@ -70,22 +69,22 @@ fn drift_of_every_source_goes_to_its_layer() {
     session.set("/config/shop/server/port", b"9090");
     session.set("/config/shop/server/host", b"shop2");
     session.create("/config/shop/password", b"hunter2");
-    let schema = scene.repository.path().join("base/solr/shop/schema.xml");
+    let schema = fixture.repository.path().join("base/solr/shop/schema.xml");
     fs::set_permissions(&schema, fs::Permissions::from_mode(0o640)).unwrap();
-    let live = scene.freeze();
+    let live = fixture.freeze();
     check(
         "capture",
-        &run(&scene, ".", &["capture", "--dry-run", "--json"], 0).stdout,
+        &run(&fixture, ".", &["capture", "--dry-run", "--json"], 0).stdout,
         "dry run",
     );
-    assert_eq!(scene.repository.git(&["status", "--porcelain"]), "");
-    assert_snapshot!(scene.both(&run(&scene, ".", &["capture", "/crm/new", "/crm/old"], 0)), @"
+    assert_eq!(fixture.repository.git(&["status", "--porcelain"]), "");
+    assert_snapshot!(fixture.both(&run(&fixture, ".", &["capture", "/crm/new", "/crm/old"], 0)), @"
     created /crm/new (envs/prod/crm.zk)
     deleted /crm/old (base/crm.zk)
     Captured 2 znodes in 2 files.
     hint: review the changes with `git status` and `git diff`, then commit and push them
     ");
-    assert_snapshot!(scene.both(&run(&scene, "envs/prod", &["capture"], 0)), @"
+    assert_snapshot!(fixture.both(&run(&fixture, "envs/prod", &["capture"], 0)), @"
     created /config/shop/password (envs/prod/shop.yaml)
     changed /config/shop/server/host (envs/prod/shop.yaml)
     changed /config/shop/server/port (base/shop.yaml)
@@ -101,10 +100,10 @@ fn drift_of_every_source_goes_to_its_layer() {
     warning: envs/prod/shop.yaml contains something that looks like a secret; check it before you commit it
     hint: review the changes with `git status` and `git diff`, then commit and push them
     ");
-    assert_eq!(scene.freeze(), live, "capture only reads ZooKeeper");
+    assert_eq!(fixture.freeze(), live, "capture only reads ZooKeeper");
     assert_eq!(fs::metadata(&schema).unwrap().permissions().mode() & 0o777, 0o640);
-    assert!(!scene.repository.path().join("base/solr/shop/lang").exists());
-    assert_snapshot!(commit(&scene), @"
+    assert!(!fixture.repository.path().join("base/solr/shop/lang").exists());
+    assert_snapshot!(accept_capture(&fixture), @"
     --- a/base/crm.zk
     +++ b/base/crm.zk
     -  threads = 3  # enough
@@ -136,9 +135,9 @@ fn drift_of_every_source_goes_to_its_layer() {
 
 #[test]
 fn what_is_not_captured_is_listed_and_uncommitted_edits_stay() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let settings = format!("{MOUNTS}[[validate]]\npaths = ['/configs/*.xml']\nformat = 'xml'\n");
-    scene.commit(
+    fixture.commit(
         "first",
         &[
             (".gitignore", "*.log\n"),
@@ -149,19 +148,19 @@ fn what_is_not_captured_is_listed_and_uncommitted_edits_stay() {
             ("trees/shop.yaml", "a: 1\nb: 1\n"),
         ],
     );
-    scene.configure("[git]\npath = 'trees'\n");
-    scene.said(&["sync"]);
-    let file = |name: &str| scene.repository.path().join("trees").join(name);
+    fixture.configure("[git]\npath = 'trees'\n");
+    fixture.said(&["sync"]);
+    let file = |name: &str| fixture.repository.path().join("trees").join(name);
     fs::write(file("solr/b.txt"), "mine").unwrap();
     fs::write(file("shop.yaml"), "# Mine\na: 1\nb: mine\n").unwrap();
-    scene.session.set("/configs/a.xml", b"<a");
-    scene.session.set("/configs/b.txt", b"theirs");
-    scene.session.create("/configs/.git", b"");
-    scene.session.create("/configs/c.log", b"");
-    scene.session.create("/configs/file/child", b"c");
-    scene.session.set("/config/shop/a", b"2");
-    scene.session.create("/config/shop/binary", b"\xff");
-    assert_snapshot!(scene.both(&run(&scene, ".", &["capture"], 1)), @"
+    fixture.session().set("/configs/a.xml", b"<a");
+    fixture.session().set("/configs/b.txt", b"theirs");
+    fixture.session().create("/configs/.git", b"");
+    fixture.session().create("/configs/c.log", b"");
+    fixture.session().create("/configs/file/child", b"c");
+    fixture.session().set("/config/shop/a", b"2");
+    fixture.session().create("/config/shop/binary", b"\xff");
+    assert_snapshot!(fixture.both(&run(&fixture, ".", &["capture"], 1)), @"
     changed /config/shop/a (trees/shop.yaml)
     created /configs/c.log (trees/solr/c.log)
     created /configs/file/child (trees/solr/file, trees/solr/file/.znode-data, trees/solr/file/child)
@@ -186,21 +185,21 @@ fn what_is_not_captured_is_listed_and_uncommitted_edits_stay() {
     assert_eq!(texts, ["<a/>", "mine", "data", "c"]);
     check(
         "capture",
-        &run(&scene, ".", &["capture", "--json"], 1).stdout,
+        &run(&fixture, ".", &["capture", "--json"], 1).stdout,
         "incomplete",
     );
     fs::write(file("shop.yaml"), "a: [").unwrap();
     check(
         "invalid",
-        &run(&scene, ".", &["capture", "--json"], 1).stdout,
+        &run(&fixture, ".", &["capture", "--json"], 1).stdout,
         "broken files",
     );
     assert!(
-        run(&scene, ".", &["capture", "/elsewhere"], 1)
+        run(&fixture, ".", &["capture", "/elsewhere"], 1)
             .stderr
             .contains("TK1127")
     );
-    assert_snapshot!(scene.refusal(&["capture"], 1), @"
+    assert_snapshot!(fixture.refusal(&["capture"], 1), @"
     error[TK1151]: HOME is not in a clone of a git repository
     hint: clone the repository, and run the command there
     ");
@@ -209,21 +208,25 @@ fn what_is_not_captured_is_listed_and_uncommitted_edits_stay() {
 #[test]
 fn nothing_is_written_through_a_symbolic_link() {
     let settings = "[[mount]]\nat = '/configs'\nfrom = 'solr/shop'\nlayout = 'files'\n";
-    let scene = Scene::synced(&[("treekeeper.toml", settings), ("solr/shop/a", "1")]);
+    let fixture = Fixture::synced(&[("treekeeper.toml", settings), ("solr/shop/a", "1")]);
     let (inside, outside) = (
-        scene.repository.path().join("solr"),
-        scene.repository.place("outside"),
+        fixture.repository.path().join("solr"),
+        fixture.repository.place("outside"),
     );
     fs::rename(&inside, &outside).unwrap();
     std::os::unix::fs::symlink(&outside, &inside).unwrap();
-    scene.session.set("/configs/a", b"2");
-    assert!(run(&scene, ".", &["capture"], 1).stderr.contains("symbolic link"));
+    fixture.session().set("/configs/a", b"2");
+    assert!(
+        run(&fixture, ".", &["capture"], 1)
+            .stderr
+            .contains("symbolic link")
+    );
     assert_eq!(fs::read(outside.join("shop/a")).unwrap(), b"1");
 }
 
 #[test]
 fn export_warns_about_each_file_with_a_secret() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let long = format!(
         "{}password=hunter2\n",
         "# A long text is a file of its own.\n".repeat(40)
@@ -236,7 +239,7 @@ fn export_warns_about_each_file_with_a_secret() {
         ("/app/more/long", &long),
         ("/app/more/security.json", r#"{"credentials":{"solr":"hunter2"}}"#),
     ] {
-        scene.session.create(path, data.as_bytes());
+        fixture.session().create(path, data.as_bytes());
     }
     let exports = [
         "--layout files /app files",
@@ -247,7 +250,7 @@ fn export_warns_about_each_file_with_a_secret() {
     ];
     let said = exports.map(|line| {
         let arguments: Vec<&str> = ["export", "--quiet"].into_iter().chain(line.split(' ')).collect();
-        run(&scene, ".", &arguments, 0).stderr
+        run(&fixture, ".", &arguments, 0).stderr
     });
     assert_snapshot!(said.concat(), @"
     warning: files/db.password contains something that looks like a secret; check it before you commit it
@@ -258,7 +261,7 @@ fn export_warns_about_each_file_with_a_secret() {
     warning: values/app/more/long contains something that looks like a secret; check it before you commit it
     ");
     let json = run(
-        &scene,
+        &fixture,
         ".",
         &["export", "--json", "/app", "--output", "app.zk"],
         0,
@@ -270,13 +273,13 @@ fn export_warns_about_each_file_with_a_secret() {
 
 #[test]
 fn a_clone_without_the_deployed_commit_gets_a_warning() {
-    let scene = Scene::new();
-    scene.commit("first", &[("app.zk", "/app\n  n = 1\n")]);
-    scene.said(&["sync"]);
-    scene.session.set("/app", br#"{"n":2}"#);
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("app.zk", "/app\n  n = 1\n")]);
+    fixture.said(&["sync"]);
+    fixture.session().set("/app", br#"{"n":2}"#);
     let other = Repository::new();
     other.commit(&[("other.zk", "/other\n")]);
-    let said = scene
+    let said = fixture
         .treekeeper
         .run_in(&other.path(), &["capture", "--dry-run"])
         .stderr;

@@ -7,7 +7,7 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::Treekeeper;
 
 /// Returns a home with these files in `trees`.
@@ -82,22 +82,22 @@ fn a_directory_without_tree_files_is_an_error() {
 
 #[test]
 fn a_sync_of_no_tree_files_is_an_error_and_writes_nothing() {
-    let scene = Scene::new();
-    scene.commit("empty", &[("A.Zk", "/a\n"), ("readme", "")]);
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    let fixture = Fixture::new();
+    fixture.commit("empty", &[("A.Zk", "/a\n"), ("readme", "")]);
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     INFO VCS Version: <empty>
     INFO ZK Version: initial
     error[TK1210]: commit <empty short> has no tree files: A.Zk is not read
     hint: pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case
     ");
-    assert_snapshot!(scene.refusal(&["plan"], 1), @"
+    assert_snapshot!(fixture.refusal(&["plan"], 1), @"
     error[TK1210]: commit <empty short> has no tree files: A.Zk is not read
     hint: pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case
     ");
     // Where an earlier commit had some, they were lost.
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.commit("empty", &[("readme", "")]);
-    assert!(scene.refusal(&["sync"], 3).contains("TK1013"));
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.commit("empty", &[("readme", "")]);
+    assert!(fixture.refusal(&["sync"], 3).contains("TK1013"));
 }
 
 #[test]
@@ -136,9 +136,9 @@ fn what_git_left_in_place_of_a_file_is_one_error() {
 
 #[test]
 fn resolve_names_what_is_missing() {
-    let scene = Scene::new();
-    scene.session.create("/a", br#"{"l ->":"/b/c"}"#);
-    scene.session.create("/b", b"");
-    assert_snapshot!(scene.refusal(&["resolve", "/a/l"], 1), @"error[TK1118]: there is no znode /a/l: it links to /b/c, which does not exist");
-    assert_snapshot!(scene.refusal(&["resolve", "/b/x/y"], 1), @"error[TK1106]: there is no znode /b/x/y: /b/x does not exist");
+    let fixture = Fixture::new();
+    fixture.session().create("/a", br#"{"l ->":"/b/c"}"#);
+    fixture.session().create("/b", b"");
+    assert_snapshot!(fixture.refusal(&["resolve", "/a/l"], 1), @"error[TK1118]: there is no znode /a/l: it links to /b/c, which does not exist");
+    assert_snapshot!(fixture.refusal(&["resolve", "/b/x/y"], 1), @"error[TK1106]: there is no znode /b/x/y: /b/x does not exist");
 }

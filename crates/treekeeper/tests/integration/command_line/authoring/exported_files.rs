@@ -5,11 +5,11 @@ use std::path::Path;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 /// A Solr cluster with two configsets and its run-time data.
-fn solr() -> Scene {
-    let scene = Scene::new();
+fn solr() -> Fixture {
+    let fixture = Fixture::new();
     for (path, data) in [
         ("/configs", ""),
         ("/configs/shop", "{\"trusted\":true}"),
@@ -21,22 +21,17 @@ fn solr() -> Scene {
         ("/configs/_default/empty", ""),
         ("/live_nodes", ""),
     ] {
-        scene.session.create(path, data.as_bytes());
+        fixture.session().create(path, data.as_bytes());
     }
-    scene
+    fixture
 }
 
 /// Runs treekeeper in the work tree of the repository.
-fn export(scene: &Scene, arguments: &[&str]) -> String {
-    let output = scene
+fn export(fixture: &Fixture, arguments: &[&str]) -> String {
+    let output = fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &[&["export"], arguments].concat());
-    scene.both(&output)
-}
-
-fn commit_all(scene: &Scene) {
-    scene.repository.git(&["add", "--all", "."]);
-    scene.repository.commit_index("adopted");
+        .run_in(&fixture.repository.path(), &[&["export"], arguments].concat());
+    fixture.both(&output)
 }
 
 fn files(directory: &Path) -> Vec<String> {
@@ -63,31 +58,31 @@ fn files(directory: &Path) -> Vec<String> {
 
 #[test]
 fn a_cluster_becomes_a_repository_in_one_command_and_the_plan_is_empty() {
-    let scene = solr();
-    assert_snapshot!(export(&scene, &["--layout", "files", "--mount", "/configs", "solr"]), @"
+    let fixture = solr();
+    assert_snapshot!(export(&fixture, &["--layout", "files", "--mount", "/configs", "solr"]), @"
     Exported 5 files to solr; mounted at /configs in treekeeper.toml.
     hint: some files have CRLF line endings, which git may convert: prevent that with `echo 'solr/** -text' >> .gitattributes`
     ");
-    assert_snapshot!(files(&scene.repository.path().join("solr")).join("\n"), @"
+    assert_snapshot!(files(&fixture.repository.path().join("solr")).join("\n"), @"
     _default/empty
     shop/.znode-data
     shop/lang/stopwords_en.txt
     shop/params.json
     shop/schema.xml
     ");
-    let settings = std::fs::read_to_string(scene.repository.path().join("treekeeper.toml"));
+    let settings = std::fs::read_to_string(fixture.repository.path().join("treekeeper.toml"));
     assert_snapshot!(settings.expect("it was written"), @r#"
     [[mount]]
     at = "/configs"
     from = "solr"
     layout = "files"
     "#);
-    commit_all(&scene);
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 8 znodes are in sync.");
-    let before: BTreeMap<_, _> = scene.freeze_tree();
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit_work_tree("adopted");
+    assert_snapshot!(fixture.printed(&["plan"]), @"Nothing to change: 8 znodes are in sync.");
+    let before: BTreeMap<_, _> = fixture.freeze_tree();
+    fixture.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(
-        scene.freeze_tree(),
+        fixture.freeze_tree(),
         before,
         "the first sync takes over and writes nothing"
     );
@@ -95,23 +90,23 @@ fn a_cluster_becomes_a_repository_in_one_command_and_the_plan_is_empty() {
 
 #[test]
 fn one_znode_is_one_file() {
-    let scene = solr();
+    let fixture = solr();
     let file = "schema.xml";
     export(
-        &scene,
+        &fixture,
         &["--layout", "files", "--mount", "/configs/shop/schema.xml", file],
     );
-    let written = std::fs::read_to_string(scene.repository.path().join(file)).expect("it was written");
+    let written = std::fs::read_to_string(fixture.repository.path().join(file)).expect("it was written");
     assert_eq!(written, "<schema name=\"shop\"/>\n");
-    commit_all(&scene);
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 1 znode is in sync.");
+    fixture.commit_work_tree("adopted");
+    assert_snapshot!(fixture.printed(&["plan"]), @"Nothing to change: 1 znode is in sync.");
 }
 
 #[test]
 fn what_can_not_be_exported_so_is_refused_or_named() {
-    let scene = solr();
-    let said = |arguments: &[&str]| export(&scene, &[&["--layout", "files"], arguments].concat());
-    scene.session.create("/configs/shop/.git", b"x");
+    let fixture = solr();
+    let said = |arguments: &[&str]| export(&fixture, &[&["--layout", "files"], arguments].concat());
+    fixture.session().create("/configs/shop/.git", b"x");
     assert_snapshot!([
         said(&["/", "x"]),
         said(&["--mount", "/live_nodes", "x"]),
@@ -148,7 +143,7 @@ fn what_can_not_be_exported_so_is_refused_or_named() {
 
 #[test]
 fn texts_of_leaves_are_one_file_of_keys() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     for (path, data) in [
         ("/config", ""),
         ("/config/shop", ""),
@@ -158,13 +153,13 @@ fn texts_of_leaves_are_one_file_of_keys() {
         ("/config/shop/empty", ""),
         ("/config/shop/text", "a: b\n# c\n"),
     ] {
-        scene.session.create(path, data.as_bytes());
+        fixture.session().create(path, data.as_bytes());
     }
     let said = export(
-        &scene,
+        &fixture,
         &["--layout", "leaves", "--mount", "/config/shop", "shop.yaml"],
     );
-    let file = std::fs::read_to_string(scene.repository.path().join("shop.yaml")).expect("it was written");
+    let file = std::fs::read_to_string(fixture.repository.path().join("shop.yaml")).expect("it was written");
     assert_snapshot!(said + &file, @r#"
     Exported 1 file to shop.yaml; mounted at /config/shop in treekeeper.toml.
     empty:
@@ -173,7 +168,7 @@ fn texts_of_leaves_are_one_file_of_keys() {
       port: 8080
     text: "a: b\n# c\n"
     "#);
-    commit_all(&scene);
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 6 znodes are in sync.");
-    assert_snapshot!(export(&scene, &["--layout", "leaves", "/config/shop", "shop.txt"]), @"error: --layout leaves writes one YAML file: name it FILE.yaml");
+    fixture.commit_work_tree("adopted");
+    assert_snapshot!(fixture.printed(&["plan"]), @"Nothing to change: 6 znodes are in sync.");
+    assert_snapshot!(export(&fixture, &["--layout", "leaves", "/config/shop", "shop.txt"]), @"error: --layout leaves writes one YAML file: name it FILE.yaml");
 }

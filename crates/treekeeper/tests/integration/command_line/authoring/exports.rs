@@ -3,12 +3,12 @@
 use insta::assert_snapshot;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::other_client::wait;
 
 /// A cluster of other programs: large texts, bytes, lists, nothing at all.
-fn foreign() -> Scene {
-    let scene = Scene::new();
+fn foreign() -> Fixture {
+    let fixture = Fixture::new();
     let text = "<field name='a'/>\n".repeat(5_000);
     let list = format!("{{\"all\":[{}0]}}", "1,".repeat(20_000));
     for (path, data) in [
@@ -22,30 +22,33 @@ fn foreign() -> Scene {
             "{\"big\":36893488147419103232,\"who\":\"Zo\\u00eb\"}".as_bytes(),
         ),
     ] {
-        scene.session.create(path, data);
+        fixture.session().create(path, data);
     }
-    scene
+    fixture
 }
 
 #[test]
 fn what_other_programs_keep_is_exported_as_it_is() {
-    let scene = foreign();
-    let file = scene.treekeeper.file("all.zk", "");
+    let fixture = foreign();
+    let file = fixture.treekeeper.file("all.zk", "");
     let file = file.to_str().expect("UTF-8");
-    assert_eq!(scene.said(&["export", "/solr", "-o", file]), "");
-    scene.treekeeper.run(&["validate", file]).expect(0);
-    scene.session.create("/copy", b"");
-    scene.treekeeper.run(&["import", "--at", "/copy", file]).expect(0);
+    assert_eq!(fixture.said(&["export", "/solr", "-o", file]), "");
+    fixture.treekeeper.run(&["validate", file]).expect(0);
+    fixture.session().create("/copy", b"");
+    fixture
+        .treekeeper
+        .run(&["import", "--at", "/copy", file])
+        .expect(0);
     for name in ["", "/schema.xml", "/list", "/bytes", "/object", "/name"] {
-        let bytes = |root: &str| scene.session.get(&format!("{root}/solr{name}"));
+        let bytes = |root: &str| fixture.session().get(&format!("{root}/solr{name}"));
         assert_eq!(bytes("/copy"), bytes(""), "{name}");
     }
-    assert_snapshot!(scene.printed(&["export", "/solr/name"]), @"
+    assert_snapshot!(fixture.printed(&["export", "/solr/name"]), @"
     /name
       big = MILLISECONDS
       who = 'Zoë'
     ");
-    assert_snapshot!(scene.printed(&["export", "/solr/name", "--python2"]), @r"
+    assert_snapshot!(fixture.printed(&["export", "/solr/name", "--python2"]), @r"
     /name
       big = 36893488147419103232L
       who = u'Zo\xeb'
@@ -54,11 +57,11 @@ fn what_other_programs_keep_is_exported_as_it_is() {
 
 #[test]
 fn a_text_of_several_lines_is_one_in_the_file() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let text = "# it's a comment\nserver.port = 8080 \nserver.host = Zoë\n\n/not/a/node = '''\n";
-    scene.session.create("/app", b"{\"n\":1}");
-    scene.session.create("/app/conf", text.as_bytes());
-    let exported = scene.printed(&["export", "/app"]);
+    fixture.session().create("/app", b"{\"n\":1}");
+    fixture.session().create("/app/conf", text.as_bytes());
+    let exported = fixture.printed(&["export", "/app"]);
     assert_snapshot!(exported, @r"
     /app
       n = 1
@@ -71,19 +74,22 @@ fn a_text_of_several_lines_is_one_in_the_file() {
     /not/a/node = \'\''
     '''
     ");
-    let file = scene.treekeeper.file("app.zk", &exported);
+    let file = fixture.treekeeper.file("app.zk", &exported);
     let file = file.to_str().expect("UTF-8");
-    scene.treekeeper.run(&["fmt", "--check", file]).expect(0);
-    scene.session.create("/copy", b"");
-    scene.treekeeper.run(&["import", "--at", "/copy", file]).expect(0);
-    assert_eq!(scene.session.get("/copy/app/conf"), text.as_bytes());
+    fixture.treekeeper.run(&["fmt", "--check", file]).expect(0);
+    fixture.session().create("/copy", b"");
+    fixture
+        .treekeeper
+        .run(&["import", "--at", "/copy", file])
+        .expect(0);
+    assert_eq!(fixture.session().get("/copy/app/conf"), text.as_bytes());
 
     let unclosed = "/app\n  conf = '''\\\n  user = me\n  password = canary\n";
-    let unclosed = scene.treekeeper.file("open.zk", unclosed);
-    let refused = scene
+    let unclosed = fixture.treekeeper.file("open.zk", unclosed);
+    let refused = fixture
         .treekeeper
         .run(&["validate", unclosed.to_str().expect("UTF-8")]);
-    assert_snapshot!(scene.both(&refused.expect(1)), @r"
+    assert_snapshot!(fixture.both(&refused.expect(1)), @r"
     error[TK0206]: the string has no closing quote
      --> HOME/open.zk:2:10
       |
@@ -97,43 +103,43 @@ fn a_text_of_several_lines_is_one_in_the_file() {
 
 #[test]
 fn what_no_file_can_hold_is_left_out_and_named() {
-    let scene = foreign();
-    scene.session.create("/solr/..b=c", b"{}");
-    scene.session.create("/solr/x = 1", b"{}");
-    scene.session.create("/solr/x = 1/below", b"{}");
-    scene.session.create("/solr/blank ", b"x");
-    scene.session.create("/solr/odd", br#"{"rate":1e999}"#);
-    scene
-        .session
+    let fixture = foreign();
+    fixture.session().create("/solr/..b=c", b"{}");
+    fixture.session().create("/solr/x = 1", b"{}");
+    fixture.session().create("/solr/x = 1/below", b"{}");
+    fixture.session().create("/solr/blank ", b"x");
+    fixture.session().create("/solr/odd", br#"{"rate":1e999}"#);
+    fixture
+        .session()
         .create("/solr/large", "x".repeat(1_045_000).as_bytes());
-    let exported = scene.treekeeper.run(&["export", "/solr"]).expect(1);
+    let exported = fixture.treekeeper.run(&["export", "/solr"]).expect(1);
     assert_snapshot!(exported.stderr, @"
     warning: /solr/large is omitted: the znode's data has 1045000 bytes; the limit is 1040000
     error[TK1138]: the export is incomplete: 1 znode omitted
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
     ");
-    let file = scene.treekeeper.file("rest.zk", &exported.stdout);
-    scene
+    let file = fixture.treekeeper.file("rest.zk", &exported.stdout);
+    fixture
         .treekeeper
         .run(&["validate", file.to_str().expect("UTF-8")])
         .expect(0);
-    let strict = scene.treekeeper.run(&["export", "/solr", "--strict"]).expect(1);
+    let strict = fixture.treekeeper.run(&["export", "/solr", "--strict"]).expect(1);
     assert_eq!(strict.stdout, "");
     assert_snapshot!(strict.stderr.lines().last().expect("the reason"), @"hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]");
 }
 
 #[test]
 fn what_may_not_be_read_hides_nothing_else() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     for path in ["/a", "/a/b", "/a/b/c", "/token", "/z"] {
-        scene.session.create(path, b"{\"n\":1}");
+        fixture.session().create(path, b"{\"n\":1}");
     }
     let nobody = [Acl::new(Permissions::ALL, "ip", "10.9.8.7")];
     for path in ["/token", "/a/b"] {
-        wait(scene.session.client().set_acl(path, &nobody, -1)).expect("the ACL can be set");
+        wait(fixture.session().client().set_acl(path, &nobody, -1)).expect("the ACL can be set");
     }
-    let tree = scene.treekeeper.run(&["tree"]).expect(1);
-    assert_snapshot!(scene.both(&tree), @"
+    let tree = fixture.treekeeper.run(&["tree"]).expect(1);
+    assert_snapshot!(fixture.both(&tree), @"
     /a
       n = 1
       /b  (no read permission)
@@ -143,15 +149,15 @@ fn what_may_not_be_read_hides_nothing_else() {
     error[TK1104]: the tree is incomplete: no permission to read 2 znodes
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
-    let json = scene.treekeeper.run(&["tree", "--json"]).expect(1);
+    let json = fixture.treekeeper.run(&["tree", "--json"]).expect(1);
     assert_eq!(
         json.stdout.matches("\"unread\":true").count(),
         2,
         "{}",
         json.stdout
     );
-    let exported = scene.treekeeper.run(&["export"]).expect(1);
-    assert_snapshot!(scene.both(&exported), @"
+    let exported = fixture.treekeeper.run(&["export"]).expect(1);
+    assert_snapshot!(fixture.both(&exported), @"
     /a
       n = 1
     /z
@@ -161,7 +167,7 @@ fn what_may_not_be_read_hides_nothing_else() {
     error[TK1138]: the export is incomplete: 2 znodes omitted
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
     ");
-    assert_snapshot!(scene.treekeeper.run(&["tree", "/token"]).expect(1).stderr, @"
+    assert_snapshot!(fixture.treekeeper.run(&["tree", "/token"]).expect(1).stderr, @"
     error[TK1104]: ZooKeeper denies reading /token
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");

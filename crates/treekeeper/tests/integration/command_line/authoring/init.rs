@@ -4,26 +4,26 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const SECRET: &str = "canary-4711";
 
 /// Creates znodes with their missing parents.
-pub fn fill(scene: &Scene, znodes: &[(&str, &str)]) {
+pub fn fill(fixture: &Fixture, znodes: &[(&str, &str)]) {
     for (path, data) in znodes {
         for (end, _) in path.match_indices('/').skip(1) {
-            scene.session.create_if_absent(&path[..end], b"");
+            fixture.session().create_if_absent(&path[..end], b"");
         }
-        scene
-            .session
+        fixture
+            .session()
             .create(path, data.replace("SECRET", SECRET).as_bytes());
     }
 }
 
-pub fn init(scene: &Scene) -> String {
-    let output = scene
+pub fn init(fixture: &Fixture) -> String {
+    let output = fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &["init", "--yes"])
+        .run_in(&fixture.repository.path(), &["init", "--yes"])
         .expect(0);
     output
         .stdout
@@ -34,20 +34,20 @@ pub fn init(scene: &Scene) -> String {
 }
 
 /// Commits what is staged, syncs it, and fails if that changes a znode.
-pub fn expect_idle_sync(scene: &Scene) {
-    scene.repository.commit_index("adopted");
-    let before = scene.freeze_tree();
-    let output = scene.treekeeper.run(&["sync"]).expect(0);
+pub fn expect_idle_sync(fixture: &Fixture) {
+    fixture.repository.commit_index("adopted");
+    let before = fixture.freeze_tree();
+    let output = fixture.treekeeper.run(&["sync"]).expect(0);
     assert!(!output.stderr.contains("warning"), "{}", output.stderr);
-    assert_eq!(scene.freeze_tree(), before);
-    assert!(!scene.repository.git(&["log", "--patch"]).contains(SECRET));
+    assert_eq!(fixture.freeze_tree(), before);
+    assert!(!fixture.repository.git(&["log", "--patch"]).contains(SECRET));
 }
 
 #[test]
 fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     fill(
-        &scene,
+        &fixture,
         &[
             ("/configs/shop", "{\"trusted\":true}"),
             ("/configs/shop/solrconfig.xml", "<config>\r\n</config>\r\n"),
@@ -77,9 +77,9 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
             ("/app/queue/item-0000000007", "work"),
         ],
     );
-    scene.session.create_ephemeral("/services/shop/1", b"{}");
-    let before = scene.freeze();
-    assert_snapshot!(super::init_applications::without_servers(&init(&scene)), @r#"
+    fixture.session().create_ephemeral("/services/shop/1", b"{}");
+    let before = fixture.freeze();
+    assert_snapshot!(super::init_applications::without_servers(&init(&fixture)), @r#"
     Managed:
       /app                app.zk (tree file, 2 znodes)
       /clickhouse/config  clickhouse/config (files, 2 znodes)
@@ -118,8 +118,8 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
       [solr]
       url = "http://localhost:8983/solr"
     "#);
-    assert_eq!(scene.freeze(), before);
-    assert_snapshot!(fs::read_to_string(scene.repository.path().join("treekeeper.toml")).unwrap(), @r#"
+    assert_eq!(fixture.freeze(), before);
+    assert_snapshot!(fs::read_to_string(fixture.repository.path().join("treekeeper.toml")).unwrap(), @r#"
     # The repository file: which files become which znodes, and the rules for them.
     # Servers and credentials belong in the machine configuration.
 
@@ -181,22 +181,22 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
     paths = ["/dubbo/config/**/*.configurators"]
     format = "yaml"
     "#);
-    expect_idle_sync(&scene);
+    expect_idle_sync(&fixture);
     fill(
-        &scene,
+        &fixture,
         &[
             ("/configs/shop/configoverlay.json", "{}"),
             ("/app/queue/item-0000000008", "more"),
         ],
     );
-    scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);
+    fixture.treekeeper.run(&["diff", "--exit-code"]).expect(0);
 }
 
 #[test]
 fn chroots_and_files_that_exist_are_respected() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     fill(
-        &scene,
+        &fixture,
         &[
             ("/solr/configs/shop/stopwords.txt", "a\r\nb\r\n"),
             ("/solr/live_nodes", ""),
@@ -217,9 +217,9 @@ fn chroots_and_files_that_exist_are_respected() {
         (".gitignore", "*.txt\n"),
     ];
     for (name, text) in own {
-        fs::write(scene.repository.path().join(name), text).unwrap();
+        fs::write(fixture.repository.path().join(name), text).unwrap();
     }
-    assert_snapshot!(super::init_applications::without_servers(&init(&scene)), @r#"
+    assert_snapshot!(super::init_applications::without_servers(&init(&fixture)), @r#"
     Managed:
       /Notes         znodes/Notes (files, 1 znode)
       /app           znodes/app (files, 2 znodes)
@@ -250,14 +250,14 @@ fn chroots_and_files_that_exist_are_respected() {
     "#);
     for (name, text) in own {
         assert_eq!(
-            fs::read_to_string(scene.repository.path().join(name)).unwrap(),
+            fs::read_to_string(fixture.repository.path().join(name)).unwrap(),
             text
         );
     }
-    expect_idle_sync(&scene);
-    let again = scene
+    expect_idle_sync(&fixture);
+    let again = fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &["init"])
+        .run_in(&fixture.repository.path(), &["init"])
         .expect(1);
     assert!(
         again.stderr.contains("already exists; nothing was written"),
@@ -268,32 +268,32 @@ fn chroots_and_files_that_exist_are_respected() {
 
 #[test]
 fn a_file_in_the_way_refuses_everything() {
-    let scene = Scene::new();
-    fill(&scene, &[("/a", "1"), ("/b", "2")]);
-    let directory = scene.repository.place("new");
+    let fixture = Fixture::new();
+    fill(&fixture, &[("/a", "1"), ("/b", "2")]);
+    let directory = fixture.repository.place("new");
     fs::create_dir_all(directory.join("znodes")).unwrap();
     fs::write(directory.join("znodes/b"), "mine").unwrap();
-    scene.treekeeper.run_in(&directory, &["init"]).expect(1);
+    fixture.treekeeper.run_in(&directory, &["init"]).expect(1);
     assert_eq!(fs::read_to_string(directory.join("znodes/b")).unwrap(), "mine");
     assert!(!directory.join("znodes/a").exists() && !directory.join("treekeeper.toml").exists());
 }
 
 #[test]
 fn a_subdirectory_of_a_clone_is_staged_and_named_in_the_next_command() {
-    let scene = Scene::new();
-    fill(&scene, &[("/a/b c", "1")]);
-    let output = scene
+    let fixture = Fixture::new();
+    fill(&fixture, &[("/a/b c", "1")]);
+    let output = fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &["init", "envs/prod"])
+        .run_in(&fixture.repository.path(), &["init", "envs/prod"])
         .expect(0);
     assert!(
         output.stdout.ends_with(" --path envs/prod\n"),
         "{}",
         output.stdout
     );
-    scene.repository.commit_index("adopted");
-    assert_eq!(scene.repository.git(&["status", "--porcelain"]), "");
-    scene
+    fixture.repository.commit_index("adopted");
+    assert_eq!(fixture.repository.git(&["status", "--porcelain"]), "");
+    fixture
         .treekeeper
         .run(&["plan", "--exit-code", "--path", "envs/prod"])
         .expect(0);
@@ -301,9 +301,9 @@ fn a_subdirectory_of_a_clone_is_staged_and_named_in_the_next_command() {
 
 #[test]
 fn an_empty_cluster_gets_an_example() {
-    let scene = Scene::new();
-    init(&scene);
-    scene.repository.commit_index("adopted");
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(scene.treekeeper.stdout(&["ls", "/example"]), "settings.yaml\n");
+    let fixture = Fixture::new();
+    init(&fixture);
+    fixture.repository.commit_index("adopted");
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(fixture.treekeeper.stdout(&["ls", "/example"]), "settings.yaml\n");
 }

@@ -5,12 +5,12 @@ use std::fs;
 use insta::assert_snapshot;
 
 use super::init::{expect_idle_sync, fill, init};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 /// Creates a znode with the value 0 at each of these paths.
-fn fill_state(scene: &Scene, paths: &str) {
+fn fill_state(fixture: &Fixture, paths: &str) {
     fill(
-        scene,
+        fixture,
         &paths
             .split_whitespace()
             .map(|path| (path, "0"))
@@ -19,17 +19,17 @@ fn fill_state(scene: &Scene, paths: &str) {
 }
 
 /// Fails if a repair, which overwrites all drift, would change a znode.
-fn expect_nothing_to_repair(scene: &Scene) {
-    let before = scene.freeze_tree();
-    scene.said(&["sync", "--repair"]);
-    assert_eq!(scene.freeze_tree(), before);
+fn expect_nothing_to_repair(fixture: &Fixture) {
+    let before = fixture.freeze_tree();
+    fixture.said(&["sync", "--repair"]);
+    assert_eq!(fixture.freeze_tree(), before);
 }
 
 #[test]
 fn known_applications_are_recognized_at_any_depth_and_keep_what_they_create_later() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     fill_state(
-        &scene,
+        &fixture,
         "/db/eu/orders/initialize /db/eu/orders/status /db/eu/orders/sync /db/eu/orders/members \
          /olap/main/task_queue/ddl /olap/main/01/shop/hits/replicas/r1 /olap/main/01/shop/hits/log /olap/main/udf/f.sql \
          /hb/hbaseid /hb/table/t /flows/a/leaders/Primary_Node /flows/a/components/c /bus/eu/brokers/ids /bus/eu/controller_epoch \
@@ -38,7 +38,7 @@ fn known_applications_are_recognized_at_any_depth_and_keep_what_they_create_late
          /rpc/org.Shop/providers /rpc/org.Shop/configurators /search/eu/live_nodes /team/treekeeper/state /team/app",
     );
     fill(
-        &scene,
+        &fixture,
         &[
             (
                 "/db/eu/orders/config",
@@ -55,7 +55,7 @@ fn known_applications_are_recognized_at_any_depth_and_keep_what_they_create_late
             ("/db/eu/notes", r#"{"owner":"dba"}"#),
         ],
     );
-    assert_snapshot!(init(&scene).split("\nTo reload").next().unwrap(), @"
+    assert_snapshot!(init(&fixture).split("\nTo reload").next().unwrap(), @"
     Managed:
       /db/eu/notes               znodes/notes (files, 1 znode)
       /db/eu/orders/config       patroni/orders.json (files, 1 znode)
@@ -92,9 +92,9 @@ fn known_applications_are_recognized_at_any_depth_and_keep_what_they_create_late
       /search/eu/configs/*/params.json      written by Solr's APIs
       /search/eu/configs/*/_*.json          written by Solr's APIs
     ");
-    expect_idle_sync(&scene);
+    expect_idle_sync(&fixture);
     fill_state(
-        &scene,
+        &fixture,
         "/db/eu/orders/failover /db/eu/billing/initialize /olap/main/01/shop/new/replicas/r1 /olap/main/users/u \
          /stats/tables/01/t/replicas/r1 \
          /jobs/c2/leader /rpc/org.New/providers /search/eu/aliases.json /search/eu/configs/._designer_a/solrconfig.xml",
@@ -105,37 +105,37 @@ fn known_applications_are_recognized_at_any_depth_and_keep_what_they_create_late
         "/hb/table/t",
         "/olap/main/udf/f.sql",
     ] {
-        scene.session.set(path, b"1");
+        fixture.session().set(path, b"1");
     }
-    expect_nothing_to_repair(&scene);
+    expect_nothing_to_repair(&fixture);
 }
 
 #[test]
 fn an_application_below_many_siblings_is_left_out_of_their_mount() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let siblings: String = (0..301).map(|number| format!("/apps/n{number} ")).collect();
-    fill_state(&scene, &(siblings + "/apps/z/hb/hbaseid"));
-    assert_snapshot!(init(&scene), @"
+    fill_state(&fixture, &(siblings + "/apps/z/hb/hbaseid"));
+    assert_snapshot!(init(&fixture), @"
     Managed:
       /apps  znodes/apps (files, 303 znodes)
 
     Not managed:
       /apps/z/hb  HBase's runtime state
     ");
-    expect_idle_sync(&scene);
-    scene.session.set("/apps/z/hb/hbaseid", b"1");
-    expect_nothing_to_repair(&scene);
+    expect_idle_sync(&fixture);
+    fixture.session().set("/apps/z/hb/hbaseid", b"1");
+    expect_nothing_to_repair(&fixture);
 }
 
 #[test]
 fn unknown_state_is_named_with_a_command_that_adopts_it() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     fill_state(
-        &scene,
+        &fixture,
         "/elected/term /cursors/a /mixed/a /mixed/b /mixed/c /mixed/d /mixed/runs",
     );
     fill(
-        &scene,
+        &fixture,
         &[
             ("/packed/a", "\0\x01"),
             ("/files/trust.jks", "\0\x01"),
@@ -143,16 +143,16 @@ fn unknown_state_is_named_with_a_command_that_adopts_it() {
             ("/crm/providers", ""),
         ],
     );
-    scene.session.create_ephemeral("/elected/leader", b"a");
-    scene
-        .session
+    fixture.session().create_ephemeral("/elected/leader", b"a");
+    fixture
+        .session()
         .create_ephemeral("/crm/providers/10.0.0.1:80", br#"{"pid":1}"#);
     for _ in 0..60 {
-        scene.session.set("/cursors/a", b"1");
-        scene.session.set("/mixed/runs", b"1");
-        scene.session.set("/crm", br#"{"threads":3}"#);
+        fixture.session().set("/cursors/a", b"1");
+        fixture.session().set("/mixed/runs", b"1");
+        fixture.session().set("/crm", br#"{"threads":3}"#);
     }
-    let said = init(&scene);
+    let said = init(&fixture);
     assert_snapshot!(without_servers(&said), @"
     Managed:
       /crm    crm.zk (tree file, 2 znodes)
@@ -179,14 +179,14 @@ fn unknown_state_is_named_with_a_command_that_adopts_it() {
         .split_whitespace()
         .skip_while(|word| *word != "--layout")
         .collect();
-    scene
+    fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &[&["export"], &words[..]].concat())
+        .run_in(&fixture.repository.path(), &[&["export"], &words[..]].concat())
         .expect(0);
-    scene.repository.git(&["add", "--all"]);
-    expect_idle_sync(&scene);
-    scene.session.set("/cursors/a", b"2");
-    assert!(scene.treekeeper.run(&["diff"]).stdout.contains("/cursors/a"));
+    fixture.repository.git(&["add", "--all"]);
+    expect_idle_sync(&fixture);
+    fixture.session().set("/cursors/a", b"2");
+    assert!(fixture.treekeeper.run(&["diff"]).stdout.contains("/cursors/a"));
 }
 
 /// Removes the option that differs from run to run.
@@ -200,16 +200,16 @@ pub fn without_servers(text: &str) -> String {
 
 #[test]
 fn a_file_that_does_not_parse_is_excluded_by_name_and_the_rule_stays() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     fill(
-        &scene,
+        &fixture,
         &[
             ("/app/a.xml", "<a/>"),
             ("/app/caches.xml", "<a/><b/>"),
             ("/app/b.json", "{"),
         ],
     );
-    assert_snapshot!(init(&scene), @"
+    assert_snapshot!(init(&fixture), @"
     Managed:
       /app  znodes/app (files, 4 znodes)
 
@@ -217,12 +217,12 @@ fn a_file_that_does_not_parse_is_excluded_by_name_and_the_rule_stays() {
       /app/caches.xml  it is not well-formed XML; the rule excludes it
       /app/b.json      it is not valid JSON; there is no rule for /app/**/*.json
     ");
-    scene.repository.commit_index("adopted");
-    scene.said(&["sync"]);
-    fs::write(scene.repository.path().join("znodes/app/a.xml"), "<a>").unwrap();
-    let said = scene
+    fixture.repository.commit_index("adopted");
+    fixture.said(&["sync"]);
+    fs::write(fixture.repository.path().join("znodes/app/a.xml"), "<a>").unwrap();
+    let said = fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &["validate"])
+        .run_in(&fixture.repository.path(), &["validate"])
         .expect(1)
         .stderr;
     assert!(
@@ -233,9 +233,9 @@ fn a_file_that_does_not_parse_is_excluded_by_name_and_the_rule_stays() {
 
 #[test]
 fn decrypted_data_is_never_staged_from_any_chroot() {
-    let scene = crate::command_line::sources::ciphertext::decrypting();
+    let fixture = crate::command_line::sources::ciphertext::decrypting();
     let settings = crate::command_line::sources::ciphertext::SETTINGS;
-    scene.commit(
+    fixture.commit(
         "first",
         &[
             ("treekeeper.toml", settings),
@@ -243,12 +243,12 @@ fn decrypted_data_is_never_staged_from_any_chroot() {
             ("m/in/plain", "1"),
         ],
     );
-    scene.said(&["sync"]);
-    let inner = Scene::on(&format!("{}/m", scene.connect));
-    for (scene, directory) in [(&scene, "whole"), (&inner, "inner")] {
-        let directory = scene.repository.place(directory);
+    fixture.said(&["sync"]);
+    let inner = Fixture::builder().on(&format!("{}/m", fixture.connect())).build();
+    for (fixture, directory) in [(&fixture, "whole"), (&inner, "inner")] {
+        let directory = fixture.repository.place(directory);
         fs::create_dir_all(&directory).unwrap();
-        let said = scene
+        let said = fixture
             .treekeeper
             .run_in(&directory, &["init", "--yes"])
             .expect(0)
@@ -257,7 +257,7 @@ fn decrypted_data_is_never_staged_from_any_chroot() {
             said.contains("/in/motto  it holds data that treekeeper decrypted"),
             "{said}"
         );
-        let staged = scene
+        let staged = fixture
             .repository
             .git(&["-C", directory.to_str().unwrap(), "diff", "--cached"]);
         assert!(
@@ -265,9 +265,9 @@ fn decrypted_data_is_never_staged_from_any_chroot() {
             "{staged}"
         );
     }
-    scene.session.set("/treekeeper/state", b"damaged");
-    let directory = scene.repository.place("damaged");
-    let said = scene.refusal(&["init", "--yes", directory.to_str().unwrap()], 1);
+    fixture.session().set("/treekeeper/state", b"damaged");
+    let directory = fixture.repository.place("damaged");
+    let said = fixture.refusal(&["init", "--yes", directory.to_str().unwrap()], 1);
     assert!(
         said.contains("cannot read /treekeeper/state") && !directory.exists(),
         "{said}"

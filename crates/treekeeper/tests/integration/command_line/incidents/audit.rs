@@ -4,10 +4,10 @@ use insta::assert_snapshot;
 use serde_json::Value;
 
 use crate::command_line::program::json::check;
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
-fn entries(scene: &Scene) -> Vec<Value> {
-    let log = scene.treekeeper.stdout(&["audit", "--json"]);
+fn entries(fixture: &Fixture) -> Vec<Value> {
+    let log = fixture.treekeeper.stdout(&["audit", "--json"]);
     check("audit", &log, "audit");
     let log: Value = serde_json::from_str(&log).expect("JSON");
     log["entries"].as_array().expect("entries").clone()
@@ -15,16 +15,16 @@ fn entries(scene: &Scene) -> Vec<Value> {
 
 #[test]
 fn interventions_and_overrides_are_recorded_and_routine_syncs_are_not() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let run = |line: &str, status| {
         drop(
-            scene
+            fixture
                 .treekeeper
                 .run(&line.split(' ').collect::<Vec<_>>())
                 .expect(status),
         )
     };
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     run("stop --reason fire", 0);
     run("sync", 5);
     run("rollback 1 --dry-run", 1);
@@ -36,8 +36,8 @@ fn interventions_and_overrides_are_recorded_and_routine_syncs_are_not() {
     run("rollback 1", 0);
     run("unpin", 0);
     run("restore 9", 1);
-    scene.session.create_if_absent("/hosts-lock", b"");
-    scene.session.create("/hosts-lock/x__lock__0000000001", b"");
+    fixture.session().create_if_absent("/hosts-lock", b"");
+    fixture.session().create("/hosts-lock/x__lock__0000000001", b"");
     run("lock break x__lock__0000000001", 0);
     let line = |entry: &Value| {
         format!(
@@ -45,7 +45,7 @@ fn interventions_and_overrides_are_recorded_and_routine_syncs_are_not() {
             entry["action"], entry["request"], entry["reason"], entry["state"], entry["exit_code"]
         )
     };
-    let entries = entries(&scene);
+    let entries = entries(&fixture);
     assert_snapshot!(entries.iter().rev().map(line).collect::<String>().replace('"', ""), @"
     stop: stop (fire) succeeded 0
     sync: sync by force (fixed) succeeded 0
@@ -57,7 +57,7 @@ fn interventions_and_overrides_are_recorded_and_routine_syncs_are_not() {
     restore: restore backup 9 (null) failed 1
     lock-break: lock break of x__lock__0000000001 (null) succeeded 0
     ");
-    let rollback = scene
+    let rollback = fixture
         .treekeeper
         .stdout(&["audit", entries[3]["id"].as_str().expect("an id")]);
     assert!(
@@ -68,29 +68,29 @@ fn interventions_and_overrides_are_recorded_and_routine_syncs_are_not() {
 
 #[test]
 fn the_last_thousand_entries_are_kept_and_a_damaged_one_is_counted() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.said(&["stop", "--reason", "the oldest"]);
-    let first = scene.session.children("/treekeeper/audit").remove(0);
-    let data = scene.session.text(&format!("/treekeeper/audit/{first}"));
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.said(&["stop", "--reason", "the oldest"]);
+    let first = fixture.session().children("/treekeeper/audit").remove(0);
+    let data = fixture.session().text(&format!("/treekeeper/audit/{first}"));
     let id = first.split('-').next().expect("an id");
     for number in 1..1_000 {
         let copy = data
             .replace(id, &number.to_string())
             .replace("the oldest", "a copy");
-        scene
-            .session
+        fixture
+            .session()
             .create_candidate(&format!("/treekeeper/audit/{number}-"), copy.as_bytes());
     }
-    scene.said(&["resume"]);
-    let kept = entries(&scene);
+    fixture.said(&["resume"]);
+    let kept = entries(&fixture);
     assert_eq!(
         (kept.len(), &kept[0]["action"], &kept[999]["id"]),
         (1_000, &"resume".into(), &"1".into())
     );
-    assert_eq!(scene.session.children("/treekeeper/audit").len(), 1_000);
-    scene
-        .session
+    assert_eq!(fixture.session().children("/treekeeper/audit").len(), 1_000);
+    fixture
+        .session()
         .create_candidate("/treekeeper/audit/x-", b"not JSON");
-    let said = scene.treekeeper.run(&["audit"]).expect(0).stderr;
+    let said = fixture.treekeeper.run(&["audit"]).expect(0).stderr;
     assert_eq!(said, "warning: The audit log has 1 znode that cannot be read.\n");
 }

@@ -2,28 +2,28 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const BASE: &str = "# The CRM\n/crm : jvm\n  threads = 1\n  password = 'canary-7f3a'\n  /providers\n";
 
-fn scene() -> Scene {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", BASE)]);
-    scene.commit(
+fn fixture() -> Fixture {
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", BASE)]);
+    fixture.commit(
         "second",
         &[
             ("a.zk", BASE),
             ("o.zkx", "/crm\n  threads = 2\n  /data\n    n = 1\n"),
         ],
     );
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture
 }
 
 #[test]
 fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
-    let scene = scene();
-    assert_snapshot!(scene.printed(&["blame", "/crm", "threads"]), @r"
+    let fixture = fixture();
+    assert_snapshot!(fixture.printed(&["blame", "/crm", "threads"]), @r"
     /crm  threads = 2
     file    o.zkx:2 (overlay)
     over    a.zk:3
@@ -32,7 +32,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
     synced  <second> by MACHINE at TIME
     live    matches the files
     ");
-    assert_snapshot!(scene.printed(&["blame", "/crm", "password"]), @r"
+    assert_snapshot!(fixture.printed(&["blame", "/crm", "password"]), @r"
     /crm  password = •••
     file    a.zk:4
     commit  <first>  TIME  Ada <ada@example.com>
@@ -40,7 +40,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
     synced  <second> by MACHINE at TIME
     live    matches the files
     ");
-    assert_snapshot!(scene.printed(&["blame", "/crm"]), @r"
+    assert_snapshot!(fixture.printed(&["blame", "/crm"]), @r"
     /crm
     file    a.zk:2
     and     o.zkx:1 (overlay)
@@ -52,7 +52,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
       threads = 2  (o.zkx:2 (overlay))
       type = 'jvm'  (a.zk:2)
     ");
-    assert_snapshot!(scene.printed(&["blame", "/crm/data", "n", "--json"]), @r#"
+    assert_snapshot!(fixture.printed(&["blame", "/crm/data", "n", "--json"]), @r#"
     {
       "codes": [],
       "commit": "<second>",
@@ -88,14 +88,14 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
 
 #[test]
 fn the_deployment_that_brought_a_line_is_reported() {
-    let scene = Scene::synced(&[("a.zk", BASE)]);
+    let fixture = Fixture::synced(&[("a.zk", BASE)]);
     let changed = BASE.replace("threads = 1", "threads = 4");
-    scene.commit("second", &[("a.zk", &changed)]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.commit("third", &[("a.zk", &changed), ("b.zk", "/b\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit("second", &[("a.zk", &changed)]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit("third", &[("a.zk", &changed), ("b.zk", "/b\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     let brought = |arguments: &[&str]| {
-        let printed = scene.printed(&[&["blame"], arguments].concat());
+        let printed = fixture.printed(&[&["blame"], arguments].concat());
         let line = printed.lines().find(|line| line.starts_with("synced"));
         line.unwrap_or_default()
             .split(" by ")
@@ -110,10 +110,10 @@ fn the_deployment_that_brought_a_line_is_reported() {
 
 #[test]
 fn drift_and_what_is_not_deployed_yet_are_reported() {
-    let scene = scene();
-    scene.treekeeper.run(&["set", "/crm", "threads=5"]).expect(0);
+    let fixture = fixture();
+    fixture.treekeeper.run(&["set", "/crm", "threads=5"]).expect(0);
     let live = |arguments: &[&str]| {
-        let printed = scene.printed(&[&["blame"], arguments].concat());
+        let printed = fixture.printed(&[&["blame"], arguments].concat());
         let lines = printed
             .lines()
             .filter(|line| line.starts_with("live") || line.starts_with("synced"));
@@ -123,12 +123,12 @@ fn drift_and_what_is_not_deployed_yet_are_reported() {
     synced  <second> by MACHINE at TIME
     live    differs: `treekeeper diff` shows the drift, and how to repair it
     ");
-    scene.session.delete("/crm/data");
+    fixture.session().delete("/crm/data");
     assert_snapshot!(live(&["/crm/data", "n"]), @"
     synced  <second> by MACHINE at TIME
     live    missing: `treekeeper diff` shows how to repair it
     ");
-    let third = scene.commit("third", &[("a.zk", BASE), ("o.zkx", "/crm\n  threads = 3\n")]);
+    let third = fixture.commit("third", &[("a.zk", BASE), ("o.zkx", "/crm\n  threads = 3\n")]);
     assert_snapshot!(live(&["/crm", "threads", "--revision", &third]), @"
     synced  not yet
     live    differs
@@ -137,12 +137,12 @@ fn drift_and_what_is_not_deployed_yet_are_reported() {
 
 #[test]
 fn what_no_file_defines_is_reported() {
-    let scene = scene();
-    let printed = |arguments: &[&str]| scene.printed(&[&["blame"], arguments].concat());
-    scene.session.create("/scratch", b"{}");
-    scene.session.create("/crm/extra", b"{\"x\":1}");
-    scene.session.create_ephemeral("/crm/providers/a", b"{}");
-    scene.treekeeper.run(&["set", "/crm", "colour='red'"]).expect(0);
+    let fixture = fixture();
+    let printed = |arguments: &[&str]| fixture.printed(&[&["blame"], arguments].concat());
+    fixture.session().create("/scratch", b"{}");
+    fixture.session().create("/crm/extra", b"{\"x\":1}");
+    fixture.session().create_ephemeral("/crm/providers/a", b"{}");
+    fixture.treekeeper.run(&["set", "/crm", "colour='red'"]).expect(0);
     assert_snapshot!(printed(&["/scratch"]), @"No file in <second short> defines /scratch: it is not managed, so treekeeper never writes it.");
     assert_snapshot!(printed(&["/crm/extra"]), @"No file in <second short> defines /crm/extra: it was created outside git: `treekeeper plan` shows whether the next sync deletes it.");
     assert_snapshot!(printed(&["/crm/providers/a"]), @"No file in <second short> defines /crm/providers/a: it is an ephemeral znode of session 0xSESSION, and disappears with that session.");
@@ -160,26 +160,26 @@ fn what_no_file_defines_is_reported() {
       "why": "foreign"
     }
     "#);
-    scene.commit("none", &[("b.zk", "/b\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit("none", &[("b.zk", "/b\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     assert_snapshot!(printed(&["/crm"]), @"No file in <none short> defines /crm: an earlier commit defined it: `treekeeper plan --prune-roots` shows how to delete it.");
 }
 
 #[test]
 fn what_is_nowhere_is_refused() {
-    let scene = scene();
-    assert_snapshot!(scene.refusal(&["blame", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
-    assert_snapshot!(scene.refusal(&["blame", "/crm", "colour"], 1), @r"
+    let fixture = fixture();
+    assert_snapshot!(fixture.refusal(&["blame", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
+    assert_snapshot!(fixture.refusal(&["blame", "/crm", "colour"], 1), @r"
     error[TK1119]: /crm has no property colour, either in the files or live
     hint: list its properties with `treekeeper blame /crm`
     ");
-    assert_snapshot!(scene.refusal(&["blame", "crm"], 64), @r#"error: "crm" is not a valid znode path: it does not start with /"#);
-    let wrong = scene.commit("wrong", &[("a.zk", "/crm\n  n = \n")]);
-    assert_snapshot!(scene.refusal(&["blame", "/crm", "--revision", &wrong], 1), @r"
+    assert_snapshot!(fixture.refusal(&["blame", "crm"], 64), @r#"error: "crm" is not a valid znode path: it does not start with /"#);
+    let wrong = fixture.commit("wrong", &[("a.zk", "/crm\n  n = \n")]);
+    assert_snapshot!(fixture.refusal(&["blame", "/crm", "--revision", &wrong], 1), @r"
     error: the tree files of <wrong short> have 1 error
     hint: list them with `treekeeper plan --revision <wrong short>`
     ");
-    let empty = Scene::new();
+    let empty = Fixture::new();
     empty.commit("only", &[("a.zk", BASE)]);
     assert_snapshot!(empty.refusal(&["blame", "/crm"], 1), @r"
     error[TK1205]: no commit is deployed

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::locks::{OtherClientLock, Style};
 
 const TREE: &str = "\
@@ -20,83 +20,86 @@ const TREE: &str = "\
 
 #[test]
 fn get_prints_properties_and_follows_links() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    assert_snapshot!(scene.printed(&["get", "/app"]), @r#"{"far =>":"/db port","main ->":"/db","name":"x","threads":3,"type":"service"}"#);
-    assert_snapshot!(scene.printed(&["get", "/app", "name"]), @r#""x""#);
-    assert_snapshot!(scene.printed(&["get", "/app", "far"]), @"5432");
-    assert_snapshot!(scene.printed(&["get", "/app/main"]), @r#"{"port":5432}"#);
-    assert_snapshot!(scene.printed(&["get", "/app/main/one"]), @"{}");
-    assert_snapshot!(scene.printed(&["get", "/app/web/../../db/", "port"]), @"5432");
-    assert_snapshot!(scene.printed(&["resolve", "/app/main/one"]), @"/db/one");
-    assert_snapshot!(scene.printed(&["resolve", "/app/../db"]), @"/db");
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    assert_snapshot!(fixture.printed(&["get", "/app"]), @r#"{"far =>":"/db port","main ->":"/db","name":"x","threads":3,"type":"service"}"#);
+    assert_snapshot!(fixture.printed(&["get", "/app", "name"]), @r#""x""#);
+    assert_snapshot!(fixture.printed(&["get", "/app", "far"]), @"5432");
+    assert_snapshot!(fixture.printed(&["get", "/app/main"]), @r#"{"port":5432}"#);
+    assert_snapshot!(fixture.printed(&["get", "/app/main/one"]), @"{}");
+    assert_snapshot!(fixture.printed(&["get", "/app/web/../../db/", "port"]), @"5432");
+    assert_snapshot!(fixture.printed(&["resolve", "/app/main/one"]), @"/db/one");
+    assert_snapshot!(fixture.printed(&["resolve", "/app/../db"]), @"/db");
 }
 
 #[test]
 fn what_is_not_there_is_reported() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    scene.session.create(
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    fixture.session().create(
         "/loop",
         br#"{"a ->":"/loop/b","b ->":"/loop/a","bad =>":"/nowhere x"}"#,
     );
-    assert_snapshot!(scene.refusal(&["get", "/nowhere"], 1), @"error[TK1106]: there is no znode /nowhere");
-    assert_snapshot!(scene.refusal(&["get", "/app", "colour"], 1), @"error[TK1119]: /app has no property colour");
-    assert_snapshot!(scene.refusal(&["get", "/loop", "bad"], 1), @r#"error[TK1118]: the property link "bad =>" cannot be followed: there is no znode /nowhere"#);
-    assert_snapshot!(scene.refusal(&["resolve", "/loop/a"], 1), @"error[TK1118]: circular links: /loop/a -> /loop/b -> /loop/a");
-    assert_snapshot!(scene.refusal(&["resolve", "/app/nothing"], 1), @"error[TK1106]: there is no znode /app/nothing");
-    assert_snapshot!(scene.refusal(&["tree", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
-    assert_snapshot!(scene.refusal(&["export", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
-    assert_snapshot!(scene.refusal(&["get", "app"], 64), @r#"error: "app" is not a valid znode path: it does not start with /"#);
-    assert_snapshot!(scene.refusal(&["tree", "app"], 64), @r#"error: "app" is not a valid znode path: it does not start with /"#);
-    assert_snapshot!(scene.refusal(&["tree", "/a//b"], 1), @"error[TK1106]: znode /a/b does not exist");
+    assert_snapshot!(fixture.refusal(&["get", "/nowhere"], 1), @"error[TK1106]: there is no znode /nowhere");
+    assert_snapshot!(fixture.refusal(&["get", "/app", "colour"], 1), @"error[TK1119]: /app has no property colour");
+    assert_snapshot!(fixture.refusal(&["get", "/loop", "bad"], 1), @r#"error[TK1118]: the property link "bad =>" cannot be followed: there is no znode /nowhere"#);
+    assert_snapshot!(fixture.refusal(&["resolve", "/loop/a"], 1), @"error[TK1118]: circular links: /loop/a -> /loop/b -> /loop/a");
+    assert_snapshot!(fixture.refusal(&["resolve", "/app/nothing"], 1), @"error[TK1106]: there is no znode /app/nothing");
+    assert_snapshot!(fixture.refusal(&["tree", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
+    assert_snapshot!(fixture.refusal(&["export", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
+    assert_snapshot!(fixture.refusal(&["get", "app"], 64), @r#"error: "app" is not a valid znode path: it does not start with /"#);
+    assert_snapshot!(fixture.refusal(&["tree", "app"], 64), @r#"error: "app" is not a valid znode path: it does not start with /"#);
+    assert_snapshot!(fixture.refusal(&["tree", "/a//b"], 1), @"error[TK1106]: znode /a/b does not exist");
 }
 
 #[test]
 fn a_znode_is_no_directory_of_the_repository() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    let file = scene.treekeeper.file("b.zk", "/b\n").display().to_string();
-    assert_snapshot!(scene.refusal(&["import", &file, "--path", "/app"], 64), @"
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    let file = fixture.treekeeper.file("b.zk", "/b\n").display().to_string();
+    assert_snapshot!(fixture.refusal(&["import", &file, "--path", "/app"], 64), @"
     error: --path selects a directory of the repository, which this command does not read
     hint: use `--at PATH` to choose the parent znode
     ");
-    scene.refusal(&["--path", "sub", "import", &file], 64);
-    assert_snapshot!(scene.refusal(&["tree", "--path", "/app"], 64), @"
+    fixture.refusal(&["--path", "sub", "import", &file], 64);
+    assert_snapshot!(fixture.refusal(&["tree", "--path", "/app"], 64), @"
     error: --path selects a directory of the repository, which this command does not read
     hint: pass the znode path as an argument, without `--path`
     ");
-    scene.treekeeper.run(&["--path", "sub", "tree", "/app"]).expect(0);
+    fixture
+        .treekeeper
+        .run(&["--path", "sub", "tree", "/app"])
+        .expect(0);
 }
 
 #[test]
 fn set_changes_properties_and_leaves_the_others() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    assert_snapshot!(scene.said(&["set", "/app", "threads=4", "colour='red'"]), @"
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    assert_snapshot!(fixture.said(&["set", "/app", "threads=4", "colour='red'"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
     note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
-    assert_snapshot!(scene.printed(&["get", "/app"]), @r#"{"colour":"red","far =>":"/db port","main ->":"/db","name":"x","threads":4,"type":"service"}"#);
-    assert_snapshot!(scene.said(&["set", "/app", "threads=4"]), @"Done: 0 created, 0 changed, 0 deleted.");
-    assert_snapshot!(scene.said(&["set", "/app/main", "port = 1"]), @"
+    assert_snapshot!(fixture.printed(&["get", "/app"]), @r#"{"colour":"red","far =>":"/db port","main ->":"/db","name":"x","threads":4,"type":"service"}"#);
+    assert_snapshot!(fixture.said(&["set", "/app", "threads=4"]), @"Done: 0 created, 0 changed, 0 deleted.");
+    assert_snapshot!(fixture.said(&["set", "/app/main", "port = 1"]), @"
     Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
     note: /db is managed: any difference from <first short> there is drift, and a later sync can revert it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
-    assert_snapshot!(scene.printed(&["get", "/db"]), @r#"{"port":1}"#);
+    assert_snapshot!(fixture.printed(&["get", "/db"]), @r#"{"port":1}"#);
 }
 
 #[test]
 fn set_refuses_what_it_must() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    assert_snapshot!(scene.refusal(&["set", "/hosts", "version='x'"], 3), @"
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    assert_snapshot!(fixture.refusal(&["set", "/hosts", "version='x'"], 3), @"
     refused[TK1010]: the version cannot be set as a property
     hint: use `treekeeper stop`, `resume VERSION` or `pause`
     ");
-    assert_snapshot!(scene.refusal(&["set", "/treekeeper/state", "schema=1"], 3), @"refused[TK1010]: /treekeeper/state is reserved and cannot be edited");
-    assert_snapshot!(scene.refusal(&["set", "/ZktoolsLocks", "x=1"], 3), @"refused[TK1010]: /ZktoolsLocks is reserved and cannot be edited");
-    assert_snapshot!(scene.refusal(&["set", "/nowhere", "x=1"], 1), @"error[TK1106]: there is no znode /nowhere");
-    assert_snapshot!(scene.refusal(&["set", "/app", "x"], 64), @r#"error: "x" is not of the form KEY=EXPR"#);
-    assert_snapshot!(scene.refusal(&["set", "/app", "=1"], 64), @r#"error: "=1" has no key before the ="#);
-    assert_snapshot!(scene.refusal(&["set", "/app"], 64), @r"
+    assert_snapshot!(fixture.refusal(&["set", "/treekeeper/state", "schema=1"], 3), @"refused[TK1010]: /treekeeper/state is reserved and cannot be edited");
+    assert_snapshot!(fixture.refusal(&["set", "/ZktoolsLocks", "x=1"], 3), @"refused[TK1010]: /ZktoolsLocks is reserved and cannot be edited");
+    assert_snapshot!(fixture.refusal(&["set", "/nowhere", "x=1"], 1), @"error[TK1106]: there is no znode /nowhere");
+    assert_snapshot!(fixture.refusal(&["set", "/app", "x"], 64), @r#"error: "x" is not of the form KEY=EXPR"#);
+    assert_snapshot!(fixture.refusal(&["set", "/app", "=1"], 64), @r#"error: "=1" has no key before the ="#);
+    assert_snapshot!(fixture.refusal(&["set", "/app"], 64), @r"
     error: the following required arguments were not provided:
       <KEY=EXPR>...
 
@@ -104,49 +107,49 @@ fn set_refuses_what_it_must() {
 
     For more information, try '--help'.
     ");
-    scene.session.create("/broken", br#"{"bad =>":"/nowhere x"}"#);
-    assert_snapshot!(scene.refusal(&["set", "/broken", "x=1"], 1), @r#"error[TK1118]: the property link "bad =>" cannot be followed: there is no znode /nowhere"#);
+    fixture.session().create("/broken", br#"{"bad =>":"/nowhere x"}"#);
+    assert_snapshot!(fixture.refusal(&["set", "/broken", "x=1"], 1), @r#"error[TK1118]: the property link "bad =>" cannot be followed: there is no znode /nowhere"#);
 }
 
 #[test]
 fn set_on_hosts_and_their_nodes() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    scene.session.create("/hosts/web-1", b"{\"version\":\"old\"}");
-    scene.said(&["set", "/hosts/web-1", "note='x'"]);
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    fixture.session().create("/hosts/web-1", b"{\"version\":\"old\"}");
+    fixture.said(&["set", "/hosts/web-1", "note='x'"]);
     assert_eq!(
-        scene.session.text("/hosts/web-1"),
+        fixture.session().text("/hosts/web-1"),
         r#"{"note":"x","version":"old"}"#
     );
-    scene.said(&["set", "/hosts", "owner='jim'"]);
-    assert_eq!(scene.session.json("/hosts")["owner"], "jim");
+    fixture.said(&["set", "/hosts", "owner='jim'"]);
+    assert_eq!(fixture.session().json("/hosts")["owner"], "jim");
 }
 
 #[test]
 fn links_are_set_where_they_are_named() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    assert_snapshot!(scene.said(&["ln", "/db/one", "/app/first"]), @"
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    assert_snapshot!(fixture.said(&["ln", "/db/one", "/app/first"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
     note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
-    scene.said(&["ln", "/db/", "/app/one"]);
-    scene.said(&["ln", "../db", "/app/relative"]);
-    assert_snapshot!(scene.printed(&["get", "/app"]), @r#"{"far =>":"/db port","first ->":"/db/one","main ->":"/db","name":"x","one ->":"/db/one","relative ->":"../db","threads":3,"type":"service"}"#);
-    assert_snapshot!(scene.printed(&["resolve", "/app/first"]), @"/db/one");
-    assert_snapshot!(scene.printed(&["resolve", "/app/relative/one"]), @"/db/one");
-    assert_snapshot!(scene.refusal(&["ln", "", "/app/x"], 64), @"error: a link's name and target must not be empty or contain spaces");
-    assert_snapshot!(scene.refusal(&["ln", "/db", "/app/"], 64), @r#"error: "/app/" is not a link path: expected a znode path, a slash and the link's name"#);
-    assert_snapshot!(scene.refusal(&["ln", "/db", "/nowhere/x"], 1), @r"
+    fixture.said(&["ln", "/db/", "/app/one"]);
+    fixture.said(&["ln", "../db", "/app/relative"]);
+    assert_snapshot!(fixture.printed(&["get", "/app"]), @r#"{"far =>":"/db port","first ->":"/db/one","main ->":"/db","name":"x","one ->":"/db/one","relative ->":"../db","threads":3,"type":"service"}"#);
+    assert_snapshot!(fixture.printed(&["resolve", "/app/first"]), @"/db/one");
+    assert_snapshot!(fixture.printed(&["resolve", "/app/relative/one"]), @"/db/one");
+    assert_snapshot!(fixture.refusal(&["ln", "", "/app/x"], 64), @"error: a link's name and target must not be empty or contain spaces");
+    assert_snapshot!(fixture.refusal(&["ln", "/db", "/app/"], 64), @r#"error: "/app/" is not a link path: expected a znode path, a slash and the link's name"#);
+    assert_snapshot!(fixture.refusal(&["ln", "/db", "/nowhere/x"], 1), @r"
     error[TK1106]: there is no znode /nowhere
     hint: create it first, or correct the path
     ");
-    assert_snapshot!(scene.refusal(&["ln", "/db", "/hosts-lock/x"], 3), @"refused[TK1010]: /hosts-lock is reserved and cannot be edited");
+    assert_snapshot!(fixture.refusal(&["ln", "/db", "/hosts-lock/x"], 3), @"refused[TK1010]: /hosts-lock is reserved and cannot be edited");
 }
 
 #[test]
 fn what_is_exported_imports_back() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    let text = scene.treekeeper.stdout(&["export", "/app"]);
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    let text = fixture.treekeeper.stdout(&["export", "/app"]);
     assert_snapshot!(text, @"
     /app : service
       far => /db port
@@ -156,31 +159,31 @@ fn what_is_exported_imports_back() {
       /web
         n = 1
     ");
-    assert_eq!(scene.treekeeper.stdout(&["tree", "/app"]), text);
-    let file = scene.treekeeper.home().join("app.zk");
-    scene
+    assert_eq!(fixture.treekeeper.stdout(&["tree", "/app"]), text);
+    let file = fixture.treekeeper.home().join("app.zk");
+    fixture
         .treekeeper
         .stdout(&["export", "/app", "--output", file.to_str().unwrap()]);
     assert_eq!(std::fs::read_to_string(&file).unwrap(), text);
-    let before = scene.freeze_tree();
-    assert_snapshot!(scene.said(&["import", file.to_str().unwrap(), "--trim"]), @"Done: 0 created, 0 changed, 0 deleted.");
-    assert_eq!(scene.freeze_tree(), before);
-    scene.session.create("/elsewhere", b"{}");
-    assert_snapshot!(scene.said(&["import", file.to_str().unwrap(), "--at", "/elsewhere"]), @"Done: 2 created, 0 changed, 0 deleted in 1 transaction.");
-    assert_eq!(scene.treekeeper.stdout(&["export", "/elsewhere/app"]), text);
+    let before = fixture.freeze_tree();
+    assert_snapshot!(fixture.said(&["import", file.to_str().unwrap(), "--trim"]), @"Done: 0 created, 0 changed, 0 deleted.");
+    assert_eq!(fixture.freeze_tree(), before);
+    fixture.session().create("/elsewhere", b"{}");
+    assert_snapshot!(fixture.said(&["import", file.to_str().unwrap(), "--at", "/elsewhere"]), @"Done: 2 created, 0 changed, 0 deleted in 1 transaction.");
+    assert_eq!(fixture.treekeeper.stdout(&["export", "/elsewhere/app"]), text);
 }
 
 #[test]
 fn an_import_trims_only_when_reported_and_only_below_what_it_names() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    let file = scene.treekeeper.file("f.zk", "/app\n  n = 2\n  /new\n");
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    let file = fixture.treekeeper.file("f.zk", "/app\n  n = 2\n  /new\n");
     let file = file.to_str().unwrap();
-    let before = scene.freeze();
-    let dry = scene
+    let before = fixture.freeze();
+    let dry = fixture
         .treekeeper
         .run(&["import", file, "--trim", "--dry-run"])
         .expect(0);
-    assert_snapshot!(scene.both(&dry), @"
+    assert_snapshot!(fixture.both(&dry), @"
     ~ /app
         - far => /db port
         - main -> /db
@@ -193,28 +196,28 @@ fn an_import_trims_only_when_reported_and_only_below_what_it_names() {
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     note: 2 znodes would be backed up first, because the data is not in git
     ");
-    assert_eq!(scene.freeze(), before);
-    assert_snapshot!(scene.said(&["import", file]), @"
+    assert_eq!(fixture.freeze(), before);
+    assert_snapshot!(fixture.said(&["import", file]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
     note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it
     Done: 1 created, 1 changed, 0 deleted in 1 transaction.
     ");
-    assert_eq!(scene.session.children("/app"), ["new", "web"]);
-    assert_snapshot!(scene.said(&["import", file, "--trim"]), @"
+    assert_eq!(fixture.session().children("/app"), ["new", "web"]);
+    assert_snapshot!(fixture.said(&["import", file, "--trim"]), @"
     Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
     note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it
     Done: 0 created, 0 changed, 1 deleted in 1 transaction.
     ");
-    assert_eq!(scene.session.children("/app"), ["new"]);
-    assert!(scene.session.exists("/db/one"));
+    assert_eq!(fixture.session().children("/app"), ["new"]);
+    assert!(fixture.session().exists("/db/one"));
 }
 
 #[test]
 fn an_import_is_refused_like_a_sync() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
     let import = |text: &str, arguments: &[&str], status| {
-        let file = scene.treekeeper.file("f.zk", text);
-        scene.refusal(&[&["import", file.to_str().unwrap()], arguments].concat(), status)
+        let file = fixture.treekeeper.file("f.zk", text);
+        fixture.refusal(&[&["import", file.to_str().unwrap()], arguments].concat(), status)
     };
     assert_snapshot!(import("/app\n  what is this\n", &[], 1), @"
     error[TK0101]: expected a znode, a property or a link
@@ -238,32 +241,32 @@ fn an_import_is_refused_like_a_sync() {
     ");
     assert_snapshot!(import("/x\n", &["--at", "/hosts"], 3), @"refused[TK1010]: /hosts is reserved and cannot be edited");
     assert_snapshot!(import("/x\n", &["--at", "/nowhere"], 1), @"error[TK1113]: /nowhere does not exist, and no file defines it");
-    assert_snapshot!(scene.refusal(&["import", "absent.zk"], 1), @"error: cannot read absent.zk: No such file or directory (os error 2)");
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    assert_snapshot!(fixture.refusal(&["import", "absent.zk"], 1), @"error: cannot read absent.zk: No such file or directory (os error 2)");
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
     assert_snapshot!(import("/x\n", &[], 6), @r#"
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
     refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
     hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
-    assert_snapshot!(scene.refusal(&["set", "/app", "n=1"], 6), @r#"
+    assert_snapshot!(fixture.refusal(&["set", "/app", "n=1"], 6), @r#"
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
     refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
     hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     lock.release();
-    scene.said(&["stop", "--reason", "fire"]);
+    fixture.said(&["stop", "--reason", "fire"]);
     assert_snapshot!(import("/x\n", &[], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(scene.refusal(&["set", "/app", "n=1"], 5), @"
+    assert_snapshot!(fixture.refusal(&["set", "/app", "n=1"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(scene.refusal(&["ln", "/db", "/app/l"], 5), @"
+    assert_snapshot!(fixture.refusal(&["ln", "/db", "/app/l"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
@@ -273,14 +276,14 @@ fn an_import_is_refused_like_a_sync() {
 #[test]
 fn an_import_has_the_delete_budget() {
     let children: String = (0..30).map(|number| format!("  /c{number}\n")).collect();
-    let scene = Scene::synced(&[("a.zk", &format!("/a\n{children}"))]);
-    let file = scene.treekeeper.file("f.zk", "/a\n");
+    let fixture = Fixture::synced(&[("a.zk", &format!("/a\n{children}"))]);
+    let file = fixture.treekeeper.file("f.zk", "/a\n");
     let file = file.to_str().unwrap();
-    assert_snapshot!(scene.refusal(&["import", file, "--trim"], 3), @"
+    assert_snapshot!(fixture.refusal(&["import", file, "--trim"], 3), @"
     refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: review the plan (`--dry-run`), then add `--allow-delete 30` to allow it once
     ");
-    assert_snapshot!(scene.said(&["import", file, "--trim", "--allow-delete", "30"]), @"
+    assert_snapshot!(fixture.said(&["import", file, "--trim", "--allow-delete", "30"]), @"
     Saved 30 znodes in backup 2; `treekeeper restore 2` restores the data.
     note: /a is managed: any difference from <first short> there is drift, and a later sync can revert it
     Done: 0 created, 0 changed, 30 deleted in 1 transaction.
@@ -289,43 +292,43 @@ fn an_import_has_the_delete_budget() {
 
 #[test]
 fn an_import_never_makes_or_marks_hosts() {
-    let scene = Scene::new();
-    let file = scene.treekeeper.file("f.zk", "/a\n");
-    scene.said(&["import", file.to_str().unwrap()]);
-    assert_eq!(scene.session.children("/"), ["ZktoolsLocks", "a"]);
-    scene.session.create("/hosts", br#"{"version":"v1"}"#);
-    let file = scene.treekeeper.file("g.zk", "/b\n");
-    scene.said(&["import", file.to_str().unwrap()]);
-    assert_eq!(scene.session.text("/hosts"), r#"{"version":"v1"}"#);
+    let fixture = Fixture::new();
+    let file = fixture.treekeeper.file("f.zk", "/a\n");
+    fixture.said(&["import", file.to_str().unwrap()]);
+    assert_eq!(fixture.session().children("/"), ["ZktoolsLocks", "a"]);
+    fixture.session().create("/hosts", br#"{"version":"v1"}"#);
+    let file = fixture.treekeeper.file("g.zk", "/b\n");
+    fixture.said(&["import", file.to_str().unwrap()]);
+    assert_eq!(fixture.session().text("/hosts"), r#"{"version":"v1"}"#);
 }
 
 #[test]
 fn tree_shows_ephemerals_and_export_does_not() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.session.create_ephemeral("/a/alive", b"{\"pid\": 1}");
-    scene.session.create("/raw", b"bytes \xff");
-    assert_snapshot!(scene.printed(&["tree", "/a"]), @r"
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.session().create_ephemeral("/a/alive", b"{\"pid\": 1}");
+    fixture.session().create("/raw", b"bytes \xff");
+    assert_snapshot!(fixture.printed(&["tree", "/a"]), @r"
     /a
       /alive
         pid = 1
     ");
-    assert_snapshot!(scene.printed(&["export", "/a"]), @"/a");
-    assert_snapshot!(scene.printed(&["export", "/a", "--ephemeral", "--name", "b"]), @r"
+    assert_snapshot!(fixture.printed(&["export", "/a"]), @"/a");
+    assert_snapshot!(fixture.printed(&["export", "/a", "--ephemeral", "--name", "b"]), @r"
     /b
       /alive
         pid = 1
     ");
-    assert_snapshot!(scene.printed(&["tree", "/raw"]), @r"
+    assert_snapshot!(fixture.printed(&["tree", "/raw"]), @r"
     /raw
       string_value = 'bytes \xff'
     ");
-    let tree = scene.printed(&["tree"]);
+    let tree = fixture.printed(&["tree"]);
     assert!(
         !tree.contains("/treekeeper") && tree.contains("version = '<first>'"),
         "{tree}"
     );
     assert!(
-        scene
+        fixture
             .printed(&["tree", "--all"])
             .contains("/treekeeper\n  /history\n")
     );
@@ -333,13 +336,13 @@ fn tree_shows_ephemerals_and_export_does_not() {
 
 #[test]
 fn the_live_tree_as_json() {
-    let scene = Scene::new();
-    scene.session.create("/a", br#"{"n":1,"link ->":"/b"}"#);
-    scene.session.create("/a/raw", b"\xff\x1b[31m");
-    scene.session.create_ephemeral("/a/web-1", b"");
-    assert_snapshot!(scene.printed(&["tree", "--json"]), @r#"{"codes":[],"outcome":"ok","path":"/","schema":2,"unread":0,"tree":{"name":"","ephemeral":false,"properties":{},"children":[{"name":"a","ephemeral":false,"properties":{"link ->":"/b","n":1},"children":[{"name":"raw","ephemeral":false,"properties":{"string_value":"\ufffd\u001b[31m"},"children":[]},{"name":"web-1","ephemeral":true,"properties":{},"children":[]}]}]}}"#);
-    assert_snapshot!(scene.printed(&["tree", "/a/raw", "--json"]), @r#"{"codes":[],"outcome":"ok","path":"/a/raw","schema":2,"unread":0,"tree":{"name":"raw","ephemeral":false,"properties":{"string_value":"\ufffd\u001b[31m"},"children":[]}}"#);
-    assert_snapshot!(scene.printed(&["resolve", "/a/raw", "--json"]), @r#"
+    let fixture = Fixture::new();
+    fixture.session().create("/a", br#"{"n":1,"link ->":"/b"}"#);
+    fixture.session().create("/a/raw", b"\xff\x1b[31m");
+    fixture.session().create_ephemeral("/a/web-1", b"");
+    assert_snapshot!(fixture.printed(&["tree", "--json"]), @r#"{"codes":[],"outcome":"ok","path":"/","schema":2,"unread":0,"tree":{"name":"","ephemeral":false,"properties":{},"children":[{"name":"a","ephemeral":false,"properties":{"link ->":"/b","n":1},"children":[{"name":"raw","ephemeral":false,"properties":{"string_value":"\ufffd\u001b[31m"},"children":[]},{"name":"web-1","ephemeral":true,"properties":{},"children":[]}]}]}}"#);
+    assert_snapshot!(fixture.printed(&["tree", "/a/raw", "--json"]), @r#"{"codes":[],"outcome":"ok","path":"/a/raw","schema":2,"unread":0,"tree":{"name":"raw","ephemeral":false,"properties":{"string_value":"\ufffd\u001b[31m"},"children":[]}}"#);
+    assert_snapshot!(fixture.printed(&["resolve", "/a/raw", "--json"]), @r#"
     {
       "codes": [],
       "outcome": "ok",
@@ -351,27 +354,27 @@ fn the_live_tree_as_json() {
 
 #[test]
 fn an_export_that_no_tree_file_may_hold_says_so() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.session.create("/agent-locks", b"");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.session().create("/agent-locks", b"");
     let hint = "hint: a tree file cannot define /ZktoolsLocks, /agent-locks, /hosts: remove that part, or \
      export one top-level znode at a time, such as `treekeeper export /crm`\n";
-    assert_eq!(scene.said(&["export"]), hint);
-    assert_eq!(scene.said(&["export", "--output", "all.zk"]), hint);
-    assert_eq!(scene.said(&["export", "-q"]), "");
-    assert_eq!(scene.said(&["export", "/a"]), "");
+    assert_eq!(fixture.said(&["export"]), hint);
+    assert_eq!(fixture.said(&["export", "--output", "all.zk"]), hint);
+    assert_eq!(fixture.said(&["export", "-q"]), "");
+    assert_eq!(fixture.said(&["export", "/a"]), "");
 }
 
 #[test]
 fn raw_data_are_printed_and_replaced_byte_by_byte() {
-    let scene = Scene::synced(&[("z.zk", "/z\n")]);
-    scene.session.create("/a", b"{\"n\": 1}");
-    assert_eq!(scene.printed(&["get", "--raw", "/a"]), "{\"n\": 1}");
-    let file = scene.treekeeper.file("data", "<a/>\r\n\0");
+    let fixture = Fixture::synced(&[("z.zk", "/z\n")]);
+    fixture.session().create("/a", b"{\"n\": 1}");
+    assert_eq!(fixture.printed(&["get", "--raw", "/a"]), "{\"n\": 1}");
+    let file = fixture.treekeeper.file("data", "<a/>\r\n\0");
     let file = file.to_str().expect("UTF-8");
-    scene.treekeeper.run(&["set", "--raw", file, "/a"]).expect(0);
-    assert_eq!(scene.session.get("/a"), b"<a/>\r\n\0");
-    assert_eq!(scene.printed(&["get", "--raw", "/a"]), "<a/>\r\n\0");
-    let refused = |arguments: &[&str], status| scene.refusal(arguments, status);
+    fixture.treekeeper.run(&["set", "--raw", file, "/a"]).expect(0);
+    assert_eq!(fixture.session().get("/a"), b"<a/>\r\n\0");
+    assert_eq!(fixture.printed(&["get", "--raw", "/a"]), "<a/>\r\n\0");
+    let refused = |arguments: &[&str], status| fixture.refusal(arguments, status);
     assert_snapshot!([
         refused(&["set", "--raw", file, "/none"], 1),
         refused(&["set", "--raw", file, "/hosts"], 3),

@@ -7,7 +7,7 @@ use insta::assert_snapshot;
 use serde_json::Value;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::other_client::{OtherClient, wait};
 use crate::support::server::status_of_release;
@@ -19,14 +19,14 @@ const GOOD: &str = "/a\n  n = 1\n";
 const ELSEWHERE: [&str; 3] = ["git", "server", "session"];
 
 /// Runs it, and returns the findings that are the same everywhere, without times.
-fn reported(scene: &Scene, arguments: &[&str], status: i32) -> String {
+fn reported(fixture: &Fixture, arguments: &[&str], status: i32) -> String {
     let status = status.max(status_of_release());
-    let before = scene.freeze();
-    let output = scene
+    let before = fixture.freeze();
+    let output = fixture
         .treekeeper
         .run(&[&["doctor", "--json"], arguments].concat())
         .expect(status);
-    assert_eq!(scene.freeze(), before, "it wrote");
+    assert_eq!(fixture.freeze(), before, "it wrote");
     let json: Value = serde_json::from_str(&output.stdout).expect("JSON is printed");
     assert_eq!(
         (&json["schema"], &json["well"]),
@@ -46,7 +46,7 @@ fn reported(scene: &Scene, arguments: &[&str], status: i32) -> String {
             ));
         }
     }
-    scene.words(&without_times(&lines))
+    fixture.words(&without_times(&lines))
 }
 
 fn without_times(text: &str) -> String {
@@ -66,9 +66,9 @@ fn without_times(text: &str) -> String {
 
 #[test]
 fn a_cluster_that_was_never_synced_is_well() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    assert_snapshot!(reported(&scene, &[], 0), @"
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    assert_snapshot!(reported(&fixture, &[], 0), @"
     ok repository: fetched <first short> in N ms; it has 1 tree file
     ok round trip: N ms
     ok features: multi-reads, persistent watches
@@ -86,8 +86,8 @@ fn a_cluster_that_was_never_synced_is_well() {
 
 #[test]
 fn a_synced_cluster_is_well() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    assert_snapshot!(reported(&scene, &[], 0), @"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    assert_snapshot!(reported(&fixture, &[], 0), @"
     ok repository: fetched <first short> in N ms; it has 1 tree file
     ok round trip: N ms
     ok features: multi-reads, persistent watches
@@ -101,7 +101,7 @@ fn a_synced_cluster_is_well() {
     ok clock: no znode has a timestamp in the future
     ok request size: the server accepts 524288 bytes, the size of the largest transaction
     ");
-    let text = scene
+    let text = fixture
         .treekeeper
         .run(&["doctor"])
         .expect(status_of_release())
@@ -125,14 +125,14 @@ fn a_synced_cluster_is_well() {
 
 #[test]
 fn what_would_refuse_a_sync_fails() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let read_only = [Acl::anyone(Permissions::READ)];
-    wait(scene.session.client().set_acl("/a", &read_only, -1)).unwrap();
-    scene.session.create("/hosts-lock", b"");
-    scene
-        .session
+    wait(fixture.session().client().set_acl("/a", &read_only, -1)).unwrap();
+    fixture.session().create("/hosts-lock", b"");
+    fixture
+        .session()
         .create("/ZktoolsLocks/,hosts/by-hand--0000000000", b"");
-    let lines = reported(&scene, &["--lock", "kazoo"], 1);
+    let lines = reported(&fixture, &["--lock", "kazoo"], 1);
     let ill: Vec<&str> = lines.lines().filter(|line| !line.starts_with("ok ")).collect();
     assert_snapshot!(ill.join("\n"), @r#"
     fail access: ACLs deny setting /a, creating in /a, deleting in /a | grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
@@ -144,23 +144,23 @@ fn what_would_refuse_a_sync_fails() {
 
 #[test]
 fn other_syncers_are_seen() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let line = |lines: &str| {
         let found = lines.lines().find(|line| line.contains(" syncers: "));
         found.unwrap_or_default().to_owned()
     };
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
-    assert_snapshot!(line(&reported(&scene, &[], 0)), @"warning syncers: another syncer is active: /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE | `treekeeper lock show` lists them; the lock keeps them from running at the same time");
+    assert_snapshot!(line(&reported(&fixture, &[], 0)), @"warning syncers: another syncer is active: /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE | `treekeeper lock show` lists them; the lock keeps them from running at the same time");
     lock.release();
-    scene.session.create("/hosts-lock", b"");
-    assert_snapshot!(line(&reported(&scene, &[], 0)), @r#"warning syncers: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | set `lock = "both"` while such a syncer is in use, and delete that znode afterwards"#);
+    fixture.session().create("/hosts-lock", b"");
+    assert_snapshot!(line(&reported(&fixture, &[], 0)), @r#"warning syncers: /hosts-lock exists: a syncer that takes the kazoo lock is not excluded by the zktools lock | set `lock = "both"` while such a syncer is in use, and delete that znode afterwards"#);
 }
 
 #[test]
 fn a_quota_is_reported() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let (server, chroot) = scene.connect.split_once('/').unwrap();
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let (server, chroot) = fixture.connect().split_once('/').unwrap();
     let bare = OtherClient::connect(server);
     bare.create_if_absent("/zookeeper/quota", b"");
     for path in [
@@ -175,16 +175,16 @@ fn a_quota_is_reported() {
         b"count=1000,bytes=-1\x1b[31m",
     );
     bare.create(&format!("{base}/zookeeper_stats"), b"count=1,bytes=7");
-    let lines = reported(&scene, &[], 0);
+    let lines = reported(&fixture, &[], 0);
     let line = lines.lines().find(|line| line.contains(" quotas: "));
     assert_snapshot!(line.unwrap_or_default(), @r"warning quotas: /a (limits count=1000,bytes=-1\u{1b}[31m; used count=1,bytes=7) | a sync that exceeds a hard limit is refused: check with `zkCli.sh listquota PATH`");
 }
 
 #[test]
 fn a_transaction_that_servers_would_drop_is_known_before() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.configure("[limits]\njute_maxbuffer = 3000000\n");
-    let lines = reported(&scene, &[], 1);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.configure("[limits]\njute_maxbuffer = 3000000\n");
+    let lines = reported(&fixture, &[], 1);
     let line = lines.lines().find(|line| line.contains(" request size: "));
     assert_snapshot!(line.unwrap_or_default(), @"fail request size: the server drops requests of 2998976 bytes, the size of the largest transaction | set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server");
 }
@@ -219,8 +219,9 @@ fn a_server_that_never_answers_is_a_line_and_no_wait() {
 
 #[test]
 fn without_git_it_says_so() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let treekeeper = Treekeeper::without_repository(&scene.connect).with_environment("PATH", "/nonexistent");
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let treekeeper =
+        Treekeeper::without_repository(fixture.connect()).with_environment("PATH", "/nonexistent");
     let output = treekeeper.run(&["doctor"]).expect(1);
     let lines: Vec<&str> = output.stdout.lines().take(4).collect();
     assert_snapshot!(lines.join("\n"), @"

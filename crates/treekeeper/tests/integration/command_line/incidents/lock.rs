@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use treekeeper::zk::{CandidateRemoval, Session, SessionOptions, break_candidate, contenders};
 use treekeeper_core::model::cluster::LockStyle;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::{Fixture, Frozen};
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::other_client::{OtherClient, wait};
 use crate::support::server::Server;
@@ -15,8 +15,8 @@ const GOOD: &str = "/a\n  n = 1\n";
 const QUEUE: &str = "/ZktoolsLocks/,hosts";
 
 /// Returns the output without ages and ports.
-fn shown(scene: &Scene, arguments: &[&str]) -> String {
-    without_ports(&without_ages(&scene.printed(arguments)))
+fn shown(fixture: &Fixture, arguments: &[&str]) -> String {
+    without_ports(&without_ages(&fixture.printed(arguments)))
 }
 
 fn without_ages(text: &str) -> String {
@@ -43,18 +43,18 @@ fn without_ports(text: &str) -> String {
 
 #[test]
 fn lock_show_names_the_holder_and_those_who_wait() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    assert_snapshot!(shown(&scene, &["lock", "show"]), @"The zktools lock is free.");
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    assert_snapshot!(shown(&fixture, &["lock", "show"]), @"The zktools lock is free.");
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
-    scene.session.create_candidate(
+    fixture.session().create_candidate(
         "/ZktoolsLocks/,hosts/0123456789abcdef0123456789abcdef-lock--",
         b"{\"by\":\"jim\"}",
     );
-    scene
-        .session
+    fixture
+        .session()
         .create("/ZktoolsLocks/,hosts/by-hand--9999999999", b"\x1b[31m");
-    assert_snapshot!(shown(&scene, &["lock", "show"]), @r#"
+    assert_snapshot!(shown(&fixture, &["lock", "show"]), @r#"
     The zktools lock is held, and 2 clients are waiting.
     holds  /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE
            since TIME (AGE ago), session 0xSESSION, from 127.0.0.1:PORT
@@ -66,7 +66,7 @@ fn lock_show_names_the_holder_and_those_who_wait() {
            since TIME (AGE ago), created manually (not ephemeral, so it will never expire)
            data \u{1b}[31m
     "#);
-    assert_snapshot!(shown(&scene, &["lock", "show", "--json"]), @r#"
+    assert_snapshot!(shown(&fixture, &["lock", "show", "--json"]), @r#"
     {
       "codes": [],
       "contenders": [
@@ -140,7 +140,7 @@ fn lock_show_names_the_holder_and_those_who_wait() {
     }
     "#);
     lock.release();
-    assert_snapshot!(shown(&scene, &["lock", "show"]), @r#"
+    assert_snapshot!(shown(&fixture, &["lock", "show"]), @r#"
     The zktools lock is held, and 1 client is waiting.
     holds  /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE
            since TIME (AGE ago), session 0xSESSION, from 127.0.0.1:PORT
@@ -153,19 +153,19 @@ fn lock_show_names_the_holder_and_those_who_wait() {
 
 #[test]
 fn lock_show_of_both_queues() {
-    let scene = Scene::new();
-    assert_snapshot!(shown(&scene, &["lock", "show", "--lock", "both"]), @r"
+    let fixture = Fixture::new();
+    assert_snapshot!(shown(&fixture, &["lock", "show", "--lock", "both"]), @r"
     The zktools lock is free.
     The kazoo lock is free.
     ");
-    let mut kazoo = OtherClientLock::new(Style::Kazoo, &scene.connect);
+    let mut kazoo = OtherClientLock::new(Style::Kazoo, fixture.connect());
     kazoo.hold();
-    let both = shown(&scene, &["lock", "show", "--lock", "both"]);
+    let both = shown(&fixture, &["lock", "show", "--lock", "both"]);
     assert!(
         both.starts_with("The zktools lock is free.\nThe kazoo lock is held.\nholds  /hosts-lock/"),
         "{both}"
     );
-    let other = shown(&scene, &["lock", "show"]);
+    let other = shown(&fixture, &["lock", "show"]);
     assert!(
         other.contains(
             "The kazoo lock is held. This configuration takes the zktools lock and does not wait for this one."
@@ -176,50 +176,49 @@ fn lock_show_of_both_queues() {
 
 #[test]
 fn a_candidate_left_by_hand_is_broken() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
     let path = format!("{QUEUE}/by-hand--0000000000");
-    scene.session.create(&path, b"jim was here");
-    let before = scene.freeze();
-    assert_snapshot!(scene.said(&["lock", "break", "by-hand--0000000000"]), @r"
+    fixture.session().create(&path, b"jim was here");
+    let before = fixture.freeze();
+    assert_snapshot!(fixture.said(&["lock", "break", "by-hand--0000000000"]), @r"
     Removed /ZktoolsLocks/,hosts/by-hand--0000000000: the zktools lock is free.
     note: it was created manually; other tools that rely on it do not recheck the lock, so make sure that none is running
     ");
     let mut after = before;
     after.remove(&path);
-    let children =
-        |frozen: &crate::support::commands::scene::Frozen| frozen.keys().cloned().collect::<Vec<_>>();
+    let children = |frozen: &Frozen| frozen.keys().cloned().collect::<Vec<_>>();
     assert_eq!(
-        children(&scene.freeze()),
+        children(&fixture.freeze()),
         children(&after),
         "exactly one znode went"
     );
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["sync"]).expect(0);
 }
 
 #[test]
 fn a_holder_and_one_who_waits_are_broken_by_their_paths() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
-    let session = OtherClient::connect(&scene.connect);
+    let session = OtherClient::connect(fixture.connect());
     let candidate = |data: &[u8]| {
         let prefix = format!("{QUEUE}/0123456789abcdef0123456789abcdef-lock--");
         session.create_candidate(&prefix, data)
     };
     let waits = candidate(br#"{"by":"jim@web-1","pid":42}"#);
     let then = candidate(br#"{"by":"ada@web-2","pid":43}"#);
-    assert_snapshot!(scene.said(&["lock", "break", &waits]), @r"
+    assert_snapshot!(fixture.said(&["lock", "break", &waits]), @r"
     Removed /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE: the zktools lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE.
     note: treekeeper on jim@web-1 (process 42) was waiting for the lock, and now gives up
     ");
-    let holder = scene.session.children(QUEUE);
+    let holder = fixture.session().children(QUEUE);
     let holder = holder.iter().find(|name| !then.ends_with(name.as_str())).unwrap();
-    assert_snapshot!(scene.said(&["lock", "break", holder]), @"
+    assert_snapshot!(fixture.said(&["lock", "break", holder]), @"
     Removed /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE: the zktools lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE.
     note: it was held by another tool, which does not recheck its lock and may still write; make sure that it has exited
     ");
-    assert_snapshot!(scene.printed(&["lock", "break", &then, "--json"]), @r#"
+    assert_snapshot!(fixture.printed(&["lock", "break", &then, "--json"]), @r#"
     {
       "codes": [],
       "contenders": [],
@@ -237,20 +236,20 @@ fn a_holder_and_one_who_waits_are_broken_by_their_paths() {
       "waiters": []
     }
     "#);
-    assert!(scene.session.children(QUEUE).is_empty());
+    assert!(fixture.session().children(QUEUE).is_empty());
 }
 
 #[test]
 fn what_a_treekeeper_holds_is_reported_when_it_is_broken() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let prefix = format!("{QUEUE}/0123456789abcdef0123456789abcdef-lock--");
-    let path = scene
-        .session
+    let path = fixture
+        .session()
         .create_candidate(&prefix, b"{\"by\":\"jim\x1b[31m@web-1\",\"pid\":42}");
-    scene
-        .session
+    fixture
+        .session()
         .set(&path, br#"{"by":"jim\u001b[31m@web-1","pid":42}"#);
-    assert_snapshot!(scene.said(&["lock", "break", &path]), @r"
+    assert_snapshot!(fixture.said(&["lock", "break", &path]), @r"
     Removed /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE: the zktools lock is free.
     note: it was held by treekeeper on jim\u{1b}[31m@web-1 (process 42): if that process is still running, its next transaction fails and it writes nothing more; the next sync finishes any incomplete work
     ");
@@ -258,12 +257,12 @@ fn what_a_treekeeper_holds_is_reported_when_it_is_broken() {
 
 #[test]
 fn nothing_but_a_candidate_is_ever_removed() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.session.create("/hosts-lock", b"");
-    scene.session.create("/hosts-lock/junk", b"");
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.session().create("/hosts-lock", b"");
+    fixture.session().create("/hosts-lock/junk", b"");
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
-    assert_snapshot!(scene.refusal(&["lock", "break", "/a"], 64), @"
+    assert_snapshot!(fixture.refusal(&["lock", "break", "/a"], 64), @"
     error[TK1130]: /a is not a lock entry: those are directly below /ZktoolsLocks/,hosts and /hosts-lock
     hint: `treekeeper lock show` lists them
     ");
@@ -279,42 +278,42 @@ fn nothing_but_a_candidate_is_ever_removed() {
         "/ZktoolsLocks/,hosts/../../a",
         "../a",
     ] {
-        scene.refusal(&["lock", "break", other], 64);
+        fixture.refusal(&["lock", "break", other], 64);
     }
-    assert_snapshot!(scene.refusal(&["lock", "break", "0123456789abcdef0123456789abcdef-lock--0000000009"], 1), @"
+    assert_snapshot!(fixture.refusal(&["lock", "break", "0123456789abcdef0123456789abcdef-lock--0000000009"], 1), @"
     error[TK1130]: no lock has an entry HEX-lock--SEQUENCE; nothing was removed
     hint: it may have been released; `treekeeper lock show` lists the current entries
     ");
     // kazoo does not count it, so it blocks nobody and is no candidate.
-    scene.refusal(&["lock", "break", "/hosts-lock/junk"], 1);
-    scene.refusal(&["lock", "break", ".."], 1);
+    fixture.refusal(&["lock", "break", "/hosts-lock/junk"], 1);
+    fixture.refusal(&["lock", "break", ".."], 1);
 }
 
 #[test]
 fn a_candidate_is_named_as_it_is_shown() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let odd = format!("{QUEUE}/x\u{202e}y-lock--0000000007");
-    scene
-        .session
+    fixture
+        .session()
         .create(&odd, br#"{"run":"deploy --password hunter2"}"#);
-    let shown = scene.printed(&["lock", "show"]);
+    let shown = fixture.printed(&["lock", "show"]);
     assert!(!shown.contains("hunter2"), "{shown}");
     let name = shown
         .lines()
         .find_map(|line| line.strip_prefix("holds  "))
         .unwrap();
     assert!(name.contains("\\u{202e}"), "{name}");
-    scene.treekeeper.run(&["lock", "break", name]).expect(0);
-    assert!(!scene.session.exists(&odd));
+    fixture.treekeeper.run(&["lock", "break", name]).expect(0);
+    assert!(!fixture.session().exists(&odd));
 }
 
 #[test]
 fn a_candidate_with_children_is_reported() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let path = format!("{QUEUE}/by-hand--0000000000");
-    scene.session.create(&path, b"");
-    scene.session.create(&format!("{path}/child"), b"");
-    assert_snapshot!(scene.refusal(&["lock", "break", "by-hand--0000000000"], 1), @"
+    fixture.session().create(&path, b"");
+    fixture.session().create(&format!("{path}/child"), b"");
+    assert_snapshot!(fixture.refusal(&["lock", "break", "by-hand--0000000000"], 1), @"
     error[TK1130]: by-hand--0000000000 has children, so it is not a lock entry; nothing was removed
     hint: inspect them with `zkCli.sh ls /ZktoolsLocks/,hosts/by-hand--0000000000`, then remove them with `zkCli.sh deleteall /ZktoolsLocks/,hosts/by-hand--0000000000`
     ");
@@ -322,17 +321,19 @@ fn a_candidate_with_children_is_reported() {
 
 #[test]
 fn one_name_in_both_queues_must_be_distinguished() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.session.create("/hosts-lock", b"");
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.session().create("/hosts-lock", b"");
     for queue in [QUEUE, "/hosts-lock"] {
-        scene.session.create(&format!("{queue}/x__lock__0000000000"), b"");
+        fixture
+            .session()
+            .create(&format!("{queue}/x__lock__0000000000"), b"");
     }
-    assert_snapshot!(scene.refusal(&["lock", "break", "x__lock__0000000000"], 1), @"
+    assert_snapshot!(fixture.refusal(&["lock", "break", "x__lock__0000000000"], 1), @"
     error[TK1130]: both locks have an entry x__lock__0000000000
     hint: pass its full path, as printed by `treekeeper lock show`
     ");
-    scene.said(&["lock", "break", "/hosts-lock/x__lock__0000000000"]);
-    assert_eq!(scene.session.children(QUEUE).len(), 1);
+    fixture.said(&["lock", "break", "/hosts-lock/x__lock__0000000000"]);
+    assert_eq!(fixture.session().children(QUEUE).len(), 1);
 }
 
 #[test]
@@ -459,12 +460,12 @@ fn first_lines(help: &str) -> String {
 
 #[test]
 fn a_sync_that_changes_the_lock_style_waits_for_the_previous_lock() {
-    let scene = Scene::new();
-    scene.commit("first", &[("app.zk", "/app\n  n = 1\n")]);
-    scene.treekeeper.run(&["sync", "--lock", "kazoo"]).expect(0);
-    let mut kazoo = OtherClientLock::new(Style::Kazoo, &scene.connect);
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("app.zk", "/app\n  n = 1\n")]);
+    fixture.treekeeper.run(&["sync", "--lock", "kazoo"]).expect(0);
+    let mut kazoo = OtherClientLock::new(Style::Kazoo, fixture.connect());
     kazoo.hold();
-    scene.treekeeper.run(&["sync", "--adopt"]).expect(6);
+    fixture.treekeeper.run(&["sync", "--adopt"]).expect(6);
     kazoo.release();
-    scene.treekeeper.run(&["sync", "--adopt"]).expect(0);
+    fixture.treekeeper.run(&["sync", "--adopt"]).expect(0);
 }

@@ -1,6 +1,6 @@
 //! The law of hints: in a blocked state, every command that is offered is accepted.
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const APP: &str = "/app\n  n = 1\n  /a\n  /b\n  /c\n";
 const CHANGED: &str = "/app\n  n = 2\n  /a\n  /b\n  /c\n";
@@ -22,7 +22,7 @@ struct Block {
     code: &'static str,
     /// The machine configuration after the first sync.
     settings: &'static str,
-    arrange: fn(&Scene),
+    arrange: fn(&Fixture),
     /// Whether an offered sync overrides the blocker.
     has_override: bool,
 }
@@ -35,55 +35,55 @@ enum Context {
     Pinned,
 }
 
-fn change(scene: &Scene) {
-    scene.commit("second", &[("app.zk", CHANGED)]);
+fn change(fixture: &Fixture) {
+    fixture.commit("second", &[("app.zk", CHANGED)]);
 }
 
-fn delete(scene: &Scene) {
-    scene.commit("second", &[("app.zk", EMPTIED)]);
+fn delete(fixture: &Fixture) {
+    fixture.commit("second", &[("app.zk", EMPTIED)]);
 }
 
-fn lag(scene: &Scene) {
-    change(scene);
-    scene
-        .session
+fn lag(fixture: &Fixture) {
+    change(fixture);
+    fixture
+        .session()
         .create_ephemeral("/hosts/web", br#"{"version":"old"}"#);
 }
 
-fn rewrite(scene: &Scene) {
-    scene.repository.git(&["reset", "--hard", "HEAD~"]);
-    change(scene);
+fn rewrite(fixture: &Fixture) {
+    fixture.repository.git(&["reset", "--hard", "HEAD~"]);
+    change(fixture);
 }
 
-fn replace_repository(scene: &Scene) {
-    scene.repository.git(&["update-ref", "-d", "HEAD"]);
-    change(scene);
+fn replace_repository(fixture: &Fixture) {
+    fixture.repository.git(&["update-ref", "-d", "HEAD"]);
+    change(fixture);
 }
 
-fn lose_files(scene: &Scene) {
-    scene.commit("second", &[("README", "")]);
+fn lose_files(fixture: &Fixture) {
+    fixture.commit("second", &[("README", "")]);
 }
 
-fn move_files(scene: &Scene) {
-    scene.commit("second", &[("moved/app.zk", CHANGED)]);
+fn move_files(fixture: &Fixture) {
+    fixture.commit("second", &[("moved/app.zk", CHANGED)]);
 }
 
-fn take_over(scene: &Scene) {
-    scene.session.create("/kafka", b"");
-    scene.session.create("/kafka/topics", b"");
-    scene.commit("second", &[("app.zk", APP), ("kafka.zk", "/kafka\n")]);
+fn take_over(fixture: &Fixture) {
+    fixture.session().create("/kafka", b"");
+    fixture.session().create("/kafka/topics", b"");
+    fixture.commit("second", &[("app.zk", APP), ("kafka.zk", "/kafka\n")]);
 }
 
-fn conflict(scene: &Scene) {
-    scene.session.set("/app", br#"{"n":7}"#);
-    change(scene);
+fn conflict(fixture: &Fixture) {
+    fixture.session().set("/app", br#"{"n":7}"#);
+    change(fixture);
 }
 
-fn everything(scene: &Scene) {
-    rewrite(scene);
-    scene.session.set("/app", br#"{"n":7}"#);
-    lag(scene);
-    delete(scene);
+fn everything(fixture: &Fixture) {
+    rewrite(fixture);
+    fixture.session().set("/app", br#"{"n":7}"#);
+    lag(fixture);
+    delete(fixture);
 }
 
 fn blocks() -> Vec<Block> {
@@ -121,28 +121,28 @@ fn blocks() -> Vec<Block> {
     ]
 }
 
-fn blocked(block: &Block, context: Context) -> Scene {
-    let scene = Scene::new();
+fn blocked(block: &Block, context: Context) -> Fixture {
+    let fixture = Fixture::new();
     let stage = if context == Context::Staged { STAGE } else { "" };
-    scene.configure(stage);
-    scene.repository.commit_index("Start");
-    let first = scene.commit("first", &[("app.zk", APP)]);
-    scene.said(&["sync", "--wait"]);
+    fixture.configure(stage);
+    fixture.repository.commit_index("Start");
+    let first = fixture.commit("first", &[("app.zk", APP)]);
+    fixture.said(&["sync", "--wait"]);
     match context {
-        Context::Stopped => drop(scene.said(&["stop"])),
-        Context::Pinned => drop(scene.said(&["rollback", &first])),
+        Context::Stopped => drop(fixture.said(&["stop"])),
+        Context::Pinned => drop(fixture.said(&["rollback", &first])),
         Context::Alone | Context::Staged => {}
     }
-    scene.configure(&format!("{}\n{stage}", block.settings));
-    (block.arrange)(&scene);
-    scene
+    fixture.configure(&format!("{}\n{stage}", block.settings));
+    (block.arrange)(&fixture);
+    fixture
 }
 
 /// Returns the output of the commands that an operator tries first, and the commands that it offers.
-fn offers(scene: &Scene) -> (String, Vec<String>) {
+fn offers(fixture: &Fixture) -> (String, Vec<String>) {
     let mut text = String::new();
     for command in ["sync", "plan", "status", "diff"] {
-        let output = scene.treekeeper.run(&[command]);
+        let output = fixture.treekeeper.run(&[command]);
         text += &output.stdout;
         text += &output.stderr;
     }
@@ -158,10 +158,10 @@ fn offers(scene: &Scene) -> (String, Vec<String>) {
     (text, commands)
 }
 
-fn assert_accepted(scene: &Scene, command: &str, offered_in: &str) {
-    let output = scene
+fn assert_accepted(fixture: &Fixture, command: &str, offered_in: &str) {
+    let output = fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &Vec::from_iter(command.split(' ')));
+        .run_in(&fixture.repository.path(), &Vec::from_iter(command.split(' ')));
     assert_eq!(
         output.status, 0,
         "`{command}` said:\n{}\nand was offered in:\n{offered_in}",
@@ -170,29 +170,29 @@ fn assert_accepted(scene: &Scene, command: &str, offered_in: &str) {
 }
 
 /// Runs each offered command in a state that `build` makes, and returns the offers.
-fn assert_all_accepted(build: impl Fn() -> Scene) -> (String, Vec<String>) {
-    let mut scene = build();
-    let (mut text, mut commands) = offers(&scene);
+fn assert_all_accepted(build: impl Fn() -> Fixture) -> (String, Vec<String>) {
+    let mut fixture = build();
+    let (mut text, mut commands) = offers(&fixture);
 
-    let status = scene.printed(&["status"]);
+    let status = fixture.printed(&["status"]);
     let word = status
         .lines()
         .find_map(|line| line.strip_prefix("state     "))
         .unwrap();
-    let fleet = scene.printed(&["fleet"]);
+    let fleet = fixture.printed(&["fleet"]);
     assert!(fleet.contains(&format!("  {word} ")), "{status}{fleet}");
 
     let (readers, writers): (Vec<usize>, Vec<usize>) =
         (0..commands.len()).partition(|index| READERS.iter().any(|name| commands[*index].starts_with(name)));
     for index in readers {
-        assert_accepted(&scene, &commands[index], &text);
+        assert_accepted(&fixture, &commands[index], &text);
     }
     for (earlier_writers, index) in writers.into_iter().enumerate() {
         if earlier_writers > 0 {
-            scene = build();
-            (text, commands) = offers(&scene);
+            fixture = build();
+            (text, commands) = offers(&fixture);
         }
-        assert_accepted(&scene, &commands[index], &text);
+        assert_accepted(&fixture, &commands[index], &text);
     }
     (text, commands)
 }
@@ -234,7 +234,7 @@ fn under_a_pin() {
 
 #[test]
 fn one_command_has_all_overrides_and_the_typed_flags() {
-    let scene = blocked(&blocks().pop().unwrap(), Context::Stopped);
+    let fixture = blocked(&blocks().pop().unwrap(), Context::Stopped);
     let typed = [
         "sync",
         "--quiet",
@@ -244,7 +244,7 @@ fn one_command_has_all_overrides_and_the_typed_flags() {
         "--reason",
         "a test",
     ];
-    insta::assert_snapshot!(scene.both(&scene.treekeeper.run(&typed).expect(5)), @"
+    insta::assert_snapshot!(fixture.both(&fixture.treekeeper.run(&typed).expect(5)), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
     It would also be blocked by:
@@ -266,14 +266,14 @@ fn every_override_of_a_conflict_is_audited() {
         &["--on-drift", "overwrite"],
         &["--repair"],
     ] {
-        let scene = Scene::synced(&[("app.zk", APP)]);
-        scene.configure("on_drift = 'never-overwrite'");
-        scene.said(&["sync", "--repair"]);
-        assert_eq!(scene.printed(&["audit"]), "");
+        let fixture = Fixture::synced(&[("app.zk", APP)]);
+        fixture.configure("on_drift = 'never-overwrite'");
+        fixture.said(&["sync", "--repair"]);
+        assert_eq!(fixture.printed(&["audit"]), "");
 
-        conflict(&scene);
-        scene.said(&[&["sync"], options].concat());
-        assert!(scene.printed(&["audit"]).contains("succeeded"), "{options:?}");
+        conflict(&fixture);
+        fixture.said(&[&["sync"], options].concat());
+        assert!(fixture.printed(&["audit"]).contains("succeeded"), "{options:?}");
     }
 }
 
@@ -294,32 +294,32 @@ fn after_a_failed_check() {
 }
 
 /// Returns a cluster whose failed commit can only be undone by more deletions than the limit allows.
-fn failed(stage: &str, on_failure: &str, is_fixed: bool) -> Scene {
-    let scene = Scene::new();
+fn failed(stage: &str, on_failure: &str, is_fixed: bool) -> Fixture {
+    let fixture = Fixture::new();
     let configure = |check: &str, limit: usize| {
-        scene.configure(&format!(
+        fixture.configure(&format!(
             "delete.znodes_max = {limit}\n[health]\nrun = ['{check}']\nperiod = '0s'\nfailures = 1\n\
              on_failure = '{on_failure}'\n{stage}"
         ));
     };
     configure("true", 100);
-    scene.commit("first", &[("app.zk", EMPTIED)]);
-    scene.said(&["sync", "--wait"]);
+    fixture.commit("first", &[("app.zk", EMPTIED)]);
+    fixture.said(&["sync", "--wait"]);
     configure("false", 100);
-    scene.commit("bad", &[("app.zk", APP)]);
-    scene.treekeeper.run(&["sync", "--wait"]).expect(9);
+    fixture.commit("bad", &[("app.zk", APP)]);
+    fixture.treekeeper.run(&["sync", "--wait"]).expect(9);
     configure("true", 1);
     if is_fixed {
-        scene.commit("fix", &[("app.zk", "/app\n  n = 3\n")]);
+        fixture.commit("fix", &[("app.zk", "/app\n  n = 3\n")]);
     }
-    scene
+    fixture
 }
 
 #[test]
 fn while_a_stage_waits_for_an_approval() {
     for hold in ["status", "stop"] {
         let (text, commands) = assert_all_accepted(|| {
-            let scene = blocked(
+            let fixture = blocked(
                 &Block {
                     code: "",
                     settings: "",
@@ -328,9 +328,9 @@ fn while_a_stage_waits_for_an_approval() {
                 },
                 Context::Staged,
             );
-            scene.configure(&STAGE.replace("[clusters", "approve = true\n[clusters"));
-            scene.said(&[hold]);
-            scene
+            fixture.configure(&STAGE.replace("[clusters", "approve = true\n[clusters"));
+            fixture.said(&[hold]);
+            fixture
         });
         assert!(
             commands.iter().any(|command| command.starts_with("approve prod")),
@@ -342,19 +342,19 @@ fn while_a_stage_waits_for_an_approval() {
 #[test]
 fn while_a_collection_uses_a_configset_that_git_lacks() {
     let (text, _) = assert_all_accepted(|| {
-        let scene = Scene::synced(&[("solr.zk", "/configs\n")]);
+        let fixture = Fixture::synced(&[("solr.zk", "/configs\n")]);
         for path in [
             "/configs/shop",
             "/configs/shop/solrconfig.xml",
             "/live_nodes",
             "/collections",
         ] {
-            scene.session.create(path, b"");
+            fixture.session().create(path, b"");
         }
-        scene
-            .session
+        fixture
+            .session()
             .create("/collections/shop", br#"{"configName":"shop"}"#);
-        scene
+        fixture
     });
     assert!(text.contains("--remove-configset shop"), "{text}");
 }
@@ -362,26 +362,26 @@ fn while_a_collection_uses_a_configset_that_git_lacks() {
 #[test]
 fn while_another_client_holds_the_lock() {
     let (text, _) = assert_all_accepted(|| {
-        let scene = Scene::synced(&[("app.zk", APP)]);
-        scene
-            .session
+        let fixture = Fixture::synced(&[("app.zk", APP)]);
+        fixture
+            .session()
             .create_candidate("/ZktoolsLocks/,hosts/other-lock--", b"0");
-        change(&scene);
-        scene
+        change(&fixture);
+        fixture
     });
     assert!(text.contains("TK1008"), "{text}");
 }
 
 #[test]
 fn a_status_that_overlaps_a_sync_describes_one_commit() {
-    let scene = Scene::synced(&[("app.zk", APP)]);
-    change(&scene);
+    let fixture = Fixture::synced(&[("app.zk", APP)]);
+    change(&fixture);
     // The git of the status runs a sync from another mirror, after the cluster was read.
-    let once = scene.repository.place("once");
-    let path = scene.repository.path_with_git(&format!(
+    let once = fixture.repository.place("once");
+    let path = fixture.repository.path_with_git(&format!(
         "mkdir {once:?} 2>/dev/null && {:?} sync -z {} --url {:?} --tree-directory {once:?} </dev/null >/dev/null 2>&1",
-        env!("CARGO_BIN_EXE_treekeeper"), scene.connect, scene.repository.path()));
-    let status = scene
+        env!("CARGO_BIN_EXE_treekeeper"), fixture.connect(), fixture.repository.path()));
+    let status = fixture
         .treekeeper
         .with_environment("PATH", &path)
         .stdout(&["status", "--fetch"]);
@@ -391,10 +391,10 @@ fn a_status_that_overlaps_a_sync_describes_one_commit() {
 #[test]
 fn a_cluster_that_was_never_synced_waits_for_its_approval() {
     let (text, _) = assert_all_accepted(|| {
-        let scene = Scene::new();
-        scene.configure(&STAGE.replace("[clusters", "approve = true\n[clusters"));
-        change(&scene);
-        scene
+        let fixture = Fixture::new();
+        fixture.configure(&STAGE.replace("[clusters", "approve = true\n[clusters"));
+        change(&fixture);
+        fixture
     });
     assert!(
         text.contains("next      review the commit, and approve it"),

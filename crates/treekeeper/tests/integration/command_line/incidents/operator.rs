@@ -3,31 +3,31 @@
 use insta::assert_snapshot;
 use serde_json::json;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n";
 
-fn version(scene: &Scene) -> serde_json::Value {
-    scene.session.json("/hosts")["version"].clone()
+fn version(fixture: &Fixture) -> serde_json::Value {
+    fixture.session().json("/hosts")["version"].clone()
 }
 
 /// Returns what `/hosts` and the state say of a stop.
-fn stop_note(scene: &Scene) -> serde_json::Value {
-    scene.session.json("/treekeeper/state")["stop"].clone()
+fn stop_note(fixture: &Fixture) -> serde_json::Value {
+    fixture.session().json("/treekeeper/state")["stop"].clone()
 }
 
 #[test]
 fn a_stop_is_ended_by_resume() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let before = version(&scene);
-    assert_snapshot!(scene.said(&["stop", "--reason", "fire"]), @"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let before = version(&fixture);
+    assert_snapshot!(fixture.said(&["stop", "--reason", "fire"]), @"
     ALL STOP: no host deploys and no sync runs.
     hint: `treekeeper resume` lifts the stop
     ");
-    assert_eq!(version(&scene), json!(null));
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    assert_eq!(version(&fixture), json!(null));
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     ALL STOP, by MACHINE since TIME: fire. `treekeeper resume` lifts the stop.
     state     stopped
     sync      synced
@@ -38,10 +38,10 @@ fn a_stop_is_ended_by_resume() {
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
-    assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
-    assert_eq!(version(&scene), before);
-    assert_eq!(stop_note(&scene), json!(null));
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
+    assert_eq!(version(&fixture), before);
+    assert_eq!(stop_note(&fixture), json!(null));
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     At version <first short>.
     state     ok
     sync      synced
@@ -56,31 +56,33 @@ fn a_stop_is_ended_by_resume() {
 
 #[test]
 fn a_second_stop_keeps_what_the_first_replaced() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let before = version(&scene);
-    scene.said(&["stop", "--reason", "fire"]);
-    assert_snapshot!(scene.said(&["stop", "--reason", "and flood"]), @r"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let before = version(&fixture);
+    fixture.said(&["stop", "--reason", "fire"]);
+    assert_snapshot!(fixture.said(&["stop", "--reason", "and flood"]), @r"
     The cluster is already stopped.
     hint: `treekeeper resume` lifts the stop
     ");
-    assert_eq!(stop_note(&scene)["reason"], "and flood");
-    assert_eq!(stop_note(&scene)["replaced"], before.to_string());
-    scene.said(&["stop"]);
+    assert_eq!(stop_note(&fixture)["reason"], "and flood");
+    assert_eq!(stop_note(&fixture)["replaced"], before.to_string());
+    fixture.said(&["stop"]);
     assert_eq!(
-        stop_note(&scene)["reason"],
+        stop_note(&fixture)["reason"],
         "and flood",
         "a stop without a reason takes none away"
     );
-    assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
-    assert_eq!(version(&scene), before);
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
+    assert_eq!(version(&fixture), before);
 }
 
 #[test]
 fn a_stop_raised_by_an_agent_is_resumed_to_the_deployed_commit() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let before = version(&scene);
-    scene.session.set("/hosts", br#"{"version":null,"why":"disk"}"#);
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let before = version(&fixture);
+    fixture
+        .session()
+        .set("/hosts", br#"{"version":null,"why":"disk"}"#);
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
     state     stopped
     sync      synced
@@ -91,42 +93,42 @@ fn a_stop_raised_by_an_agent_is_resumed_to_the_deployed_commit() {
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
-    assert_snapshot!(scene.said(&["stop"]), @r"
+    assert_snapshot!(fixture.said(&["stop"]), @r"
     The cluster is already stopped.
     hint: `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
     assert_eq!(
-        scene.session.json("/hosts"),
+        fixture.session().json("/hosts"),
         json!({"version": before, "why": "disk"})
     );
 }
 
 #[test]
 fn resume_to_a_named_version() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.said(&["stop"]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.said(&["stop"]);
     for no_commit in ["127", "main", "None", ""] {
-        scene.treekeeper.run(&["resume", no_commit]).expect(1);
-        assert_eq!(version(&scene), json!(null), "{no_commit}");
+        fixture.treekeeper.run(&["resume", no_commit]).expect(1);
+        assert_eq!(version(&fixture), json!(null), "{no_commit}");
     }
-    assert_snapshot!(scene.refusal(&["resume", "127"], 1), @r#"
+    assert_snapshot!(fixture.refusal(&["resume", "127"], 1), @r#"
     error[TK1205]: "127" is not a commit that was deployed to this cluster
     hint: pass the full id of another commit; without an argument, `treekeeper resume` restores the version from before the stop
     "#);
     let other = "0123456789012345678901234567890123456789";
-    assert_snapshot!(scene.refusal(&["resume", other], 1), @"
+    assert_snapshot!(fixture.refusal(&["resume", other], 1), @"
     error[TK1205]: HEX is not a branch, tag or commit of the repository
     hint: list the branches and tags: git ls-remote URL
     ");
-    assert_eq!(version(&scene), json!(null), "git knows that it is no commit");
-    let blind = Treekeeper::without_repository(&scene.connect);
-    assert_snapshot!(scene.both(&blind.run(&["resume", other, "--force"])), @"
+    assert_eq!(version(&fixture), json!(null), "git knows that it is no commit");
+    let blind = Treekeeper::without_repository(fixture.connect());
+    assert_snapshot!(fixture.both(&blind.run(&["resume", other, "--force"])), @"
     Resumed: hosts should run HEX.
     warning: the live tree is still at <first short>, the last deployed commit; the next sync updates it
     ");
-    assert_eq!(version(&scene), json!(other));
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    assert_eq!(version(&fixture), json!(other));
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     The version has been changed manually.
     state     pending
     sync      out-of-sync
@@ -143,25 +145,25 @@ fn resume_to_a_named_version() {
 
 #[test]
 fn resume_to_an_abbreviated_commit_means_that_commit() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let deployed = version(&scene);
-    scene.said(&["stop"]);
-    assert_snapshot!(scene.said(&["resume", &deployed.as_str().expect("a commit")[..12]]), @"Resumed: hosts should run <first>.");
-    assert_eq!(version(&scene), deployed);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let deployed = version(&fixture);
+    fixture.said(&["stop"]);
+    assert_snapshot!(fixture.said(&["resume", &deployed.as_str().expect("a commit")[..12]]), @"Resumed: hosts should run <first>.");
+    assert_eq!(version(&fixture), deployed);
 }
 
 #[test]
 fn resume_while_a_sync_is_half_applied_writes_false() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let mut state = scene.session.json("/treekeeper/state");
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let mut state = fixture.session().json("/treekeeper/state");
     state["phase"] = json!("applying");
     state["to"] = json!("0123456789012345678901234567890123456789");
     (state["step"], state["steps"]) = (json!(3), json!(9));
-    scene
-        .session
+    fixture
+        .session()
         .set("/treekeeper/state", state.to_string().as_bytes());
-    scene.session.set("/hosts", br#"{"version":null}"#);
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    fixture.session().set("/hosts", br#"{"version":null}"#);
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
     state     stopped
     sync      out-of-sync: a sync is incomplete
@@ -174,12 +176,12 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
-    assert_snapshot!(scene.said(&["resume"]), @"
+    assert_snapshot!(fixture.said(&["resume"]), @"
     Resumed, but paused: the tree is incomplete, so hosts wait until the next sync finishes it.
     3 of 9 batches of 012345678901 were applied: `treekeeper sync` finishes it.
     ");
-    assert_eq!(version(&scene), json!(false));
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    assert_eq!(version(&fixture), json!(false));
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     Incomplete: 3 of 9 batches of 012345678901 were applied; the next sync finishes it.
     state     pending
     sync      out-of-sync: a sync is incomplete
@@ -192,7 +194,7 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
@@ -203,41 +205,41 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
 
 #[test]
 fn a_stop_before_the_first_sync_holds_it() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    assert_snapshot!(scene.printed(&["status"]), @"
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    assert_snapshot!(fixture.printed(&["status"]), @"
     Never synced: /hosts does not exist.
     state     pending
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
     lock      free
     ");
-    assert_snapshot!(scene.said(&["stop"]), @"
+    assert_snapshot!(fixture.said(&["stop"]), @"
     ALL STOP: no host deploys and no sync runs.
     hint: `treekeeper resume initial` lifts the stop
     ");
-    assert_eq!(version(&scene), json!(null));
-    assert_snapshot!(scene.refusal(&["sync"], 5), @"
+    assert_eq!(version(&fixture), json!(null));
+    assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.refusal(&["resume"], 1), @"
+    assert_snapshot!(fixture.refusal(&["resume"], 1), @"
     error[TK1117]: no previous version is recorded
     hint: run `treekeeper resume VERSION` with the commit that the hosts run
     ");
-    assert_snapshot!(scene.said(&["resume", "initial"]), @"Resumed: hosts should run initial.");
-    scene.said(&["sync"]);
+    assert_snapshot!(fixture.said(&["resume", "initial"]), @"Resumed: hosts should run initial.");
+    fixture.said(&["sync"]);
 }
 
 #[test]
 fn a_pause_ends_with_the_next_sync() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let before = version(&scene);
-    assert_snapshot!(scene.said(&["pause"]), @"Paused: hosts will not deploy until the next sync or `treekeeper resume`.");
-    assert_eq!(version(&scene), json!(false));
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let before = version(&fixture);
+    assert_snapshot!(fixture.said(&["pause"]), @"Paused: hosts will not deploy until the next sync or `treekeeper resume`.");
+    assert_eq!(version(&fixture), json!(false));
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     Paused: hosts will not deploy, and the next sync does not wait for them. `treekeeper resume` ends the pause.
     state     paused
     sync      synced
@@ -248,64 +250,65 @@ fn a_pause_ends_with_the_next_sync() {
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
-    scene.said(&["pause"]);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    fixture.said(&["pause"]);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(version(&scene), before);
+    assert_eq!(version(&fixture), before);
 }
 
 #[test]
 fn a_pause_ends_with_resume() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let before = version(&scene);
-    scene.said(&["pause"]);
-    assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
-    assert_eq!(version(&scene), before);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let before = version(&fixture);
+    fixture.said(&["pause"]);
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
+    assert_eq!(version(&fixture), before);
 }
 
 #[test]
 fn a_pause_does_not_lift_a_stop() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let before = version(&scene);
-    scene.said(&["pause"]);
-    scene.said(&["stop"]);
-    assert_snapshot!(scene.refusal(&["pause"], 5), @r"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let before = version(&fixture);
+    fixture.said(&["pause"]);
+    fixture.said(&["stop"]);
+    assert_snapshot!(fixture.refusal(&["pause"], 5), @r"
     refused[TK1001]: the cluster is stopped, and pausing would lift the stop
     hint: `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(scene.said(&["resume"]), @"Resumed: the cluster was paused before the stop, and is paused again.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: the cluster was paused before the stop, and is paused again.");
     assert_eq!(
-        version(&scene),
+        version(&fixture),
         json!(false),
         "the stop replaced a pause, and gives the pause back"
     );
-    scene.said(&["resume"]);
-    assert_eq!(version(&scene), before);
+    fixture.said(&["resume"]);
+    assert_eq!(version(&fixture), before);
 }
 
 #[test]
 fn resume_of_a_cluster_that_runs_changes_nothing() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let before = version(&scene);
-    scene.session.set("/hosts", br#"{"version":"by-hand"}"#);
-    assert_snapshot!(scene.refusal(&["resume"], 1), @r"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let before = version(&fixture);
+    fixture.session().set("/hosts", br#"{"version":"by-hand"}"#);
+    assert_snapshot!(fixture.refusal(&["resume"], 1), @r"
     error[TK1117]: the hosts are not stopped or paused: their version is by-hand
     hint: to set another version, pass it as an argument; `resume --sync` and `resume --heal` resume automatic syncs and self-healing
     ");
-    assert_snapshot!(scene.said(&["resume", before.as_str().unwrap()]), @"Resumed: hosts should run <first>.");
+    assert_snapshot!(fixture.said(&["resume", before.as_str().unwrap()]), @"Resumed: hosts should run <first>.");
 }
 
 #[test]
 fn none_of_them_needs_git_or_waits_for_the_lock() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
-    let treekeeper = Treekeeper::without_repository(&scene.connect).with_environment("PATH", "/nonexistent");
+    let treekeeper =
+        Treekeeper::without_repository(fixture.connect()).with_environment("PATH", "/nonexistent");
     for arguments in [
         &["stop"][..],
         &["resume"],
@@ -320,12 +323,12 @@ fn none_of_them_needs_git_or_waits_for_the_lock() {
 
 #[test]
 fn a_job_of_ci_names_itself() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let job = Treekeeper::new(&scene.connect, scene.repository.path())
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let job = Treekeeper::new(fixture.connect(), fixture.repository.path())
         .with_environment("TREEKEEPER_ACTOR", "deploy-4711@ci");
     job.run(&["stop"]).expect(0);
     assert_eq!(
-        scene.session.json("/treekeeper/state")["stop"]["by"],
+        fixture.session().json("/treekeeper/state")["stop"]["by"],
         serde_json::json!("deploy-4711@ci")
     );
 }

@@ -3,26 +3,26 @@
 use insta::assert_snapshot;
 use serde_json::{Value, json};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::{Fixture, Frozen};
 
 const ONE: &[(&str, &str)] = &[("a.zk", "/a\n  n = 1\n  /old\n")];
 const TWO: &[(&str, &str)] = &[("a.zk", "/a\n  n = 2\n  /new\n    password = 'canary-hunter2'\n")];
 const THREE: &[(&str, &str)] = &[("a.zk", "/a\n  n = 3\n  /new\n")];
 
 /// A cluster that was at `first` and is at `second`.
-fn scene() -> Scene {
-    let scene = Scene::synced(ONE);
-    scene.commit("second", TWO);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene
+fn fixture() -> Fixture {
+    let fixture = Fixture::synced(ONE);
+    fixture.commit("second", TWO);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture
 }
 
-fn history(scene: &Scene) -> Value {
-    serde_json::from_str(&scene.treekeeper.stdout(&["history", "--json"])).expect("JSON")
+fn history(fixture: &Fixture) -> Value {
+    serde_json::from_str(&fixture.treekeeper.stdout(&["history", "--json"])).expect("JSON")
 }
 
 /// Returns the table without what differs from run to run.
-fn table(scene: &Scene) -> String {
+fn table(fixture: &Fixture) -> String {
     let words = |line: &str| {
         let columns: Vec<&str> = line.split_whitespace().collect();
         let took = columns
@@ -32,13 +32,13 @@ fn table(scene: &Scene) -> String {
             - 1;
         [&columns[..took], &columns[took + 1..]].concat().join(" ")
     };
-    let printed = scene.printed(&["history"]);
+    let printed = fixture.printed(&["history"]);
     printed.lines().map(words).collect::<Vec<_>>().join("\n")
 }
 
-fn entries(scene: &Scene) -> Vec<String> {
-    let paths = scene
-        .session
+fn entries(fixture: &Fixture) -> Vec<String> {
+    let paths = fixture
+        .session()
         .dump("/treekeeper/history")
         .into_iter()
         .map(|node| node.path);
@@ -47,11 +47,11 @@ fn entries(scene: &Scene) -> Vec<String> {
 
 #[test]
 fn one_deployment_shows_what_its_commit_changed() {
-    let scene = scene();
+    let fixture = fixture();
     // What others do to the tree, and what is deployed now, is not part of it.
-    scene.session.create("/later", b"");
+    fixture.session().create("/later", b"");
     let shown = |number: &str| {
-        let text = scene.printed(&["history", "show", number]);
+        let text = fixture.printed(&["history", "show", number]);
         text.split(" in ").next().unwrap_or_default().to_owned()
     };
     assert_snapshot!(shown("2"), @"
@@ -70,7 +70,7 @@ fn one_deployment_shows_what_its_commit_changed() {
     + /a/old
     2 created, 0 changed, 0 deleted
     ");
-    assert_snapshot!(scene.refusal(&["history", "show", "3"], 1), @"
+    assert_snapshot!(fixture.refusal(&["history", "show", "3"], 1), @"
     error[TK1120]: deployment 3 is not in the history, or cannot be read
     hint: `treekeeper history` lists them; to use an older commit, run `treekeeper rollback REV`
     ");
@@ -78,13 +78,13 @@ fn one_deployment_shows_what_its_commit_changed() {
 
 #[test]
 fn the_history_shows_every_deployment_newest_first() {
-    let scene = scene();
-    assert_snapshot!(table(&scene), @r#"
+    let fixture = fixture();
+    assert_snapshot!(table(&fixture), @r#"
     no commit when kind changes by
     2 <second short> TIME sync +1 ~1 -1 MACHINE "Edit"
     1 <first short> TIME sync +2 ~0 -0 MACHINE "Edit"
     "#);
-    let reported = history(&scene);
+    let reported = history(&fixture);
     let mut newest = reported["deployments"][0].clone();
     assert!(
         newest["duration_ms"]
@@ -95,7 +95,7 @@ fn the_history_shows_every_deployment_newest_first() {
     newest["duration_ms"] = json!("some");
     newest["inverse"] = json!(newest["inverse"].as_str().map(str::len));
     assert_eq!(reported["schema"], 2);
-    assert_snapshot!(scene.words(&format!("{newest:#}")), @r#"
+    assert_snapshot!(fixture.words(&format!("{newest:#}")), @r#"
     {
       "acls": 0,
       "at": "TIME",
@@ -117,30 +117,33 @@ fn the_history_shows_every_deployment_newest_first() {
 
 #[test]
 fn what_deploys_nothing_is_not_in_the_history() {
-    let scene = scene();
-    let before = scene.freeze();
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.treekeeper.run(&["sync", "--repair"]).expect(0);
-    scene.treekeeper.run(&["sync", "--dry-run", "--repair"]).expect(0);
-    scene.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(0);
-    let tree = |frozen: &crate::support::commands::scene::Frozen| {
+    let fixture = fixture();
+    let before = fixture.freeze();
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
+    fixture
+        .treekeeper
+        .run(&["sync", "--dry-run", "--repair"])
+        .expect(0);
+    fixture.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(0);
+    let tree = |frozen: &Frozen| {
         let mut frozen = frozen.clone();
         // The lock's own node counts its candidates.
         frozen.retain(|path, _| !path.starts_with("/ZktoolsLocks"));
         frozen
     };
-    assert_eq!(tree(&scene.freeze()), tree(&before));
-    scene.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
-    assert_eq!(entries(&scene).len(), 2);
-    scene.treekeeper.run(&["sync", "--repair"]).expect(0);
-    assert_snapshot!(table(&scene).lines().nth(1).unwrap_or_default(), @r#"4 <second short> TIME repair +0 ~1 -0, 1 saved MACHINE "Edit""#);
+    assert_eq!(tree(&fixture.freeze()), tree(&before));
+    fixture.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
+    assert_eq!(entries(&fixture).len(), 2);
+    fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
+    assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @r#"4 <second short> TIME repair +0 ~1 -0, 1 saved MACHINE "Edit""#);
 }
 
 #[test]
 fn a_history_that_nobody_began() {
-    let scene = Scene::new();
-    assert_snapshot!(scene.said(&["history"]), @"No deployments recorded yet.");
-    assert_snapshot!(scene.printed(&["history", "--json"]), @r#"
+    let fixture = Fixture::new();
+    assert_snapshot!(fixture.said(&["history"]), @"No deployments recorded yet.");
+    assert_snapshot!(fixture.printed(&["history", "--json"]), @r#"
     {
       "codes": [],
       "commits": {},
@@ -149,21 +152,21 @@ fn a_history_that_nobody_began() {
       "schema": 2
     }
     "#);
-    scene.commit("first", ONE);
-    assert_snapshot!(scene.refusal(&["rollback", "1"], 1), @"error[TK1120]: nothing has been deployed yet, so there is nothing to roll back to");
+    fixture.commit("first", ONE);
+    assert_snapshot!(fixture.refusal(&["rollback", "1"], 1), @"error[TK1120]: nothing has been deployed yet, so there is nothing to roll back to");
 }
 
 #[test]
 fn a_cluster_without_history_gets_one_with_the_next_sync() {
-    let scene = scene();
-    for path in entries(&scene) {
-        scene.session.delete(&path);
+    let fixture = fixture();
+    for path in entries(&fixture) {
+        fixture.session().delete(&path);
     }
-    scene.session.delete("/treekeeper/history");
-    scene.commit("third", THREE);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(entries(&scene), ["/treekeeper/history/0000000001"]);
-    assert_snapshot!(scene.refusal(&["rollback", "2"], 1), @r"
+    fixture.session().delete("/treekeeper/history");
+    fixture.commit("third", THREE);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(entries(&fixture), ["/treekeeper/history/0000000001"]);
+    assert_snapshot!(fixture.refusal(&["rollback", "2"], 1), @r"
     error[TK1120]: the history has only 0 deployments before <third short>, not 2
     hint: `treekeeper history` lists them; to use an older commit, run `treekeeper rollback REV`
     ");
@@ -171,17 +174,19 @@ fn a_cluster_without_history_gets_one_with_the_next_sync() {
 
 #[test]
 fn the_history_keeps_a_hundred_deployments() {
-    let scene = scene();
+    let fixture = fixture();
     for number in 3..=103 {
-        scene
-            .session
+        fixture
+            .session()
             .create(&format!("/treekeeper/history/{number:010}"), b"{}");
     }
     // An entry that can't be deleted is skipped.
-    scene.session.create("/treekeeper/history/0000000001/child", b"");
-    scene.commit("third", THREE);
-    assert_snapshot!(scene.said(&["sync", "--quiet"]), @"");
-    let left = entries(&scene);
+    fixture
+        .session()
+        .create("/treekeeper/history/0000000001/child", b"");
+    fixture.commit("third", THREE);
+    assert_snapshot!(fixture.said(&["sync", "--quiet"]), @"");
+    let left = entries(&fixture);
     assert!(
         left.contains(&"/treekeeper/history/0000000104".to_owned()),
         "{left:?}"
@@ -192,24 +197,24 @@ fn the_history_keeps_a_hundred_deployments() {
     );
     // 103 were there: four are dropped for the new one, except the undeletable one.
     assert_eq!(left.iter().filter(|path| !path.ends_with("child")).count(), 100);
-    scene.session.delete("/treekeeper/history/0000000001/child");
-    scene.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
-    scene.treekeeper.run(&["sync", "--repair"]).expect(0);
-    assert_eq!(entries(&scene).len(), 100);
+    fixture.session().delete("/treekeeper/history/0000000001/child");
+    fixture.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
+    fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
+    assert_eq!(entries(&fixture).len(), 100);
 }
 
 #[test]
 fn a_rollback_shows_its_plan_goes_back_and_pins() {
-    let scene = scene();
-    let output = scene.treekeeper.run(&["rollback", "1"]).expect(0);
-    assert_snapshot!(scene.words(&output.stdout), @r"
+    let fixture = fixture();
+    let output = fixture.treekeeper.run(&["rollback", "1"]).expect(0);
+    assert_snapshot!(fixture.words(&output.stdout), @r"
     ~ /a
         ~ n = 2 -> 1
     + /a/old
     - /a/new
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(scene.words(&output.stderr), @r#"
+    assert_snapshot!(fixture.words(&output.stderr), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
@@ -218,12 +223,12 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     The cluster is pinned at <first short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
     "#);
-    assert_snapshot!(scene.printed(&["tree", "/a"]), @r"
+    assert_snapshot!(fixture.printed(&["tree", "/a"]), @r"
     /a
       n = 1
       /old
     ");
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     <second short> is not deployed: the cluster is pinned at <first short> by MACHINE since TIME.
     state     pinned
     sync      out-of-sync
@@ -235,17 +240,17 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     branch    1 commit ahead, at <second short> "Edit" (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
-    assert_snapshot!(table(&scene).lines().nth(1).unwrap_or_default(), @r#"3 <first short> TIME rollback +1 ~1 -1 MACHINE "Edit""#);
+    assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @r#"3 <first short> TIME rollback +1 ~1 -1 MACHINE "Edit""#);
     // The command that the last deployment suggested for undoing it is what was run.
-    let reported = history(&scene);
+    let reported = history(&fixture);
     let undo = |place: usize| reported["deployments"][place]["inverse"].clone();
     assert!(undo(0).is_string() && undo(1).is_string() && undo(0) != undo(1));
 }
 
 #[test]
 fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
-    let scene = scene();
-    scene.treekeeper.run(&["rollback", "1"]).expect(0);
+    let fixture = fixture();
+    fixture.treekeeper.run(&["rollback", "1"]).expect(0);
     let refused = r"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
@@ -266,12 +271,12 @@ fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
         &["sync", "--force", "--allow-rewind"],
     ] {
         assert_eq!(
-            lines(&scene.refusal(arguments, 3)),
+            lines(&fixture.refusal(arguments, 3)),
             lines(refused),
             "{arguments:?}"
         );
     }
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r#"
+    assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/new
@@ -284,31 +289,31 @@ fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
     hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
     "#);
     // Drift is repaired while the cluster is pinned.
-    let first = scene.repository.git(&["rev-parse", "HEAD~1"]);
-    scene.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
-    scene
+    let first = fixture.repository.git(&["rev-parse", "HEAD~1"]);
+    fixture.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
+    fixture
         .treekeeper
         .run(&["sync", "--repair", "--revision", first.trim()])
         .expect(0);
-    assert_eq!(scene.session.text("/a"), r#"{"n":1}"#);
-    scene.refusal(&["sync"], 3);
+    assert_eq!(fixture.session().text("/a"), r#"{"n":1}"#);
+    fixture.refusal(&["sync"], 3);
 }
 
 #[test]
 fn unpin_leads_forward_again() {
-    let scene = scene();
-    assert_snapshot!(scene.said(&["unpin"]), @"The cluster is not pinned.");
-    scene.treekeeper.run(&["rollback", "1"]).expect(0);
-    scene.commit("third", THREE);
-    scene.refusal(&["sync"], 3);
-    let before = scene.freeze_tree();
-    assert_snapshot!(scene.said(&["unpin"]), @"
+    let fixture = fixture();
+    assert_snapshot!(fixture.said(&["unpin"]), @"The cluster is not pinned.");
+    fixture.treekeeper.run(&["rollback", "1"]).expect(0);
+    fixture.commit("third", THREE);
+    fixture.refusal(&["sync"], 3);
+    let before = fixture.freeze_tree();
+    assert_snapshot!(fixture.said(&["unpin"]), @"
     Unpinned: it was pinned at <first short> by MACHINE since TIME.
     Syncs follow the branch again; `treekeeper plan` shows what the next one does.
     ");
-    assert_eq!(scene.freeze_tree(), before);
-    assert_eq!(scene.session.json("/treekeeper/state")["pinned"], json!(null));
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    assert_eq!(fixture.freeze_tree(), before);
+    assert_eq!(fixture.session().json("/treekeeper/state")["pinned"], json!(null));
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <third>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -318,34 +323,34 @@ fn unpin_leads_forward_again() {
     - /a/old
     Synced to <third short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
     "#);
-    scene.treekeeper.run(&["rollback", "1"]).expect(0);
-    scene.said(&["stop"]);
-    assert_snapshot!(scene.said(&["unpin"]), @"
+    fixture.treekeeper.run(&["rollback", "1"]).expect(0);
+    fixture.said(&["stop"]);
+    assert_snapshot!(fixture.said(&["unpin"]), @"
     Unpinned: it was pinned at <first short> by MACHINE since TIME.
     The cluster is still stopped; after `treekeeper resume`, syncs follow the branch again.
     ");
-    assert_eq!(scene.session.text("/hosts"), r#"{"version":null}"#);
+    assert_eq!(fixture.session().text("/hosts"), r#"{"version":null}"#);
 }
 
 #[test]
 fn steps_lead_further_back_and_never_to_what_was_undone() {
-    let scene = scene();
-    scene.commit("third", THREE);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    let fixture = fixture();
+    fixture.commit("third", THREE);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     let went_to = |arguments: &[&str]| {
-        scene.treekeeper.run(arguments).expect(0);
-        scene.words(&scene.session.text("/hosts"))
+        fixture.treekeeper.run(arguments).expect(0);
+        fixture.words(&fixture.session().text("/hosts"))
     };
     assert_eq!(went_to(&["rollback", "1"]), r#"{"version":"<second>"}"#);
     assert_eq!(went_to(&["rollback", "1"]), r#"{"version":"<first>"}"#);
-    assert_snapshot!(scene.refusal(&["rollback", "1"], 1), @r"
+    assert_snapshot!(fixture.refusal(&["rollback", "1"], 1), @r"
     error[TK1120]: the history has only 0 deployments before <first short>, not 1
     hint: `treekeeper history` lists them; to use an older commit, run `treekeeper rollback REV`
     ");
     // Going forward step by step only takes naming the commit.
-    let second = scene.repository.git(&["rev-parse", "--short=12", "HEAD~1"]);
+    let second = fixture.repository.git(&["rev-parse", "--short=12", "HEAD~1"]);
     assert_eq!(went_to(&["rollback", second.trim()]), r#"{"version":"<second>"}"#);
-    assert_snapshot!(scene.refusal(&["rollback", "no-such-tag"], 1), @r"
+    assert_snapshot!(fixture.refusal(&["rollback", "no-such-tag"], 1), @r"
     error[TK1205]: no-such-tag is not a branch, tag or commit of the repository
     hint: list the branches and tags: git ls-remote URL
     ");
@@ -353,9 +358,9 @@ fn steps_lead_further_back_and_never_to_what_was_undone() {
 
 #[test]
 fn a_rollback_to_what_is_deployed_pins_it() {
-    let scene = scene();
-    let tree = scene.freeze_tree();
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["rollback", "main"]).expect(0)), @r#"
+    let fixture = fixture();
+    let tree = fixture.freeze_tree();
+    assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["rollback", "main"]).expect(0)), @r#"
     Nothing to change: 2 znodes are in sync.
     INFO VCS Version: <second>
     INFO ZK Version: <second>
@@ -364,28 +369,28 @@ fn a_rollback_to_what_is_deployed_pins_it() {
     The cluster is pinned at <second short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
     "#);
-    assert_eq!(scene.freeze_tree(), tree);
-    let all = scene.freeze();
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["rollback", "main"]).expect(0)), @"
+    assert_eq!(fixture.freeze_tree(), tree);
+    let all = fixture.freeze();
+    assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["rollback", "main"]).expect(0)), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
     Already at <second short>. The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     The cluster is pinned at <second short>, which blocks a plain sync.
     hint: `treekeeper unpin` lets the next sync deploy the newest commit
     ");
-    assert_eq!(scene.freeze(), all, "it is pinned there already");
-    scene.commit("third", THREE);
-    scene.refusal(&["sync"], 3);
+    assert_eq!(fixture.freeze(), all, "it is pinned there already");
+    fixture.commit("third", THREE);
+    fixture.refusal(&["sync"], 3);
 }
 
 #[test]
 fn a_rollback_passes_the_same_gates_as_a_sync() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let children: String = (0..30).map(|number| format!("  /c{number}\n")).collect();
-    scene.commit("second", &[("a.zk", &format!("/a\n{children}"))]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.session.create("/hosts/web", br#"{"version":"older"}"#);
-    assert_snapshot!(scene.refusal(&["rollback", "1"], 4), @"
+    fixture.commit("second", &[("a.zk", &format!("/a\n{children}"))]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.session().create("/hosts/web", br#"{"version":"older"}"#);
+    assert_snapshot!(fixture.refusal(&["rollback", "1"], 4), @"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     ERROR Version mismatch detected, can't resync since host web has not converged (older -> <second>)
@@ -396,12 +401,12 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     hint: review the deletions in the plan
     hint: to continue without these hosts and allow the deletions once, run `treekeeper rollback 1 --force --allow-delete 30`
     ");
-    let output = scene.treekeeper.run(&["rollback", "1", "--force"]).expect(3);
+    let output = fixture.treekeeper.run(&["rollback", "1", "--force"]).expect(3);
     assert!(
         output.stdout.ends_with("\n") && output.stdout.contains("- /a/c0\n"),
         "the plan is shown first"
     );
-    assert_snapshot!(scene.words(&output.stderr), @"
+    assert_snapshot!(fixture.words(&output.stderr), @"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
@@ -410,8 +415,8 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     hint: review the deletions in the plan
     hint: to allow the deletions once, run `treekeeper rollback 1 --force --allow-delete 30`
     ");
-    scene.said(&["stop"]);
-    assert_snapshot!(scene.refusal(&["rollback", "1"], 5), @"
+    fixture.said(&["stop"]);
+    assert_snapshot!(fixture.refusal(&["rollback", "1"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
     It would also be blocked by:
@@ -420,7 +425,7 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     hint: review the deletions in the plan
     hint: to lift the stop by deploying and allow the deletions once, run `treekeeper rollback 1 --force --allow-delete 30`
     ");
-    assert_snapshot!(scene.said(&["rollback", "1", "--force", "--allow-delete", "30"]), @r#"
+    assert_snapshot!(fixture.said(&["rollback", "1", "--force", "--allow-delete", "30"]), @r#"
     CRITICAL ALL STOP, cluster version is None
     INFO VCS Version: <first>
     INFO ZK Version: None
@@ -434,9 +439,9 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
 
 #[test]
 fn a_dry_rollback_shows_and_writes_nothing() {
-    let scene = scene();
-    let before = scene.freeze();
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(0)), @r#"
+    let fixture = fixture();
+    let before = fixture.freeze();
+    assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(0)), @r#"
     ~ /a
         ~ n = 2 -> 1
     + /a/old
@@ -444,9 +449,9 @@ fn a_dry_rollback_shows_and_writes_nothing() {
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Plan for a rollback to <first short> "Edit":
     "#);
-    assert_eq!(scene.freeze(), before);
+    assert_eq!(fixture.freeze(), before);
     let json: Value =
-        serde_json::from_str(&scene.treekeeper.stdout(&["rollback", "1", "--json"])).expect("JSON");
+        serde_json::from_str(&fixture.treekeeper.stdout(&["rollback", "1", "--json"])).expect("JSON");
     assert_eq!(
         (&json["outcome"], &json["plan"]["counts"]["deleted"]),
         (&json!("applied"), &json!(1))
@@ -456,12 +461,12 @@ fn a_dry_rollback_shows_and_writes_nothing() {
 /// Hosts that lag hide nothing: what they hold up is shown.
 #[test]
 fn the_plan_of_a_refused_rollback_is_shown() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.session.create("/hosts/web-1", br#"{"version":"old"}"#);
-    let shown = scene.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(4);
-    assert_snapshot!(scene.both(&shown), @r#"
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.session().create("/hosts/web-1", br#"{"version":"old"}"#);
+    let shown = fixture.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(4);
+    assert_snapshot!(fixture.both(&shown), @r#"
     ~ /a
         ~ n = 2 -> 1
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).

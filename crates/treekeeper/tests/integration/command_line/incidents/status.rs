@@ -2,22 +2,22 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::locks::{OtherClientLock, Style};
 
 const GOOD: &str = "/a\n  n = 1\n";
 
 #[test]
 fn status_shows_hosts_and_what_ails_them() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let id = scene.session.json("/hosts")["version"]
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let id = fixture.session().json("/hosts")["version"]
         .as_str()
         .unwrap()
         .to_owned();
-    scene
-        .session
+    fixture
+        .session()
         .create("/hosts/web-1", format!("{{\"version\":\"{id}\"}}").as_bytes());
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     Converged: 1 of 1 hosts at <first short>.
     state     ok
     sync      synced
@@ -29,17 +29,17 @@ fn status_shows_hosts_and_what_ails_them() {
     lock      free
     host      web-1  <first short>
     "#);
-    scene.session.create(
+    fixture.session().create(
         "/hosts/web-2",
         br#"{"version":"old","error":"no space\u001b[31m"}"#,
     );
-    scene.session.create("/hosts/web-3", b"{}");
-    scene
-        .session
+    fixture.session().create("/hosts/web-3", b"{}");
+    fixture
+        .session()
         .create("/hosts/web-4", br#"{"version =>":"/hosts/web-1"}"#);
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     Converging: 2 of 4 hosts at <first short>.
     state     failed
     sync      synced
@@ -57,7 +57,7 @@ fn status_shows_hosts_and_what_ails_them() {
     host      web-3  no version  behind
     host      web-4  <first short>
     "#);
-    assert_snapshot!(scene.printed(&["status", "--json"]), @r#"
+    assert_snapshot!(fixture.printed(&["status", "--json"]), @r#"
     {
       "ahead": {
         "asked_ms": MILLISECONDS,
@@ -223,15 +223,15 @@ fn status_shows_hosts_and_what_ails_them() {
 
 #[test]
 fn status_of_an_empty_cluster_and_of_a_damaged_one() {
-    let scene = Scene::new();
-    assert_snapshot!(scene.printed(&["status"]), @"
+    let fixture = Fixture::new();
+    assert_snapshot!(fixture.printed(&["status"]), @"
     Never synced: /hosts does not exist.
     state     pending
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
     lock      free
     ");
-    assert_snapshot!(scene.printed(&["status", "--json"]), @r#"
+    assert_snapshot!(fixture.printed(&["status", "--json"]), @r#"
     {
       "ahead": null,
       "behind": null,
@@ -281,16 +281,16 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
       "waiters": []
     }
     "#);
-    scene.session.create("/hosts", b"raw");
-    assert_snapshot!(scene.printed(&["status"]), @"
+    fixture.session().create("/hosts", b"raw");
+    assert_snapshot!(fixture.printed(&["status"]), @"
     Broken: /hosts holds data that is not a JSON object.
     state     unknown
     sync      unknown: the cluster's state cannot be read
     health    unknown: the cluster's state cannot be read
     lock      free
     ");
-    scene.session.set("/hosts", br#"{"version":0}"#);
-    assert_snapshot!(scene.printed(&["status"]), @"
+    fixture.session().set("/hosts", br#"{"version":0}"#);
+    assert_snapshot!(fixture.printed(&["status"]), @"
     At version 0.
     state     pending
     sync      out-of-sync: no commit is deployed

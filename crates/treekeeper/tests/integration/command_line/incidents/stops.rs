@@ -3,23 +3,23 @@
 use insta::assert_snapshot;
 use serde_json::json;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const GOOD: &str = "/a\n  n = 1\n";
 
-fn version(scene: &Scene) -> serde_json::Value {
-    scene.session.json("/hosts")["version"].clone()
+fn version(fixture: &Fixture) -> serde_json::Value {
+    fixture.session().json("/hosts")["version"].clone()
 }
 
 #[test]
 fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let before = version(&scene);
-    scene.said(&["stop", "--reason", "fire"]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let before = version(&fixture);
+    fixture.said(&["stop", "--reason", "fire"]);
     // An operator ends the stop with another tool, and later a host raises one of its own.
-    scene.session.set("/hosts", br#"{"version":"by-hand"}"#);
-    scene.session.set("/hosts", br#"{"version":null}"#);
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    fixture.session().set("/hosts", br#"{"version":"by-hand"}"#);
+    fixture.session().set("/hosts", br#"{"version":null}"#);
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
     state     stopped
     sync      synced
@@ -31,40 +31,43 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
-    assert_snapshot!(scene.refusal(&["sync"], 5), @"
+    assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.said(&["stop", "--reason", "flood"]), @r"
+    assert_snapshot!(fixture.said(&["stop", "--reason", "flood"]), @r"
     The cluster is already stopped.
     hint: `treekeeper resume` lifts the stop
     ");
-    assert_eq!(scene.session.json("/treekeeper/state")["stop"]["reason"], "flood");
-    assert_snapshot!(scene.refusal(&["sync"], 5), @"
+    assert_eq!(
+        fixture.session().json("/treekeeper/state")["stop"]["reason"],
+        "flood"
+    );
+    assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: flood
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.said(&["resume"]), @"Resumed: hosts should run <first>.");
-    assert_eq!(version(&scene), before);
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
+    assert_eq!(version(&fixture), before);
 }
 
 #[test]
 fn a_stop_is_reported_with_the_errors_of_hosts() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.session.create(
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.session().create(
         "/hosts/web-1",
         br#"{"version":"0123456789012345678901234567890123456789","error":"disk\u001b[31m full"}"#,
     );
-    scene.session.create("/hosts/web-2", br#"{"version":"fine"}"#);
+    fixture.session().create("/hosts/web-2", br#"{"version":"fine"}"#);
     let long = format!("{{\"error\":\"{}\"}}", "x".repeat(5_000));
-    scene.session.create("/hosts/web-3", long.as_bytes());
-    scene.said(&["stop", "--reason", "two hosts are down"]);
-    assert_snapshot!(scene.refusal(&["sync"], 5), @r"
+    fixture.session().create("/hosts/web-3", long.as_bytes());
+    fixture.said(&["stop", "--reason", "two hosts are down"]);
+    assert_snapshot!(fixture.refusal(&["sync"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
@@ -72,14 +75,14 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.refusal(&["import", "-"], 5), @r"
+    assert_snapshot!(fixture.refusal(&["import", "-"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
       host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     ALL STOP, by MACHINE since TIME: two hosts are down. 2 hosts report errors. Resuming would redeploy <first short>.
     state     stopped
     sync      out-of-sync: <next short> is not deployed: the cluster is stopped by MACHINE since TIME: two hosts are down
@@ -98,8 +101,8 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     blocked   host web-1 at 012345678901 reports: disk\u{1b}[31m full
     blocked   host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
     "#);
-    let plan = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.words(&plan.stderr), @r#"
+    let plan = fixture.treekeeper.run(&["plan"]).expect(0);
+    assert_snapshot!(fixture.words(&plan.stderr), @r#"
     Plan for commit <next short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: two hosts are down
@@ -110,9 +113,9 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     "#);
     for number in 10..20 {
         let path = format!("/hosts/x-{number}");
-        scene.session.create(&path, br#"{"error":"me too"}"#);
+        fixture.session().create(&path, br#"{"error":"me too"}"#);
     }
-    assert_snapshot!(scene.refusal(&["sync"], 5), @r"
+    assert_snapshot!(fixture.refusal(&["sync"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
@@ -129,7 +132,7 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.said(&["resume"]), @r"
+    assert_snapshot!(fixture.said(&["resume"]), @r"
     warning: this redeploys <first short>, which failed on web-1, web-3, x-10, x-11, x-12 and 7 more
     hint: if the commit is the cause, roll back to 012345678901: `treekeeper rollback 012345678901 --force`; or push a fix, and see how to deploy it: `treekeeper status --fetch`
     Resumed: hosts should run <first>.
@@ -150,29 +153,29 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
 
 #[test]
 fn resume_says_what_comes_next() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let id = version(&scene).as_str().unwrap().to_owned();
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let id = version(&fixture).as_str().unwrap().to_owned();
     let at = |version: &str| format!("{{\"version\":\"{version}\"}}");
-    scene.session.create("/hosts/web-1", at(&id).as_bytes());
-    scene.said(&["stop"]);
-    assert_snapshot!(scene.said(&["resume"]), @"
+    fixture.session().create("/hosts/web-1", at(&id).as_bytes());
+    fixture.said(&["stop"]);
+    assert_snapshot!(fixture.said(&["resume"]), @"
     Resumed: hosts should run <first>.
     The host is already running it.
     ");
-    scene.session.create("/hosts/web-2", at(&id).as_bytes());
-    scene.said(&["stop"]);
-    assert_snapshot!(scene.said(&["resume"]), @"
+    fixture.session().create("/hosts/web-2", at(&id).as_bytes());
+    fixture.said(&["stop"]);
+    assert_snapshot!(fixture.said(&["resume"]), @"
     Resumed: hosts should run <first>.
     Both hosts are already running it.
     ");
-    scene.session.set("/hosts/web-2", at("old").as_bytes());
-    let mut state = scene.session.json("/treekeeper/state");
+    fixture.session().set("/hosts/web-2", at("old").as_bytes());
+    let mut state = fixture.session().json("/treekeeper/state");
     state["pinned"] = json!({ "commit": id, "by": "jim@web-1", "at": "2026-01-02T03:04:05Z" });
-    scene
-        .session
+    fixture
+        .session()
         .set("/treekeeper/state", state.to_string().as_bytes());
-    scene.said(&["stop"]);
-    assert_snapshot!(scene.said(&["resume"]), @"
+    fixture.said(&["stop"]);
+    assert_snapshot!(fixture.said(&["resume"]), @"
     Resumed: hosts should run <first>.
     1 of 2 hosts must still deploy it before another commit can be synced:
       host web-2 at old
@@ -182,8 +185,8 @@ fn resume_says_what_comes_next() {
 
 #[test]
 fn a_reason_before_the_first_sync_has_no_place() {
-    let scene = Scene::new();
-    assert_snapshot!(scene.said(&["stop", "--reason", "fire"]), @"
+    let fixture = Fixture::new();
+    assert_snapshot!(fixture.said(&["stop", "--reason", "fire"]), @"
     ALL STOP: no host deploys and no sync runs.
     warning: the reason was not recorded, because the cluster has never been synced
     hint: `treekeeper resume initial` lifts the stop
@@ -192,9 +195,9 @@ fn a_reason_before_the_first_sync_has_no_place() {
 
 #[test]
 fn daemons_are_held_for_a_while_and_status_shows_it() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let before = version(&scene);
-    let said = scene.said(&[
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let before = version(&fixture);
+    let said = fixture.said(&[
         "pause",
         "--sync",
         "--until",
@@ -203,9 +206,9 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
         "a drill",
     ]);
     assert_snapshot!(said, @"Automatic syncs are paused until TIME by MACHINE: a drill.");
-    scene.said(&["pause", "--heal", "/a", "--until", "2126-01-02T18:00Z"]);
-    assert_eq!(version(&scene), before);
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    fixture.said(&["pause", "--heal", "/a", "--until", "2126-01-02T18:00Z"]);
+    assert_eq!(version(&fixture), before);
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     Automatic syncs are paused until TIME by MACHINE: a drill.
     state     paused
     sync      synced
@@ -218,9 +221,9 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
     paused    self-healing of /a until TIME by MACHINE; `treekeeper resume --heal /a` lifts it
     lock      free
     "#);
-    assert_snapshot!(scene.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused.");
-    assert!(!scene.printed(&["status"]).contains("daemons"));
-    assert_snapshot!(scene.refusal(&["pause", "--until", "2h"], 64), @"
+    assert_snapshot!(fixture.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused.");
+    assert!(!fixture.printed(&["status"]).contains("daemons"));
+    assert_snapshot!(fixture.refusal(&["pause", "--until", "2h"], 64), @"
     error: --until requires --sync or --heal
     hint: add --sync or --heal; a pause of the hosts always lasts until the next sync
     ");

@@ -6,10 +6,9 @@ use serde_json::Value;
 use treekeeper_testkit::waiting;
 use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 
-use crate::support::commands::desk::{Desk, get, state};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::{Fixture, LOCK};
 use crate::support::other_client::{OtherClient, wait};
-use crate::support::scene::LOCK;
+use crate::support::requests::{get, state};
 use crate::support::server::status_of_release;
 
 const GOOD: &str = "/a\n  n = 1\n  /b\n";
@@ -26,23 +25,23 @@ fn create_unreadable(session: &OtherClient, path: &str, mode: CreateMode) -> Str
 
 #[test]
 fn an_unreadable_holder_of_the_lock_is_shown_waited_for_and_broken() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let holder = create_unreadable(
-        &scene.session,
+        fixture.session(),
         &format!("{LOCK}/lock-"),
         CreateMode::EphemeralSequential,
     );
     for command in [&["status"][..], &["lock", "show"]] {
-        let said = scene.treekeeper.stdout(command);
+        let said = fixture.treekeeper.stdout(command);
         assert!(said.contains(&holder) && !said.contains("by hand"), "{said}");
     }
     for (schema, line) in [("status", "status --json"), ("lock-show", "lock show --json")] {
-        let printed = scene.treekeeper.stdout(&line.split(' ').collect::<Vec<_>>());
+        let printed = fixture.treekeeper.stdout(&line.split(' ').collect::<Vec<_>>());
         crate::command_line::program::json::check(schema, &printed, line);
     }
-    scene.treekeeper.run(&["doctor"]).expect(status_of_release());
-    scene.commit("second", &[("a.zk", "/a\n")]);
-    let refusal = scene
+    fixture.treekeeper.run(&["doctor"]).expect(status_of_release());
+    fixture.commit("second", &[("a.zk", "/a\n")]);
+    let refusal = fixture
         .treekeeper
         .run(&["sync", "--lock-wait", "1s"])
         .expect(6)
@@ -51,42 +50,46 @@ fn an_unreadable_holder_of_the_lock_is_shown_waited_for_and_broken() {
         refusal.contains(&holder) && !refusal.contains("by hand"),
         "{refusal}"
     );
-    scene.treekeeper.run(&["lock", "break", &holder]).expect(0);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["lock", "break", &holder]).expect(0);
+    fixture.treekeeper.run(&["sync"]).expect(0);
 }
 
 #[test]
 fn an_unreadable_root_znode_stops_no_command() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let all_but_read = Permissions::CREATE | Permissions::DELETE | Permissions::WRITE | Permissions::ADMIN;
     wait(
-        scene
-            .session
+        fixture
+            .session()
             .client()
             .set_acl("/", &[Acl::anyone(all_but_read)], -1),
     )
     .unwrap();
     for command in [&["status", "--exit-code"][..], &["lock", "show"], &["history"]] {
-        scene.treekeeper.run(command).expect(0);
+        fixture.treekeeper.run(command).expect(0);
     }
 }
 
 #[test]
 fn an_unreadable_managed_znode_is_not_in_sync() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    wait(scene.session.client().set_acl("/a/b", &theirs(), -1)).unwrap();
-    let said = scene.treekeeper.run(&["status", "--exit-code"]).expect(8).stdout;
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    wait(fixture.session().client().set_acl("/a/b", &theirs(), -1)).unwrap();
+    let said = fixture
+        .treekeeper
+        .run(&["status", "--exit-code"])
+        .expect(8)
+        .stdout;
     assert!(said.contains("/a/b"), "{said}");
-    scene.treekeeper.run(&["diff", "--exit-code"]).expect(1);
+    fixture.treekeeper.run(&["diff", "--exit-code"]).expect(1);
 }
 
 #[test]
 fn the_dashboard_shows_the_siblings_of_an_unreadable_znode() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--rescan", "1s"]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--rescan", "1s"]);
     waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
     for path in ["/tokens", "/app/private"] {
-        create_unreadable(&desk.session, path, CreateMode::Persistent);
+        create_unreadable(fixture.session(), path, CreateMode::Persistent);
     }
     let (status, level) = get(&address, "/api/v1/tree?path=/");
     assert_eq!(status, 200, "{level}");
@@ -109,39 +112,46 @@ fn the_dashboard_shows_the_siblings_of_an_unreadable_znode() {
 
 #[test]
 fn an_unreadable_lock_is_unknown_and_an_unreadable_state_is_not_in_sync() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--rescan", "1s"]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--rescan", "1s"]);
     waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
-    wait(desk.session.client().set_acl(LOCK, &theirs(), -1)).unwrap();
-    let said = desk.treekeeper.stdout(&["status"]);
+    wait(fixture.session().client().set_acl(LOCK, &theirs(), -1)).unwrap();
+    let said = fixture.treekeeper.stdout(&["status"]);
     assert!(
         said.contains("lock      unknown") && said.contains(LOCK),
         "{said}"
     );
-    wait(desk.session.client().set_acl("/treekeeper/state", &theirs(), -1)).unwrap();
+    wait(
+        fixture
+            .session()
+            .client()
+            .set_acl("/treekeeper/state", &theirs(), -1),
+    )
+    .unwrap();
     waiting::wait("the daemon to notice", || state(&address)["state"] == "unknown");
 }
 
 #[test]
 fn an_unreadable_znode_that_appears_under_a_daemon_is_found_without_a_rescan() {
-    let desk = Desk::new();
-    desk.repository.commit(&[("app.zk", GOOD)]);
-    let (_daemon, address) = desk.serve(&["--poll", "1s"]);
+    let fixture = Fixture::for_daemon();
+    fixture.repository.commit(&[("app.zk", GOOD)]);
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
-    create_unreadable(&desk.session, "/a/b/hidden", CreateMode::Persistent);
+    create_unreadable(fixture.session(), "/a/b/hidden", CreateMode::Persistent);
     waiting::wait("the doubt", || state(&address)["state"] == "unknown");
     assert!(state(&address)["problems"].to_string().contains("/a/b/hidden"));
 }
 
 #[test]
 fn a_replica_that_may_not_be_elected_shows_the_pauses() {
-    let desk = Desk::new();
-    desk.treekeeper.run(&["sync"]).expect(0);
-    desk.treekeeper
+    let fixture = Fixture::for_daemon();
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture
+        .treekeeper
         .run(&["pause", "--sync", "--until", "1h"])
         .expect(0);
-    create_unreadable(&desk.session, "/treekeeper/leader", CreateMode::Persistent);
-    let (_daemon, address) = desk.serve(&["--poll", "1s"]);
+    create_unreadable(fixture.session(), "/treekeeper/leader", CreateMode::Persistent);
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     waiting::wait("the pause", || {
         let status = state(&address);
         status["state"] == "paused" && status["is_leader"] == false

@@ -8,11 +8,10 @@ use treekeeper_testkit::waiting;
 use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::unreadable::theirs;
-use crate::command_line::stages::staged;
-use crate::support::commands::desk::{Desk, RARELY, SECRET, get, state};
-use crate::support::commands::scene::Scene;
-use crate::support::fleet::Fleet;
+use crate::command_line::stages::staged::{staged, wait_until_shown};
+use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
 use crate::support::other_client::{OtherClient, wait};
+use crate::support::requests::{get, state};
 
 const TREE: &[(&str, &str)] = &[("a.zk", "/a\n  n = 1\n")];
 const HEALTH: &str = "[health]\nrun = ['true']\nevery = '1s'\nperiod = '1s'\n";
@@ -44,9 +43,9 @@ fn enroll(session: &OtherClient, names: &[&str]) {
 
 /// Checks that every command calls the health unknown and names the znode.
 #[track_caller]
-fn assert_unknown(scene: &Scene, path: &str) {
+fn assert_unknown(fixture: &Fixture, path: &str) {
     let why = format!("no permission to read {path}");
-    let printed = scene
+    let printed = fixture
         .treekeeper
         .run(&["status", "--json", "--exit-code"])
         .expect(8)
@@ -59,9 +58,9 @@ fn assert_unknown(scene: &Scene, path: &str) {
     );
     assert_eq!(status["denied"], json!([path]));
     assert_eq!(status["sentence"], format!("The health is unknown: {why}."));
-    let line = scene.treekeeper.run(&["monitor", "--cluster"]).expect(1).stdout;
+    let line = fixture.treekeeper.run(&["monitor", "--cluster"]).expect(1).stdout;
     assert!(line.contains(&why) && !line.contains("Unconverged"), "{line}");
-    let fleet = scene.treekeeper.run(&["fleet", "--exit-code"]).expect(8).stdout;
+    let fleet = fixture.treekeeper.run(&["fleet", "--exit-code"]).expect(8).stdout;
     assert!(
         fleet.contains(&why) && !fleet.contains("progressing") && !fleet.contains("unreachable"),
         "{fleet}"
@@ -70,53 +69,53 @@ fn assert_unknown(scene: &Scene, path: &str) {
 
 #[test]
 fn an_unreadable_host_is_unknown_and_hides_no_other_host() {
-    let scene = Scene::synced(TREE);
-    register(&scene.session, "web-1");
-    register(&scene.session, "web-2");
-    enroll(&scene.session, &["web-1", "web-2", "web-3"]);
-    hide(&scene.session, "/hosts/web-2");
-    assert_snapshot!(scene.printed(&["hosts"]), @"
+    let fixture = Fixture::synced(TREE);
+    register(fixture.session(), "web-1");
+    register(fixture.session(), "web-2");
+    enroll(fixture.session(), &["web-1", "web-2", "web-3"]);
+    hide(fixture.session(), "/hosts/web-2");
+    assert_snapshot!(fixture.printed(&["hosts"]), @"
     1 of 2 hosts converged, 1 missing; no permission to read /hosts/web-2.
     host   role  version       state
     web-1  -     <first short>  converged
     web-2  -     -             unknown
     web-3  -     -             missing
     ");
-    let printed = scene.treekeeper.stdout(&["hosts", "--json"]);
+    let printed = fixture.treekeeper.stdout(&["hosts", "--json"]);
     crate::command_line::program::json::check("hosts", &printed, "an unreadable host");
-    let status = scene.printed(&["status"]);
+    let status = fixture.printed(&["status"]);
     let rows: Vec<&str> = status.lines().filter(|line| line.starts_with("host ")).collect();
     assert_snapshot!(rows.join("\n"), @"
     host      web-1  <first short>
     host      web-2  unknown
     host      web-3  missing
     ");
-    assert_unknown(&scene, "/hosts/web-2");
-    let doctor = scene.treekeeper.run(&["doctor"]).expect(1).stdout;
+    assert_unknown(&fixture, "/hosts/web-2");
+    let doctor = fixture.treekeeper.run(&["doctor"]).expect(1).stdout;
     assert!(doctor.contains("no permission to read /hosts/web-2"), "{doctor}");
     // Scripts that wait until no host is behind keep waiting.
-    let status: Value = serde_json::from_str(&scene.treekeeper.stdout(&["status", "--json"])).unwrap();
+    let status: Value = serde_json::from_str(&fixture.treekeeper.stdout(&["status", "--json"])).unwrap();
     assert_eq!(status["hosts"][1]["behind"], true);
-    reveal(&scene.session, "/hosts/web-2");
-    scene.treekeeper.run(&["status", "--exit-code"]).expect(0);
+    reveal(fixture.session(), "/hosts/web-2");
+    fixture.treekeeper.run(&["status", "--exit-code"]).expect(0);
 }
 
 #[test]
 fn a_host_whose_version_links_to_an_unreadable_znode_is_unknown() {
-    let scene = Scene::synced(TREE);
-    scene.session.create("/private", br#"{"version": "x"}"#);
+    let fixture = Fixture::synced(TREE);
+    fixture.session().create("/private", br#"{"version": "x"}"#);
     for host in ["/hosts/web-1", "/hosts/web-2"] {
-        scene
-            .session
+        fixture
+            .session()
             .create(host, br#"{"version =>": "/private version"}"#);
     }
-    hide(&scene.session, "/private");
-    assert_unknown(&scene, "/private");
-    assert_eq!(scene.printed(&["hosts"]).matches("  unknown").count(), 2);
+    hide(fixture.session(), "/private");
+    assert_unknown(&fixture, "/private");
+    assert_eq!(fixture.printed(&["hosts"]).matches("  unknown").count(), 2);
 
-    scene.session.create("/hosts/web-3", br#"{"version": "old"}"#);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    let said = scene.words(&scene.treekeeper.run(&["sync"]).expect(4).stderr);
+    fixture.session().create("/hosts/web-3", br#"{"version": "old"}"#);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let said = fixture.words(&fixture.treekeeper.run(&["sync"]).expect(4).stderr);
     for text in [
         "can't resync since host web-2 has not converged (unknown -> <first>)",
         "1 host has not converged",
@@ -127,48 +126,48 @@ fn a_host_whose_version_links_to_an_unreadable_znode_is_unknown() {
     }
     assert!(!said.contains("no version") && !said.contains("agents"), "{said}");
 
-    scene.treekeeper.run(&["stop"]).expect(0);
-    let hosts = scene.printed(&["hosts"]);
+    fixture.treekeeper.run(&["stop"]).expect(0);
+    let hosts = fixture.printed(&["hosts"]);
     assert!(
         hosts.contains("on hold: 1 host waiting; no permission"),
         "{hosts}"
     );
-    let resumed = scene.both(&scene.treekeeper.run(&["resume"]).expect(0));
+    let resumed = fixture.both(&fixture.treekeeper.run(&["resume"]).expect(0));
     assert!(
         resumed.contains("It is unknown which hosts must still deploy it"),
         "{resumed}"
     );
-    scene.treekeeper.run(&["sync", "--force"]).expect(0);
-    let said = scene.treekeeper.run(&["rollback", "1"]).expect(4).stderr;
+    fixture.treekeeper.run(&["sync", "--force"]).expect(0);
+    let said = fixture.treekeeper.run(&["rollback", "1"]).expect(4).stderr;
     assert!(said.contains("`treekeeper rollback 1 --force`"), "{said}");
 }
 
 #[test]
 fn the_next_steps_after_a_failed_deploy_begin_with_an_unreadable_host() {
-    let scene = Scene::synced(TREE);
-    register(&scene.session, "web-1");
+    let fixture = Fixture::synced(TREE);
+    register(fixture.session(), "web-1");
     let failed = br#"{"version": "old", "error": "the disk is full"}"#;
-    scene.session.create("/hosts/web-2", failed);
-    hide(&scene.session, "/hosts/web-1");
-    let status = scene.treekeeper.stdout(&["status"]);
+    fixture.session().create("/hosts/web-2", failed);
+    hide(fixture.session(), "/hosts/web-1");
+    let status = fixture.treekeeper.stdout(&["status"]);
     let steps = status.matches("next      make /hosts/web-1 readable, then ");
     assert_eq!(steps.count(), 2, "{status}");
 }
 
 #[test]
 fn a_commit_is_unknown_in_a_stage_with_an_unreadable_roster() {
-    let fleet = Fleet::new(&["dev-1", "dev-2"]);
-    fleet.configure(&format!("{HEALTH}[[stage]]\nname = 'dev'\n"));
-    let commit = fleet.push(1);
-    fleet.run("sync --cluster dev-1 --wait").expect(0);
-    fleet.run("sync --cluster dev-2").expect(0);
-    let session = &fleet.clusters["dev-2"].1;
+    let fixture = Fixture::builder().clusters(&["dev-1", "dev-2"]).build();
+    fixture.configure_clusters(&format!("{HEALTH}[[stage]]\nname = 'dev'\n"));
+    let commit = fixture.push(1);
+    fixture.run("sync --cluster dev-1 --wait").expect(0);
+    fixture.run("sync --cluster dev-2").expect(0);
+    let session = &fixture.clusters["dev-2"].session;
     enroll(session, &[]);
     hide(session, "/treekeeper/roster");
     // A pause is a more serious blocker, but says nothing about the hosts.
     for command in ["status", "pause --sync --until 1h"] {
-        fleet.run(&format!("{command} --cluster dev-2")).expect(0);
-        let printed = fleet
+        fixture.run(&format!("{command} --cluster dev-2")).expect(0);
+        let printed = fixture
             .run(&format!("fleet --commit {commit} --json"))
             .expect(0)
             .stdout;
@@ -177,7 +176,7 @@ fn a_commit_is_unknown_in_a_stage_with_an_unreadable_roster() {
         assert_eq!(states, ["unknown", "passed", "unknown"], "{printed}");
     }
     let wait = format!("fleet --commit {commit} --wait dev --wait-timeout 1s");
-    let said = fleet.run(&wait).expect(8).stderr;
+    let said = fixture.run(&wait).expect(8).stderr;
     assert!(
         said.contains("no permission to read /treekeeper/roster"),
         "{said}"
@@ -187,44 +186,47 @@ fn a_commit_is_unknown_in_a_stage_with_an_unreadable_roster() {
 #[test]
 fn a_commit_is_neither_deploying_nor_unreachable_while_a_record_is_unreadable() {
     for path in ["/treekeeper/pauses", "/treekeeper/promotion"] {
-        let scene = staged::Scene::new(&["dev-1"], "period = '0s'", "[[stage]]\nname = 'dev'\n");
-        let session = &scene.fleet.clusters["dev-1"].1;
-        scene
-            .fleet
+        let fixture = staged(&["dev-1"], "period = '0s'", "[[stage]]\nname = 'dev'\n");
+        let session = &fixture.clusters["dev-1"].session;
+        fixture
             .run("pause --heal /app --until 1h --cluster dev-1")
             .expect(0);
         hide(session, path);
-        let second = scene.push("second");
-        scene.wait_until_shown(&format!("fleet --commit {second}"), "dev  unknown  ");
-        scene.wait_until_shown(&format!("fleet --commit {second}"), path);
+        let second = fixture.commit_value("second");
+        wait_until_shown(&fixture, &format!("fleet --commit {second}"), "dev  unknown  ");
+        wait_until_shown(&fixture, &format!("fleet --commit {second}"), path);
         reveal(session, path);
-        scene.fleet.wait_for("dev-1", &second, "passed");
+        fixture.wait_for_verdict("dev-1", &second, "passed");
     }
 }
 
 #[test]
 fn a_denied_roster_or_log_hides_only_its_own_facts() {
-    let scene = Scene::synced(TREE);
-    register(&scene.session, "web-1");
-    enroll(&scene.session, &["web-1", "web-2"]);
-    scene.session.create("/treekeeper/follow-up-failures", b"{}");
+    let fixture = Fixture::synced(TREE);
+    register(fixture.session(), "web-1");
+    enroll(fixture.session(), &["web-1", "web-2"]);
+    fixture.session().create("/treekeeper/follow-up-failures", b"{}");
     for name in ["roster", "follow-up-failures"] {
         let path = format!("/treekeeper/{name}");
-        hide(&scene.session, &path);
-        assert_unknown(&scene, &path);
+        hide(fixture.session(), &path);
+        assert_unknown(&fixture, &path);
         for command in [&["history"][..], &["history", "show", "1"]] {
-            let history = scene.treekeeper.stdout(command);
+            let history = fixture.treekeeper.stdout(command);
             assert_eq!(
                 history.contains("reloads are not listed"),
                 name == "follow-up-failures",
                 "{history}"
             );
         }
-        reveal(&scene.session, &path);
+        reveal(fixture.session(), &path);
     }
     // The host's own znode shows that it has converged.
-    hide(&scene.session, "/treekeeper/roster/web-1");
-    let status = scene.treekeeper.run(&["status", "--exit-code"]).expect(0).stdout;
+    hide(fixture.session(), "/treekeeper/roster/web-1");
+    let status = fixture
+        .treekeeper
+        .run(&["status", "--exit-code"])
+        .expect(0)
+        .stdout;
     assert!(
         status.contains("denied    no permission to read /treekeeper/roster/web-1"),
         "{status}"
@@ -234,39 +236,39 @@ fn a_denied_roster_or_log_hides_only_its_own_facts() {
 #[test]
 fn no_commit_passes_while_the_roster_is_unreadable() {
     for health in ["", HEALTH] {
-        let scene = Scene::synced(TREE);
-        scene.configure(health);
-        enroll(&scene.session, &[]);
-        hide(&scene.session, "/treekeeper/roster");
-        scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+        let fixture = Fixture::synced(TREE);
+        fixture.configure(health);
+        enroll(fixture.session(), &[]);
+        hide(fixture.session(), "/treekeeper/roster");
+        fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
         let wait = ["sync", "--wait", "--wait-timeout", "2s"];
-        let said = scene.treekeeper.run(&wait).expect(8).stderr;
+        let said = fixture.treekeeper.run(&wait).expect(8).stderr;
         assert!(
             said.contains("timed out after 2 s: no permission to read /treekeeper/roster"),
             "{said}"
         );
-        let status = scene.treekeeper.stdout(&["status"]);
+        let status = fixture.treekeeper.stdout(&["status"]);
         assert_eq!(
             status.contains("has not passed: no permission to read"),
             health == HEALTH,
             "{status}"
         );
-        reveal(&scene.session, "/treekeeper/roster");
-        scene.treekeeper.run(&["sync", "--wait"]).expect(0);
+        reveal(fixture.session(), "/treekeeper/roster");
+        fixture.treekeeper.run(&["sync", "--wait"]).expect(0);
     }
 }
 
 #[test]
 fn a_daemon_shows_an_unreadable_host_as_unknown_until_it_can_be_read() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--poll", "1s"]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
-    register(&desk.session, "web-1");
-    desk.session.create("/treekeeper/pauses", b"damaged");
+    register(fixture.session(), "web-1");
+    fixture.session().create("/treekeeper/pauses", b"damaged");
     waiting::wait("the doubt", || state(&address)["state"] == "unknown");
-    desk.session.set("/treekeeper/pauses", NO_PAUSES);
+    fixture.session().set("/treekeeper/pauses", NO_PAUSES);
     for path in ["/treekeeper/pauses", "/hosts/web-1"] {
-        hide(&desk.session, path);
+        hide(fixture.session(), path);
         let why = format!("no permission to read {path}");
         waiting::wait("the denial", || state(&address)["health"]["message"] == why[..]);
         assert_eq!(state(&address)["state"], "unknown");
@@ -291,45 +293,49 @@ fn a_daemon_shows_an_unreadable_host_as_unknown_until_it_can_be_read() {
         assert!(page.contains("no permission to read"), "{page}");
     }
     for path in ["/treekeeper/pauses", "/hosts/web-1"] {
-        reveal(&desk.session, path);
+        reveal(fixture.session(), path);
     }
     waiting::wait("the recovery", || state(&address)["state"] == "in-sync");
 }
 
 #[test]
 fn a_daemon_deploys_nothing_while_the_pauses_are_unreadable() {
-    let desk = Desk::new();
-    desk.treekeeper.run(&["sync"]).expect(0);
-    desk.session.create("/treekeeper/pauses", NO_PAUSES);
-    let (mut daemon, address) = desk.serve(&["--poll", RARELY]);
+    let fixture = Fixture::for_daemon();
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.session().create("/treekeeper/pauses", NO_PAUSES);
+    let (mut daemon, address) = fixture.serve(&["--poll", RARELY]);
     waiting::wait("the first poll", || state(&address)["state"] == "in-sync");
-    let first = desk.version();
-    hide(&desk.session, "/treekeeper/pauses");
-    let second = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let first = fixture.hosts_text();
+    hide(fixture.session(), "/treekeeper/pauses");
+    let second = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     let is_held = |address: &str| state(address)["health"]["reason"] == "no-verdict";
     // The running daemon has had no event since the ACL changed.
     crate::command_line::stages::fleet_serve::hook(&address);
     waiting::wait("the running daemon to hold the commit", || is_held(&address));
     daemon.messages_until_ended("-TERM");
-    let (_daemon, address) = desk.serve(&["--poll", "1s"]);
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     waiting::wait("a new daemon to hold the commit", || {
         is_held(&address)
             && state(&address)["sentence"]
                 .to_string()
                 .contains("waiting for a sync")
     });
-    assert_eq!(desk.version(), first);
-    reveal(&desk.session, "/treekeeper/pauses");
-    desk.wait_for(&second);
+    assert_eq!(fixture.hosts_text(), first);
+    reveal(fixture.session(), "/treekeeper/pauses");
+    fixture.wait_for_commit(&second);
 }
 
 #[test]
 fn a_daemon_does_not_call_a_denied_record_an_outage() {
-    let desk = Desk::configured(SECRET, |_| HEALTH.to_owned());
-    let (_daemon, address) = desk.serve(&["--poll", "1s"]);
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration(HEALTH)
+        .build();
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     waiting::wait("the verdict", || state(&address)["verdict"]["state"] == "passed");
-    hide(&desk.session, "/treekeeper/promotion");
-    desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    hide(fixture.session(), "/treekeeper/promotion");
+    fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     let mut readings = BTreeSet::new();
     waiting::wait("several polls", || {
         let status = state(&address);

@@ -4,8 +4,8 @@ use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
 use super::unreadable_hosts::{hide, reveal};
-use crate::support::commands::desk::{get, state};
-use crate::support::fleet::Fleet;
+use crate::support::fixture::Fixture;
+use crate::support::requests::{get, state};
 
 const RECORDS: [&str; 11] = [
     "/treekeeper/rollout",
@@ -35,18 +35,20 @@ enum Fault {
 }
 
 /// Returns a cluster in a stage with this health period, and its commit.
-fn synced(period: &str) -> (Fleet, String) {
-    let fleet = Fleet::new(&["dev-1"]);
-    fleet.configure(&(fleet.health(period, "report") + "[[stage]]\nname = 'dev'\n"));
-    let commit = fleet.push(1);
-    fleet.run("sync").expect(0);
-    fleet.clusters["dev-1"].1.create("/treekeeper/roster", b"");
-    (fleet, commit)
+fn synced(period: &str) -> (Fixture, String) {
+    let fixture = Fixture::builder().clusters(&["dev-1"]).build();
+    fixture.configure_clusters(&(fixture.health(period, "report") + "[[stage]]\nname = 'dev'\n"));
+    let commit = fixture.push(1);
+    fixture.run("sync").expect(0);
+    fixture.clusters["dev-1"]
+        .session
+        .create("/treekeeper/roster", b"");
+    (fixture, commit)
 }
 
 /// Calls `check` while each record is unreadable in each way, and repairs the record afterwards.
-fn with_each_fault(fleet: &Fleet, check: impl Fn(&str, Fault), await_repair: impl Fn()) {
-    let session = &fleet.clusters["dev-1"].1;
+fn with_each_fault(fixture: &Fixture, check: impl Fn(&str, Fault), await_repair: impl Fn()) {
+    let session = &fixture.clusters["dev-1"].session;
     for path in RECORDS {
         for fault in [Fault::Denied, Fault::Damaged] {
             println!("{path}: {fault:?}");
@@ -96,8 +98,8 @@ fn assert_names(printed: &str, path: &str) {
 
 #[test]
 fn no_front_end_calls_a_cluster_with_an_unreadable_record_healthy() {
-    let (fleet, _) = synced("0s");
-    let (_daemon, address) = fleet.serve(&["--poll", "1s"]);
+    let (fixture, _) = synced("0s");
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     let await_health = || wait("good health", || state(&address)["health"]["status"] == "healthy");
     await_health();
 
@@ -106,20 +108,20 @@ fn no_front_end_calls_a_cluster_with_an_unreadable_record_healthy() {
         for server in [String::new(), format!(" --server http://{address}")] {
             for (command, exit) in COMMANDS {
                 assert_names(
-                    &fleet.run(&format!("{command}{server}")).expect(exit).stdout,
+                    &fixture.run(&format!("{command}{server}")).expect(exit).stdout,
                     path,
                 );
             }
         }
 
-        let printed = fleet.run("status --json").expect(0).stdout;
+        let printed = fixture.run("status --json").expect(0).stdout;
         assert_names(&printed.replace("healthy_ms", ""), path);
         assert_eq!(
             serde_json::from_str::<Value>(&printed).unwrap()["health"]["status"],
             "unknown"
         );
 
-        let doctor: Value = serde_json::from_str(&fleet.run("doctor --json").expect(1).stdout).unwrap();
+        let doctor: Value = serde_json::from_str(&fixture.run("doctor --json").expect(1).stdout).unwrap();
         let mut findings = doctor["findings"].as_array().unwrap().iter();
         assert!(
             findings.any(|finding| finding["level"] == "fail" && finding["text"].to_string().contains(path)),
@@ -131,20 +133,20 @@ fn no_front_end_calls_a_cluster_with_an_unreadable_record_healthy() {
             assert!(page.contains(path) && !page.contains(">healthy<"), "{page}");
         }
     };
-    with_each_fault(&fleet, check, await_health);
+    with_each_fault(&fixture, check, await_health);
 }
 
 #[test]
 fn a_watched_commit_is_unknown_while_a_record_is_unreadable() {
-    let (fleet, commit) = synced("1h");
-    let (_daemon, address) = fleet.serve(&["--poll", "1s"]);
+    let (fixture, commit) = synced("1h");
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     let await_watch = || wait("the watch", || state(&address)["health"]["reason"] == "watching");
     await_watch();
 
     let check = |path: &str, fault| {
         await_fault(&address, path, fault);
         for server in [String::new(), format!(" --server http://{address}")] {
-            let printed = fleet
+            let printed = fixture
                 .run(&format!("fleet --commit {commit}{server}"))
                 .expect(0)
                 .stdout;
@@ -152,30 +154,30 @@ fn a_watched_commit_is_unknown_while_a_record_is_unreadable() {
             assert!(printed.contains("dev  unknown"), "{printed}");
         }
     };
-    with_each_fault(&fleet, check, await_watch);
+    with_each_fault(&fixture, check, await_watch);
 }
 
 #[test]
 fn stop_works_while_a_record_is_unreadable() {
-    let (fleet, commit) = synced("0s");
+    let (fixture, commit) = synced("0s");
     let check = |_: &str, _| {
-        fleet.run("stop").expect(0);
-        assert_eq!(fleet.version("dev-1"), Value::Null);
+        fixture.run("stop").expect(0);
+        assert_eq!(fixture.version_of("dev-1"), Value::Null);
     };
-    with_each_fault(&fleet, check, || {
-        fleet.run(&format!("resume {commit} --force")).expect(0);
+    with_each_fault(&fixture, check, || {
+        fixture.run(&format!("resume {commit} --force")).expect(0);
     });
 }
 
 #[test]
 fn all_data_is_masked_while_the_list_of_decrypted_znodes_is_unreadable() {
-    let (fleet, _) = synced("0s");
-    let (_daemon, address) = fleet.serve(&["--poll", "1s"]);
-    let session = &fleet.clusters["dev-1"].1;
+    let (fixture, _) = synced("0s");
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    let session = &fixture.clusters["dev-1"].session;
     session.create("/vault", b"open sesame");
     let is_shown = || {
         [
-            fleet.run("tree /vault --mask").stdout,
+            fixture.run("tree /vault --mask").stdout,
             get(&address, "/clusters/dev-1/tree?path=/vault").1,
         ]
         .map(|text| text.contains("sesame"))

@@ -5,29 +5,29 @@ use serde_json::Value;
 use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 
 use crate::command_line::program::json::check;
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::other_client::{OtherClient, wait, with_digest};
 
 const FILES: [(&str, &str); 1] = [("a.zk", "/app\n  n = 1\n  /kept\n")];
 const BYTES: &[u8] = b"\xff\0 no text";
 
 /// Returns a cluster where sync 2 has overwritten `/app` and deleted `/app/theirs` with its child.
-fn overwritten() -> Scene {
-    let scene = Scene::synced(&FILES);
-    scene.session.set("/app", b"{ \"n\": 7 }");
-    scene.session.create("/app/theirs", b"");
-    scene.session.create("/app/theirs/blob", BYTES);
-    scene.commit("second", &[FILES[0], ("README.md", "")]);
-    let said = scene.said(&["sync", "--quiet"]);
+fn overwritten() -> Fixture {
+    let fixture = Fixture::synced(&FILES);
+    fixture.session().set("/app", b"{ \"n\": 7 }");
+    fixture.session().create("/app/theirs", b"");
+    fixture.session().create("/app/theirs/blob", BYTES);
+    fixture.commit("second", &[FILES[0], ("README.md", "")]);
+    let said = fixture.said(&["sync", "--quiet"]);
     assert_eq!(
         said,
         "Saved 3 znodes in backup 2; `treekeeper restore 2` restores the data.\n"
     );
-    scene
+    fixture
 }
 
-fn kinds(scene: &Scene) -> Vec<String> {
-    let history = scene.treekeeper.stdout(&["history", "--json"]);
+fn kinds(fixture: &Fixture) -> Vec<String> {
+    let history = fixture.treekeeper.stdout(&["history", "--json"]);
     check("history", &history, "history");
     let history: Value = serde_json::from_str(&history).unwrap();
     let entries = history["deployments"].as_array().unwrap().iter().rev();
@@ -45,8 +45,8 @@ fn kinds(scene: &Scene) -> Vec<String> {
 
 #[test]
 fn restore_puts_back_the_very_bytes_and_can_be_undone() {
-    let scene = overwritten();
-    let shown = scene.printed(&["history", "show", "2"]);
+    let fixture = overwritten();
+    let shown = fixture.printed(&["history", "show", "2"]);
     assert_snapshot!(&shown[shown.find("It backed").unwrap()..], @"
     It backed up 3 znodes, which `treekeeper restore 2` restores:
       ~ /app (10 bytes)
@@ -55,31 +55,31 @@ fn restore_puts_back_the_very_bytes_and_can_be_undone() {
     ");
     check(
         "history-show",
-        &scene.treekeeper.stdout(&["history", "show", "2", "--json"]),
+        &fixture.treekeeper.stdout(&["history", "show", "2", "--json"]),
         "show",
     );
-    let before = scene.freeze();
+    let before = fixture.freeze();
     assert!(
-        scene
+        fixture
             .printed(&["restore", "2", "--dry-run"])
             .contains("+ /app/theirs/blob")
     );
-    assert_eq!(scene.freeze(), before);
-    scene.said(&["restore", "2", "/app/theirs/blob"]);
-    assert_eq!(scene.session.get("/app/theirs/blob"), BYTES);
-    assert_eq!(scene.session.json("/app")["n"], 1);
-    assert_snapshot!(scene.said(&["restore", "2"]), @"
+    assert_eq!(fixture.freeze(), before);
+    fixture.said(&["restore", "2", "/app/theirs/blob"]);
+    assert_eq!(fixture.session().get("/app/theirs/blob"), BYTES);
+    assert_eq!(fixture.session().json("/app")["n"], 1);
+    assert_snapshot!(fixture.said(&["restore", "2"]), @"
     Saved 1 znode in backup 4; `treekeeper restore 4` restores the data.
     note: /app is managed: any difference from <second short> there is drift, and a later sync can revert it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     Self-healing of the restored znodes is paused until TIME.
     ");
-    assert_eq!(scene.session.text("/app"), "{ \"n\": 7 }");
-    assert!(scene.printed(&["status"]).contains("restored from backup 2"));
-    scene.said(&["restore", "4"]);
-    assert_eq!(scene.session.json("/app")["n"], 1);
+    assert_eq!(fixture.session().text("/app"), "{ \"n\": 7 }");
+    assert!(fixture.printed(&["status"]).contains("restored from backup 2"));
+    fixture.said(&["restore", "4"]);
+    assert_eq!(fixture.session().json("/app")["n"], 1);
     assert_eq!(
-        kinds(&scene),
+        kinds(&fixture),
         [
             "1 sync 0",
             "2 sync 3",
@@ -89,131 +89,138 @@ fn restore_puts_back_the_very_bytes_and_can_be_undone() {
         ]
     );
     // Edits are no steps of a rollback.
-    assert!(scene.said(&["rollback", "1"]).contains("pinned at <first short>"));
+    assert!(
+        fixture
+            .said(&["rollback", "1"])
+            .contains("pinned at <first short>")
+    );
 }
 
 #[test]
 fn what_cannot_be_restored_is_named() {
-    let scene = overwritten();
-    assert_snapshot!(scene.refusal(&["restore", "1"], 1), @"
+    let fixture = overwritten();
+    assert_snapshot!(fixture.refusal(&["restore", "1"], 1), @"
     error[TK1120]: there is no backup 1: that operation saved nothing, or newer backups have replaced it
     hint: `treekeeper history` shows which operations saved znodes
     ");
-    assert_snapshot!(scene.refusal(&["restore", "2", "/app/kept"], 1), @"
+    assert_snapshot!(fixture.refusal(&["restore", "2", "/app/kept"], 1), @"
     error[TK1106]: backup 2 has no znode at or below /app/kept
     hint: `treekeeper history show 2` lists its znodes
     ");
-    scene.said(&["stop"]);
-    scene.treekeeper.run(&["restore", "2"]).expect(5);
-    assert!(!scene.printed(&["status"]).contains("restored from"));
-    let part = &scene.session.children("/treekeeper/backups")[0];
+    fixture.said(&["stop"]);
+    fixture.treekeeper.run(&["restore", "2"]).expect(5);
+    assert!(!fixture.printed(&["status"]).contains("restored from"));
+    let part = &fixture.session().children("/treekeeper/backups")[0];
     let part = format!("/treekeeper/backups/{part}");
-    scene.session.set(&part, &scene.session.get(&part));
-    assert_snapshot!(scene.refusal(&["restore", "2"], 1), @"error[TK1120]: part of backup 2 is missing, or was modified after it was written");
+    fixture.session().set(&part, &fixture.session().get(&part));
+    assert_snapshot!(fixture.refusal(&["restore", "2"], 1), @"error[TK1120]: part of backup 2 is missing, or was modified after it was written");
 }
 
 #[test]
 fn edits_are_backed_up_without_git_and_before_any_sync() {
-    let scene = Scene::new();
-    scene.session.create("/theirs", b"{\"n\":1}");
-    assert!(scene.said(&["set", "/theirs", "n=2"]).contains("backup 1"));
-    scene.treekeeper.file("more.zk", "/theirs\n  n = 3\n");
-    assert!(scene.said(&["import", "more.zk"]).contains("backup 2"));
+    let fixture = Fixture::new();
+    fixture.session().create("/theirs", b"{\"n\":1}");
+    assert!(fixture.said(&["set", "/theirs", "n=2"]).contains("backup 1"));
+    fixture.treekeeper.file("more.zk", "/theirs\n  n = 3\n");
+    assert!(fixture.said(&["import", "more.zk"]).contains("backup 2"));
     assert!(
-        scene
+        fixture
             .printed(&["history", "show", "1"])
             .contains("~ /theirs (7 bytes)")
     );
-    scene.said(&["restore", "1"]);
-    assert_eq!(scene.session.text("/theirs"), "{\"n\":1}");
-    scene.commit("first", &FILES);
-    scene.said(&["sync"]);
-    assert_eq!(kinds(&scene), ["1 edit 1", "2 edit 1", "3 restore 1", "4 sync 0"]);
+    fixture.said(&["restore", "1"]);
+    assert_eq!(fixture.session().text("/theirs"), "{\"n\":1}");
+    fixture.commit("first", &FILES);
+    fixture.said(&["sync"]);
+    assert_eq!(
+        kinds(&fixture),
+        ["1 edit 1", "2 edit 1", "3 restore 1", "4 sync 0"]
+    );
 }
 
 #[test]
 fn large_backups_are_split_and_the_oldest_are_evicted() {
-    let scene = Scene::synced(&FILES);
-    scene.configure("[backup]\nbytes_max = 4000000\n");
+    let fixture = Fixture::synced(&FILES);
+    fixture.configure("[backup]\nbytes_max = 4000000\n");
     let large = |seed: usize| -> Vec<u8> { (0..900_000).map(|it| (it * seed % 251) as u8).collect() };
     for round in 1..=2 {
         (0..3).for_each(|it| {
-            scene
-                .session
+            fixture
+                .session()
                 .create(&format!("/app/large-{it}"), &large(round + it))
         });
-        scene.said(&["sync", "--repair"]);
+        fixture.said(&["sync", "--repair"]);
     }
     assert!(
-        scene
+        fixture
             .printed(&["history", "show", "2"])
             .contains("no longer stored")
     );
-    scene.refusal(&["restore", "2"], 1);
-    scene.said(&["restore", "3"]);
-    assert!((0..3).all(|it| scene.session.get(&format!("/app/large-{it}")) == large(2 + it)));
+    fixture.refusal(&["restore", "2"], 1);
+    fixture.said(&["restore", "3"]);
+    assert!((0..3).all(|it| fixture.session().get(&format!("/app/large-{it}")) == large(2 + it)));
     assert_eq!(
-        kinds(&scene),
+        kinds(&fixture),
         ["1 sync 0", "2 repair 3", "3 repair 3", "4 restore 0"]
     );
 }
 
 #[test]
 fn a_command_goes_on_without_a_backup_and_says_so() {
-    let scene = overwritten();
+    let fixture = overwritten();
     let repaired = |arguments: &[&str]| {
-        scene.session.create("/app/theirs", &[7; 2_000]);
-        let said = scene.said(&[&["sync", "--repair", "--quiet"], arguments].concat());
-        assert!(!scene.session.exists("/app/theirs"));
+        fixture.session().create("/app/theirs", &[7; 2_000]);
+        let said = fixture.said(&[&["sync", "--repair", "--quiet"], arguments].concat());
+        assert!(!fixture.session().exists("/app/theirs"));
         said
     };
     assert_snapshot!(repaired(&["--no-backup"]), @"warning: no backup of 1 overwritten znode: the backup was declined");
-    scene.configure("[backup]\nbytes_max = 0\n");
+    fixture.configure("[backup]\nbytes_max = 0\n");
     assert_snapshot!(repaired(&[]), @"warning: no backup of 1 overwritten znode: backups are disabled ([backup] bytes_max = 0)");
-    scene.configure("[backup]\nbytes_max = 1000\n");
+    fixture.configure("[backup]\nbytes_max = 1000\n");
     assert_snapshot!(repaired(&[]), @"
     WARNING Writing with no backup of 1 overwritten znode: the backup exceeds the 1000 bytes of [backup] bytes_max
     warning: no backup of 1 overwritten znode: the backup exceeds the 1000 bytes of [backup] bytes_max
     ");
-    scene.configure("");
+    fixture.configure("");
     let read_only = [Acl::anyone(Permissions::READ)];
     wait(
-        scene
-            .session
+        fixture
+            .session()
             .client()
             .set_acl("/treekeeper/backups", &read_only, -1),
     )
     .unwrap();
-    scene.session.set("/app", b"theirs");
+    fixture.session().set("/app", b"theirs");
     assert!(
-        scene
+        fixture
             .said(&["plan"])
             .contains("ZooKeeper denies creating in /treekeeper/backups")
     );
-    scene.session.set("/app", b"{\"n\":1}");
+    fixture.session().set("/app", b"{\"n\":1}");
     assert_snapshot!(repaired(&[]), @"
     WARNING Writing with no backup of 1 overwritten znode: the backup cannot be written to /treekeeper/backups: the ACL denies it
     warning: no backup of 1 overwritten znode: the backup cannot be written to /treekeeper/backups: the ACL denies it
     ");
-    scene.said(&["restore", "2"]);
+    fixture.said(&["restore", "2"]);
 }
 
-/// Returns a synced scene whose further commands authenticate as `ada`.
-fn synced_and_logged_in() -> Scene {
-    let scene = Scene::synced(&FILES);
-    let secret = scene
+/// Returns a synced fixture whose further commands authenticate as `ada`.
+fn synced_and_logged_in() -> Fixture {
+    let fixture = Fixture::synced(&FILES);
+    let secret = fixture
         .treekeeper
         .file("digest", "ada:secret")
         .display()
         .to_string();
-    scene.configure(&format!("[auth]\ndigest = {{ file = {secret:?} }}\n"));
-    scene
+    fixture.configure(&format!("[auth]\ndigest = {{ file = {secret:?} }}\n"));
+    fixture
 }
 
 #[test]
 fn a_backup_has_the_acl_of_its_original() {
-    let scene = synced_and_logged_in();
-    let ada = OtherClient::with(with_digest(&scene.connect, "ada:secret"));
+    let fixture = synced_and_logged_in();
+    let ada = OtherClient::with(with_digest(fixture.connect(), "ada:secret"));
     wait(ada.client().create(
         "/app/private",
         b"hunter2",
@@ -223,83 +230,83 @@ fn a_backup_has_the_acl_of_its_original() {
     .unwrap();
     let acl = || wait(ada.client().get_acl("/app/private")).unwrap().0;
     let original = acl();
-    scene.said(&["sync", "--repair"]);
-    let parts = scene.session.children("/treekeeper/backups");
+    fixture.said(&["sync", "--repair"]);
+    let parts = fixture.session().children("/treekeeper/backups");
     assert_eq!(parts.len(), 2);
     for part in parts {
         let read = wait(
-            scene
-                .session
+            fixture
+                .session()
                 .client()
                 .get_data(&format!("/treekeeper/backups/{part}")),
         );
         assert!(!String::from_utf8_lossy(&read.unwrap_or_default().0).contains("hunter2"));
     }
     assert!(
-        !scene
+        !fixture
             .printed(&["tree", "--mask", "/treekeeper"])
             .contains("hunter2")
     );
-    scene.said(&["restore", "2"]);
+    fixture.said(&["restore", "2"]);
     assert_eq!(
         (acl(), ada.text("/app/private")),
         (original.clone(), "hunter2".to_owned())
     );
     // A znode that was created again for everybody gets its ACL back with its data.
     ada.delete("/app/private");
-    scene.session.create("/app/private", b"public");
-    scene.said(&["restore", "2"]);
+    fixture.session().create("/app/private", b"public");
+    fixture.said(&["restore", "2"]);
     assert_eq!(acl(), original);
 }
 
 #[test]
 fn a_partial_restore_keeps_the_rest_and_brings_absent_parents_back() {
-    let scene = Scene::synced(&FILES);
-    scene.configure("[backup]\nbytes_max = 5000\n");
+    let fixture = Fixture::synced(&FILES);
+    fixture.configure("[backup]\nbytes_max = 5000\n");
     let own = [Acl::anyone(
         Permissions::READ | Permissions::CREATE | Permissions::DELETE,
     )];
     wait(
-        scene
-            .session
+        fixture
+            .session()
             .client()
             .create("/app/p", b"parent", &own, CreateMode::Persistent),
     )
     .unwrap();
-    scene.session.create("/app/p/a", &[1; 1_500]);
-    scene.session.create("/app/p/b", &[2; 1_500]);
-    scene.said(&["sync", "--repair"]);
-    scene.said(&["restore", "2", "/app/p/a"]);
-    assert_eq!(scene.session.text("/app/p"), "parent");
-    assert_eq!(wait(scene.session.client().get_acl("/app/p")).unwrap().0, own);
-    scene.session.set("/app/p/a", &[3; 2_500]);
+    fixture.session().create("/app/p/a", &[1; 1_500]);
+    fixture.session().create("/app/p/b", &[2; 1_500]);
+    fixture.said(&["sync", "--repair"]);
+    fixture.said(&["restore", "2", "/app/p/a"]);
+    assert_eq!(fixture.session().text("/app/p"), "parent");
+    assert_eq!(wait(fixture.session().client().get_acl("/app/p")).unwrap().0, own);
+    fixture.session().set("/app/p/a", &[3; 2_500]);
     assert!(
-        scene
+        fixture
             .said(&["restore", "2", "/app/p/a"])
             .contains("would evict backup 2")
     );
-    scene.said(&["restore", "2", "/app/p/b"]);
-    assert_eq!(scene.session.get("/app/p/b"), [2; 1_500]);
+    fixture.said(&["restore", "2", "/app/p/b"]);
+    assert_eq!(fixture.session().get("/app/p/b"), [2; 1_500]);
 }
 
 #[test]
 fn an_acl_that_cannot_be_restored_is_warned_of() {
-    let scene = synced_and_logged_in();
+    let fixture = synced_and_logged_in();
     let acl = [
         Acl::anyone(Permissions::READ),
         Acl::new(Permissions::ALL, "digest", "solr:hash"),
     ];
     wait(
-        scene
-            .session
+        fixture
+            .session()
             .client()
             .create("/app/theirs", b"x", &acl, CreateMode::Persistent),
     )
     .unwrap();
-    scene.said(&["sync", "--repair"]);
-    let said = scene.said(&["restore", "2"]);
+    fixture.said(&["sync", "--repair"]);
+    let said = fixture.said(&["restore", "2"]);
     let restored = wait(
-        OtherClient::with(with_digest(&scene.connect, "ada:secret"))
+        OtherClient::with(with_digest(fixture.connect(), "ada:secret"))
             .client()
             .get_acl("/app/theirs"),
     );
@@ -313,20 +320,20 @@ fn an_acl_that_cannot_be_restored_is_warned_of() {
 
 #[test]
 fn a_backup_near_the_size_limit_is_either_stored_or_reported_as_missing() {
-    let scene = Scene::synced(&[("app.zk", "/app\n")]);
-    scene.configure("backup.bytes_max = 400");
+    let fixture = Fixture::synced(&[("app.zk", "/app\n")]);
+    fixture.configure("backup.bytes_max = 400");
     let mut results = Vec::new();
 
     for bytes in (100..400).step_by(15) {
         let stored = || {
-            scene
-                .session
+            fixture
+                .session()
                 .try_get("/treekeeper/backups")
                 .map(|(_, stat)| stat.cversion)
         };
         let before = stored();
-        scene.session.set("/app", &vec![b'x'; bytes]);
-        let said = scene.said(&["sync", "--repair"]);
+        fixture.session().set("/app", &vec![b'x'; bytes]);
+        let said = fixture.said(&["sync", "--repair"]);
 
         assert_eq!(
             said.contains("no backup of"),

@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use serde_json::{Value, json};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const FILES: &[(&str, &str)] = &[
     (
@@ -14,12 +14,14 @@ const FILES: &[(&str, &str)] = &[
 ];
 
 /// A cluster in which another client has changed `/a`, removed `/a/b` and added `/z/extra`.
-fn drifted() -> Scene {
-    let scene = Scene::synced(FILES);
-    scene.session.set("/a", br#"{"n":2,"password":"canary-changed"}"#);
-    scene.session.delete("/a/b");
-    scene.session.create("/z/extra", b"{}");
-    scene
+fn drifted() -> Fixture {
+    let fixture = Fixture::synced(FILES);
+    fixture
+        .session()
+        .set("/a", br#"{"n":2,"password":"canary-changed"}"#);
+    fixture.session().delete("/a/b");
+    fixture.session().create("/z/extra", b"{}");
+    fixture
 }
 
 /// Replaces times, transactions and hashes, whose key differs in every run, by words.
@@ -40,9 +42,9 @@ fn without_hashes(line: &str) -> String {
 
 #[test]
 fn a_diff_shows_what_others_changed_and_when() {
-    let scene = drifted();
-    let output = scene.treekeeper.run(&["diff"]).expect(0);
-    assert_snapshot!(scrubbed(&scene.words(&output.stdout)), @"
+    let fixture = drifted();
+    let output = fixture.treekeeper.run(&["diff"]).expect(0);
+    assert_snapshot!(scrubbed(&fixture.words(&output.stdout)), @"
     Drift since the last sync:
     ~ /a  (written WHEN)
         ~ n: live 2, git 1
@@ -52,14 +54,15 @@ fn a_diff_shows_what_others_changed_and_when() {
     - /z/extra  (written WHEN)
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(scene.words(&output.stderr), @"hint: to revert all drift, run `treekeeper sync --repair --revision <first short>`");
-    let (_, stat) = scene.session.try_get("/a").expect("/a is there");
+    assert_snapshot!(fixture.words(&output.stderr), @"hint: to revert all drift, run `treekeeper sync --repair --revision <first short>`");
+    let (_, stat) = fixture.session().try_get("/a").expect("/a is there");
     assert!(
         output.stdout.contains(&format!("zxid 0x{:x})", stat.mzxid)),
         "{}",
         output.stdout
     );
-    let reported: Value = serde_json::from_str(&scene.treekeeper.stdout(&["diff", "--json"])).expect("JSON");
+    let reported: Value =
+        serde_json::from_str(&fixture.treekeeper.stdout(&["diff", "--json"])).expect("JSON");
     assert_eq!(reported["plan"]["changes"][1]["mzxid"], json!(stat.mzxid));
     assert_eq!(reported["plan"]["changes"][1]["mtime"], json!(stat.mtime));
     assert_eq!(
@@ -71,23 +74,25 @@ fn a_diff_shows_what_others_changed_and_when() {
 
 #[test]
 fn plan_diff_status_and_dry_run_say_the_same() {
-    let scene = drifted();
+    let fixture = drifted();
     let plain = |text: String| {
         text.lines()
             .map(|line| without_hashes(line.split("  (written").next().unwrap_or_default()) + "\n")
             .collect::<String>()
     };
-    let diff = plain(scene.printed(&["diff"]));
-    assert_eq!(diff, plain(scene.printed(&["plan"])));
-    assert_eq!(diff, plain(scene.printed(&["sync", "--dry-run", "--repair"])));
-    let status: Value = serde_json::from_str(&scene.treekeeper.stdout(&["status", "--json"])).expect("JSON");
+    let diff = plain(fixture.printed(&["diff"]));
+    assert_eq!(diff, plain(fixture.printed(&["plan"])));
+    assert_eq!(diff, plain(fixture.printed(&["sync", "--dry-run", "--repair"])));
+    let status: Value =
+        serde_json::from_str(&fixture.treekeeper.stdout(&["status", "--json"])).expect("JSON");
     assert_eq!(
         status["drift"],
         json!({"changed": 1, "missing": 1, "extra": 1, "created": 1, "deleted": 1})
     );
-    scene.treekeeper.run(&["sync", "--repair"]).expect(0);
-    assert_snapshot!(scene.printed(&["diff"]), @"Nothing to change: 4 znodes are in sync.");
-    let status: Value = serde_json::from_str(&scene.treekeeper.stdout(&["status", "--json"])).expect("JSON");
+    fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
+    assert_snapshot!(fixture.printed(&["diff"]), @"Nothing to change: 4 znodes are in sync.");
+    let status: Value =
+        serde_json::from_str(&fixture.treekeeper.stdout(&["status", "--json"])).expect("JSON");
     assert_eq!(
         status["drift"],
         json!({"changed": 0, "missing": 0, "extra": 0, "created": 0, "deleted": 0})
@@ -96,20 +101,20 @@ fn plan_diff_status_and_dry_run_say_the_same() {
 
 #[test]
 fn a_diff_is_held_against_what_is_deployed_and_not_against_what_is_new() {
-    let scene = Scene::synced(FILES);
-    scene.commit("second", &[("a.zk", "/a\n  n = 7\n")]);
-    assert_snapshot!(scene.printed(&["diff"]), @"Nothing to change: 4 znodes are in sync.");
-    scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);
-    scene.treekeeper.run(&["plan", "--exit-code"]).expect(2);
+    let fixture = Fixture::synced(FILES);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 7\n")]);
+    assert_snapshot!(fixture.printed(&["diff"]), @"Nothing to change: 4 znodes are in sync.");
+    fixture.treekeeper.run(&["diff", "--exit-code"]).expect(0);
+    fixture.treekeeper.run(&["plan", "--exit-code"]).expect(2);
 }
 
 #[test]
 fn a_diff_of_a_part() {
-    let scene = drifted();
-    scene.treekeeper.run(&["diff", "--exit-code"]).expect(2);
-    scene.treekeeper.run(&["diff", "/a/c", "--exit-code"]).expect(0);
-    assert_snapshot!(scene.printed(&["diff", "/a/c"]), @"Nothing to change: 1 znode is in sync.");
-    let shown = |path: &str| scrubbed(&scene.printed(&["diff", path]));
+    let fixture = drifted();
+    fixture.treekeeper.run(&["diff", "--exit-code"]).expect(2);
+    fixture.treekeeper.run(&["diff", "/a/c", "--exit-code"]).expect(0);
+    assert_snapshot!(fixture.printed(&["diff", "/a/c"]), @"Nothing to change: 1 znode is in sync.");
+    let shown = |path: &str| scrubbed(&fixture.printed(&["diff", path]));
     assert_snapshot!(shown("/a/b"), @"
     Drift since the last sync:
     + /a/b
@@ -126,8 +131,8 @@ fn a_diff_of_a_part() {
     - /z/extra  (written WHEN)
     Plan: 0 to create, 0 to change, 1 to delete (1 transaction, N bytes).
     ");
-    scene.session.create("/free", b"{}");
-    assert_snapshot!(scene.refusal(&["diff", "/free"], 1), @r"
+    fixture.session().create("/free", b"{}");
+    assert_snapshot!(fixture.refusal(&["diff", "/free"], 1), @r"
     error[TK1127]: /free is not managed: no file in <first short> defines it, and no sync would delete it
     hint: `treekeeper diff` without a path shows the drift of all managed znodes
     ");
@@ -135,19 +140,19 @@ fn a_diff_of_a_part() {
 
 #[test]
 fn a_diff_needs_something_to_be_held_against() {
-    let scene = Scene::new();
-    scene.commit("first", FILES);
-    assert_snapshot!(scene.refusal(&["diff"], 1), @r"
+    let fixture = Fixture::new();
+    fixture.commit("first", FILES);
+    assert_snapshot!(fixture.refusal(&["diff"], 1), @r"
     error[TK1127]: there is no commit to compare the live tree with: no commit is deployed
     hint: `treekeeper plan` shows what a sync would do
     ");
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let mut state = scene.session.json("/treekeeper/state");
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let mut state = fixture.session().json("/treekeeper/state");
     state["phase"] = json!("applying");
-    scene
-        .session
+    fixture
+        .session()
         .set("/treekeeper/state", state.to_string().as_bytes());
-    assert_snapshot!(scene.refusal(&["diff"], 1), @r"
+    assert_snapshot!(fixture.refusal(&["diff"], 1), @r"
     error[TK1127]: there is no commit to compare the live tree with: a sync is incomplete
     hint: `treekeeper plan` shows what a sync would do
     ");
@@ -155,15 +160,15 @@ fn a_diff_needs_something_to_be_held_against() {
 
 #[test]
 fn a_diff_that_fails_says_so_in_every_format() {
-    let scene = Scene::synced(FILES);
-    let mut state = scene.session.json("/treekeeper/state");
+    let fixture = Fixture::synced(FILES);
+    let mut state = fixture.session().json("/treekeeper/state");
     (state["commit"], state["seen"]) = (json!("1".repeat(40)), Value::Null);
-    scene
-        .session
+    fixture
+        .session()
         .set("/treekeeper/state", state.to_string().as_bytes());
     let hosts = json!({"version": "1".repeat(40)});
-    scene.session.set("/hosts", hosts.to_string().as_bytes());
-    let failed = |arguments: &[&str]| scene.treekeeper.run(arguments).expect(1);
+    fixture.session().set("/hosts", hosts.to_string().as_bytes());
+    let failed = |arguments: &[&str]| fixture.treekeeper.run(arguments).expect(1);
     let text = failed(&["diff"]);
     assert_eq!(text.stdout, "");
     let reported: Value = serde_json::from_str(&failed(&["diff", "--json"]).stdout).expect("JSON");
@@ -181,32 +186,33 @@ fn a_diff_that_fails_says_so_in_every_format() {
 
 #[test]
 fn an_equal_version_is_not_compared_and_says_so() {
-    let scene = drifted();
-    assert_snapshot!(scene.said(&["sync"]), @"
+    let fixture = drifted();
+    assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
-    assert_snapshot!(scene.said(&["sync", "--dry-run"]), @"
+    assert_snapshot!(fixture.said(&["sync", "--dry-run"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
-    assert_eq!(scene.said(&["sync", "--quiet"]), "");
-    let reported: Value = serde_json::from_str(&scene.treekeeper.stdout(&["sync", "--json"])).expect("JSON");
+    assert_eq!(fixture.said(&["sync", "--quiet"]), "");
+    let reported: Value =
+        serde_json::from_str(&fixture.treekeeper.stdout(&["sync", "--json"])).expect("JSON");
     assert_eq!(reported["outcome"], json!("same-version"));
-    let output = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.words(&output.stderr), @r#"
+    let output = fixture.treekeeper.run(&["plan"]).expect(0);
+    assert_snapshot!(fixture.words(&output.stderr), @r#"
     Plan for commit <first short> "Edit" (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
     hint: the cluster is already at <first short>, so a plain sync changes nothing; `treekeeper sync --repair --revision <first short>` applies this plan and reverts all drift
     "#);
-    scene.configure("repair = true\n");
+    fixture.configure("repair = true\n");
     assert!(
-        !scene.said(&["plan"]).contains("hint"),
+        !fixture.said(&["plan"]).contains("hint"),
         "now a sync does repair it"
     );
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
@@ -217,13 +223,13 @@ fn an_equal_version_is_not_compared_and_says_so() {
     - /z/extra
     Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.session.json("/a")["n"], json!(1));
+    assert_eq!(fixture.session().json("/a")["n"], json!(1));
 }
 
 #[test]
 fn a_plan_separates_drift_from_the_changes_of_the_commit() {
-    let scene = drifted();
-    scene.commit(
+    let fixture = drifted();
+    fixture.commit(
         "second",
         &[
             (
@@ -233,7 +239,7 @@ fn a_plan_separates_drift_from_the_changes_of_the_commit() {
             ("z.zk", "/z\n"),
         ],
     );
-    assert_snapshot!(scrubbed(&scene.printed(&["plan"])), @"
+    assert_snapshot!(scrubbed(&fixture.printed(&["plan"])), @"
     Changes in this commit:
     ~ /a
         ~ password = ••• (changed, HASHES)
@@ -247,7 +253,8 @@ fn a_plan_separates_drift_from_the_changes_of_the_commit() {
     - /z/extra
     Plan: 1 to create, 2 to change, 1 to delete (1 transaction, N bytes).
     ");
-    let reported: Value = serde_json::from_str(&scene.treekeeper.stdout(&["plan", "--json"])).expect("JSON");
+    let reported: Value =
+        serde_json::from_str(&fixture.treekeeper.stdout(&["plan", "--json"])).expect("JSON");
     let changes = reported["plan"]["changes"].as_array().expect("a list");
     let origins: Vec<_> = changes
         .iter()
@@ -265,37 +272,37 @@ fn a_plan_separates_drift_from_the_changes_of_the_commit() {
 
 #[test]
 fn status_has_an_exit_code_for_monitoring() {
-    let scene = Scene::synced(FILES);
+    let fixture = Fixture::synced(FILES);
     let exits_with = |status| {
-        let output = scene.treekeeper.run(&["status", "--exit-code"]).expect(status);
-        scene.treekeeper.run(&["status"]).expect(0);
+        let output = fixture.treekeeper.run(&["status", "--exit-code"]).expect(status);
+        fixture.treekeeper.run(&["status"]).expect(0);
         output
     };
     exits_with(0);
-    scene.session.set("/a/c", br#"{"by":"hand"}"#);
+    fixture.session().set("/a/c", br#"{"by":"hand"}"#);
     exits_with(2);
-    scene.session.create("/hosts/web-1", br#"{"version":"old"}"#);
+    fixture.session().create("/hosts/web-1", br#"{"version":"old"}"#);
     exits_with(2);
-    scene.treekeeper.run(&["sync", "--repair", "--force"]).expect(0);
+    fixture.treekeeper.run(&["sync", "--repair", "--force"]).expect(0);
     exits_with(4);
-    scene.treekeeper.run(&["stop"]).expect(0);
+    fixture.treekeeper.run(&["stop"]).expect(0);
     exits_with(5);
 }
 
 #[test]
 fn an_edit_of_what_a_commit_manages_is_called_drift() {
-    let scene = Scene::synced(FILES);
-    scene.session.create("/free", b"{}");
-    assert_snapshot!(scene.said(&["set", "/a/c", "x=1"]), @"
+    let fixture = Fixture::synced(FILES);
+    fixture.session().create("/free", b"{}");
+    assert_snapshot!(fixture.said(&["set", "/a/c", "x=1"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
     note: /a is managed: any difference from <first short> there is drift, and a later sync can revert it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
-    assert_snapshot!(scene.said(&["set", "/free", "x=1"]), @"
+    assert_snapshot!(fixture.said(&["set", "/free", "x=1"]), @"
     Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
-    let unchanged = scene.said(&["set", "/a/c", "x=1"]);
+    let unchanged = fixture.said(&["set", "/a/c", "x=1"]);
     assert!(!unchanged.contains("drift"), "{unchanged}");
 }
 
@@ -304,11 +311,11 @@ fn an_edit_of_what_a_commit_manages_is_called_drift() {
 fn a_znode_that_was_only_deleted_by_hand_is_drift() {
     let a = "/a\n  n = 1\n  password = 'canary-hunter2'\n  /b\n    m = 1\n  /c\n    x = 1\n";
     for path in ["/a/b", "/z"] {
-        let scene = Scene::synced(FILES);
-        scene.session.delete(path);
-        scene.commit("second", &[("a.zk", a), ("z.zk", "/z\n")]);
+        let fixture = Fixture::synced(FILES);
+        fixture.session().delete(path);
+        fixture.commit("second", &[("a.zk", a), ("z.zk", "/z\n")]);
         let reported: Value =
-            serde_json::from_str(&scene.treekeeper.stdout(&["plan", "--json"])).expect("JSON");
+            serde_json::from_str(&fixture.treekeeper.stdout(&["plan", "--json"])).expect("JSON");
         let changes = reported["plan"]["changes"].as_array().expect("a list");
         let origin = |change: &Value| format!("{} {}", change["path"], change["origin"]);
         let origins: Vec<_> = changes.iter().map(origin).collect();

@@ -2,27 +2,29 @@
 
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::{Desk, get};
+use crate::support::fixture::Fixture;
+use crate::support::requests::get;
 
-fn commit(desk: &Desk, value: &str) {
+fn commit_mounted(fixture: &Fixture, value: &str) {
     let settings = "on_drift = 'never-overwrite'\n[[mount]]\nat = '/app'\nfrom = 'app'\nlayout = 'files'\n";
-    desk.repository
+    fixture
+        .repository
         .commit(&[("treekeeper.toml", settings), ("app/a", value), ("app/b", value)]);
 }
 
 /// Returns a cluster in which another client has changed both znodes, as has a commit that is not fetched yet.
-fn in_conflict() -> Desk {
-    let desk = Desk::new();
-    commit(&desk, "deployed");
-    desk.treekeeper.run(&["sync"]).expect(0);
-    desk.session.set("/app/a", b"manual");
-    desk.session.set("/app/b", b"manual");
-    commit(&desk, "newer");
-    desk
+fn in_conflict() -> Fixture {
+    let fixture = Fixture::for_daemon();
+    commit_mounted(&fixture, "deployed");
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.session().set("/app/a", b"manual");
+    fixture.session().set("/app/b", b"manual");
+    commit_mounted(&fixture, "newer");
+    fixture
 }
 
-/// Runs the sync that a text offers, without the global options that the desk adds again.
-fn run_offered_sync(desk: &Desk, text: &str) {
+/// Runs the sync that a text offers, without the global options that the fixture adds again.
+fn run_offered_sync(fixture: &Fixture, text: &str) {
     let command = text
         .split('`')
         .find(|part| part.starts_with("treekeeper sync"))
@@ -32,27 +34,27 @@ fn run_offered_sync(desk: &Desk, text: &str) {
         .skip(1)
         .take_while(|word| *word != "--config")
         .collect();
-    desk.treekeeper.run(&arguments).expect(0);
+    fixture.treekeeper.run(&arguments).expect(0);
 }
 
 #[test]
 fn the_repair_in_the_status_deploys_no_new_commit() {
-    let desk = in_conflict();
-    run_offered_sync(&desk, &desk.treekeeper.stdout(&["status"]));
-    assert_eq!(desk.session.text("/app/a"), "deployed");
+    let fixture = in_conflict();
+    run_offered_sync(&fixture, &fixture.treekeeper.stdout(&["status"]));
+    assert_eq!(fixture.session().text("/app/a"), "deployed");
 }
 
 #[test]
 fn one_command_overrides_all_conflicts() {
-    let desk = in_conflict();
-    run_offered_sync(&desk, &desk.treekeeper.run(&["sync"]).expect(3).stderr);
-    assert_eq!(desk.session.text("/app/b"), "newer");
+    let fixture = in_conflict();
+    run_offered_sync(&fixture, &fixture.treekeeper.run(&["sync"]).expect(3).stderr);
+    assert_eq!(fixture.session().text("/app/b"), "newer");
 }
 
 #[test]
 fn the_overview_shows_a_conflict_as_a_diff() {
-    let desk = in_conflict();
-    let (_daemon, address) = desk.serve(&[]);
+    let fixture = in_conflict();
+    let (_daemon, address) = fixture.serve(&[]);
     wait("the conflict", || get(&address, "/").1.contains("TK1028"));
     let (_, page) = get(&address, "/");
     let (_, diff) = page.split_once("<pre>").expect("a diff");

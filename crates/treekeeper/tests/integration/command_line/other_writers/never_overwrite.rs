@@ -4,9 +4,8 @@ use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 
 use crate::command_line::program::json::check;
-use crate::support::commands::desk::token;
-use crate::support::commands::desk::{Desk, request};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
+use crate::support::requests::request;
 
 const LINE: &str = "on_drift = \"never-overwrite\"\n";
 const MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n";
@@ -16,35 +15,35 @@ fn tree(both: usize, ours: usize) -> String {
 }
 
 /// Returns a cluster in which another client has changed `both` and `theirs`, and created `new`.
-fn drifted() -> Scene {
-    let scene = Scene::synced(&[("treekeeper.toml", LINE), ("a.zk", &tree(1, 1))]);
-    scene.session.set("/app/both", b"{\"n\":7}");
-    scene.session.set("/app/theirs", b"{\"n\":7}");
-    scene.session.create("/app/new", b"only here");
-    scene
+fn drifted() -> Fixture {
+    let fixture = Fixture::synced(&[("treekeeper.toml", LINE), ("a.zk", &tree(1, 1))]);
+    fixture.session().set("/app/both", b"{\"n\":7}");
+    fixture.session().set("/app/theirs", b"{\"n\":7}");
+    fixture.session().create("/app/new", b"only here");
+    fixture
 }
 
-fn values(scene: &Scene) -> [serde_json::Value; 3] {
-    ["both", "ours", "theirs"].map(|name| scene.session.json(&format!("/app/{name}"))["n"].clone())
+fn values(fixture: &Fixture) -> [serde_json::Value; 3] {
+    ["both", "ours", "theirs"].map(|name| fixture.session().json(&format!("/app/{name}"))["n"].clone())
 }
 
-fn capture(scene: &Scene, arguments: &[&str], status: i32) {
+fn capture(fixture: &Fixture, arguments: &[&str], status: i32) {
     let arguments = [&["capture"], arguments].concat();
-    scene
+    fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &arguments)
+        .run_in(&fixture.repository.path(), &arguments)
         .expect(status);
-    scene.repository.git(&["add", "--all", "."]);
+    fixture.repository.git(&["add", "--all", "."]);
 }
 
 #[test]
 fn a_conflict_is_refused_until_overwrite_names_it() {
-    let scene = drifted();
-    scene
-        .session
+    let fixture = drifted();
+    fixture
+        .session()
         .set("/app/both", b"{\"n\":7,\"password\":\"hunter2\"}");
-    scene.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
-    let said = scene.refusal(&["sync", "--quiet"], 3);
+    fixture.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
+    let said = fixture.refusal(&["sync", "--quiet"], 3);
     assert!(
         said.contains("/app/both, from ZooKeeper (-) to git (+):"),
         "{said}"
@@ -54,34 +53,34 @@ fn a_conflict_is_refused_until_overwrite_names_it() {
         "{said}"
     );
     assert!(!said.contains("hunter2"), "{said}");
-    let plan = scene.treekeeper.run(&["plan", "--json"]).stdout;
+    let plan = fixture.treekeeper.run(&["plan", "--json"]).stdout;
     check("plan", &plan, "a conflict");
     assert!(plan.contains("TK1028") && !plan.contains("hunter2"), "{plan}");
-    let said = scene.refusal(&["sync", "--overwrite", "/app"], 3);
+    let said = fixture.refusal(&["sync", "--overwrite", "/app"], 3);
     assert!(said.contains("overwriting /app has no effect"), "{said}");
-    let said = scene.said(&["sync", "--overwrite", "/app/both"]);
+    let said = fixture.said(&["sync", "--overwrite", "/app/both"]);
     assert!(said.contains("Saved 1 znode in backup 2"), "{said}");
-    assert_eq!(values(&scene), [2, 2, 7]);
+    assert_eq!(values(&fixture), [2, 2, 7]);
     // At the deployed commit it reverts one znode, also in a mode that would overwrite all drift.
-    scene.said(&["sync", "--overwrite", "/app/theirs", "--on-drift", "overwrite"]);
-    assert_eq!(values(&scene), [2, 2, 1]);
-    assert!(scene.session.exists("/app/new"));
-    scene.said(&["sync", "--repair"]);
-    assert!(!scene.session.exists("/app/new"));
+    fixture.said(&["sync", "--overwrite", "/app/theirs", "--on-drift", "overwrite"]);
+    assert_eq!(values(&fixture), [2, 2, 1]);
+    assert!(fixture.session().exists("/app/new"));
+    fixture.said(&["sync", "--repair"]);
+    assert!(!fixture.session().exists("/app/new"));
 }
 
 #[test]
 fn deletions_on_either_side_conflict() {
-    let scene = drifted();
-    scene.session.delete_tree("/app/ours");
-    scene.commit(
+    let fixture = drifted();
+    fixture.session().delete_tree("/app/ours");
+    fixture.commit(
         "second",
         &[
             ("treekeeper.toml", LINE),
             ("a.zk", "/app\n  /ours\n    n = 2\n  /theirs\n    n = 1\n"),
         ],
     );
-    assert_snapshot!(scene.refusal(&["sync", "--quiet"], 3), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--quiet"], 3), @"
     refused[TK1028]: both git and another client changed /app/both, /app/ours
       /app/both, deleted in git; ZooKeeper has:
           - n = 7
@@ -94,71 +93,71 @@ fn deletions_on_either_side_conflict() {
 
 #[test]
 fn a_captured_value_is_no_conflict() {
-    let scene = drifted();
-    scene.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
-    capture(&scene, &["/app/both"], 1);
-    capture(&scene, &["/app/both", "--take-live"], 0);
-    scene.repository.commit_index("captured");
-    scene.commit("third", &[("treekeeper.toml", LINE), ("a.zk", &tree(8, 2))]);
-    scene.commit("fourth", &[("treekeeper.toml", LINE), ("a.zk", &tree(9, 2))]);
-    scene.said(&["sync"]);
-    assert_eq!(values(&scene), [9, 2, 7]);
+    let fixture = drifted();
+    fixture.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
+    capture(&fixture, &["/app/both"], 1);
+    capture(&fixture, &["/app/both", "--take-live"], 0);
+    fixture.repository.commit_index("captured");
+    fixture.commit("third", &[("treekeeper.toml", LINE), ("a.zk", &tree(8, 2))]);
+    fixture.commit("fourth", &[("treekeeper.toml", LINE), ("a.zk", &tree(9, 2))]);
+    fixture.said(&["sync"]);
+    assert_eq!(values(&fixture), [9, 2, 7]);
 }
 
 #[test]
 fn without_a_deployed_commit_only_missing_znodes_are_written() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     for (path, data) in [
         ("/app", ""),
         ("/app/both", "{\"n\":7}"),
         ("/app/new", "only here"),
     ] {
-        scene.session.create(path, data.as_bytes());
+        fixture.session().create(path, data.as_bytes());
     }
-    scene.commit("first", &[("treekeeper.toml", LINE), ("a.zk", &tree(1, 1))]);
-    let said = scene.first_refusal(&["sync"], 3);
+    fixture.commit("first", &[("treekeeper.toml", LINE), ("a.zk", &tree(1, 1))]);
+    let said = fixture.first_refusal(&["sync"], 3);
     assert!(
         said.contains("differ at /app/both, and no deployed commit"),
         "{said}"
     );
-    scene.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(7, 1))]);
-    scene.said(&["sync"]);
-    assert_eq!(values(&scene), [7, 1, 1]);
-    scene.repository.git(&["reset", "--hard", "HEAD~1"]);
-    scene.commit("rewritten", &[("treekeeper.toml", LINE), ("a.zk", &tree(7, 3))]);
-    scene.refusal(&["sync", "--allow-rewind"], 3);
-    scene.said(&["sync", "--allow-rewind", "--overwrite", "/app/ours"]);
-    assert_eq!(values(&scene), [7, 3, 1]);
-    assert_eq!(scene.session.text("/app/new"), "only here");
+    fixture.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(7, 1))]);
+    fixture.said(&["sync"]);
+    assert_eq!(values(&fixture), [7, 1, 1]);
+    fixture.repository.git(&["reset", "--hard", "HEAD~1"]);
+    fixture.commit("rewritten", &[("treekeeper.toml", LINE), ("a.zk", &tree(7, 3))]);
+    fixture.refusal(&["sync", "--allow-rewind"], 3);
+    fixture.said(&["sync", "--allow-rewind", "--overwrite", "/app/ours"]);
+    assert_eq!(values(&fixture), [7, 3, 1]);
+    assert_eq!(fixture.session().text("/app/new"), "only here");
 }
 
 #[test]
 fn znodes_that_become_managed_are_not_overwritten() {
     let owned =
         format!("{MOUNT}[ownership]\ncreate_only = ['/configs/schema']\nignore = ['/configs/extra']\n");
-    let scene = Scene::synced(&[("treekeeper.toml", &owned), ("solr/schema", "ours")]);
-    scene.session.set("/configs/schema", b"theirs");
-    scene.session.create("/configs/extra", b"theirs");
+    let fixture = Fixture::synced(&[("treekeeper.toml", &owned), ("solr/schema", "ours")]);
+    fixture.session().set("/configs/schema", b"theirs");
+    fixture.session().create("/configs/extra", b"theirs");
     let managed = format!("{LINE}{MOUNT}");
-    scene.commit(
+    fixture.commit(
         "second",
         &[("treekeeper.toml", &managed), ("solr/schema", "ours")],
     );
-    let said = scene.refusal(&["sync"], 3);
+    let said = fixture.refusal(&["sync"], 3);
     assert!(said.contains("changed /configs/schema\n"), "{said}");
-    scene.commit(
+    fixture.commit(
         "third",
         &[("treekeeper.toml", &managed), ("solr/schema", "theirs")],
     );
-    scene.said(&["sync"]);
-    assert_eq!(scene.session.text("/configs/extra"), "theirs");
+    fixture.said(&["sync"]);
+    assert_eq!(fixture.session().text("/configs/extra"), "theirs");
 }
 
 #[test]
 fn the_strictest_layer_counts_and_the_machine_wins() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let layers = "[git]\npath = ['base', 'prod']\n";
-    scene.configure(layers);
+    fixture.configure(layers);
     let commit = |name: &str, n: usize| {
         let files = [
             ("base/treekeeper.toml", LINE),
@@ -166,70 +165,70 @@ fn the_strictest_layer_counts_and_the_machine_wins() {
             ("prod/treekeeper.toml", "on_drift = 'overwrite'\n"),
             ("prod/b.zk", "/b\n"),
         ];
-        scene.commit(name, &files)
+        fixture.commit(name, &files)
     };
     commit("first", 1);
-    scene.said(&["sync"]);
-    scene.session.set("/app/both", b"{\"n\":7}");
+    fixture.said(&["sync"]);
+    fixture.session().set("/app/both", b"{\"n\":7}");
     commit("second", 2);
-    scene.refusal(&["sync"], 3);
-    scene.said(&["sync", "--dry-run", "--on-drift", "keep"]);
-    scene.configure(&format!("on_drift = 'overwrite'\n{layers}"));
-    scene.refusal(&["sync", "--on-drift", "never-overwrite"], 3);
-    scene.said(&["sync"]);
-    assert_eq!(values(&scene), [2, 2, 1]);
+    fixture.refusal(&["sync"], 3);
+    fixture.said(&["sync", "--dry-run", "--on-drift", "keep"]);
+    fixture.configure(&format!("on_drift = 'overwrite'\n{layers}"));
+    fixture.refusal(&["sync", "--on-drift", "never-overwrite"], 3);
+    fixture.said(&["sync"]);
+    assert_eq!(values(&fixture), [2, 2, 1]);
 }
 
 #[test]
 fn a_saved_plan_remembers_the_mode_of_the_repository() {
-    let scene = drifted();
-    scene.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
-    scene.treekeeper.run(&["plan", "--out", "conflict.json"]);
-    scene.refusal(&["apply", "conflict.json"], 3);
-    scene.refusal(&["apply", "conflict.json", "--on-drift", "keep"], 64);
-    scene.commit("third", &[("treekeeper.toml", LINE), ("a.zk", &tree(1, 2))]);
-    scene.printed(&["plan", "--out", "plan.json"]);
-    scene.said(&["apply", "plan.json"]);
-    assert_eq!(values(&scene), [7, 2, 7]);
+    let fixture = drifted();
+    fixture.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
+    fixture.treekeeper.run(&["plan", "--out", "conflict.json"]);
+    fixture.refusal(&["apply", "conflict.json"], 3);
+    fixture.refusal(&["apply", "conflict.json", "--on-drift", "keep"], 64);
+    fixture.commit("third", &[("treekeeper.toml", LINE), ("a.zk", &tree(1, 2))]);
+    fixture.printed(&["plan", "--out", "plan.json"]);
+    fixture.said(&["apply", "plan.json"]);
+    assert_eq!(values(&fixture), [7, 2, 7]);
 }
 
 #[test]
 fn a_rollback_keeps_drift_even_if_its_target_lacks_the_line() {
-    let scene = Scene::synced(&[("a.zk", &tree(1, 1))]);
-    scene.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
-    scene.said(&["sync"]);
-    scene.session.set("/app/both", b"{\"n\":7}");
-    scene.session.set("/app/theirs", b"{\"n\":7}");
-    scene.said(&["rollback", "1"]);
-    assert_eq!(values(&scene), [1, 1, 7]);
+    let fixture = Fixture::synced(&[("a.zk", &tree(1, 1))]);
+    fixture.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
+    fixture.said(&["sync"]);
+    fixture.session().set("/app/both", b"{\"n\":7}");
+    fixture.session().set("/app/theirs", b"{\"n\":7}");
+    fixture.said(&["rollback", "1"]);
+    assert_eq!(values(&fixture), [1, 1, 7]);
 }
 
 #[test]
 fn a_daemon_heals_and_overwrites_only_on_request() {
-    let desk = Desk::new();
-    let first = desk
+    let fixture = Fixture::for_daemon();
+    let first = fixture
         .repository
         .commit(&[("treekeeper.toml", LINE), ("app.zk", "/app\n  n = 1\n")]);
-    let admin = token(&desk, "admin", "admin");
-    let (_daemon, address) = desk.serve(&["--poll", "1s", "--drift", "heal", "--tokens", "tokens"]);
+    let admin = fixture.token("admin --role admin");
+    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--drift", "heal", "--tokens", "tokens"]);
     let send = |line: &str, body: &str| {
         let head = format!("{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {admin}");
         request(&address, &head, body).1
     };
-    desk.wait_for(&first);
-    desk.session.create("/app/theirs", b"only copy");
-    desk.session.set("/app", b"{\"n\":7}");
+    fixture.wait_for_commit(&first);
+    fixture.session().create("/app/theirs", b"only copy");
+    fixture.session().set("/app", b"{\"n\":7}");
     wait("the reason", || {
         send("GET /api/v1/status", "").contains("Self-healing only reports")
     });
-    let second = desk
+    let second = fixture
         .repository
         .commit(&[("treekeeper.toml", LINE), ("app.zk", "/app\n  n = 2\n")]);
     wait("the refusal", || {
         send("GET /api/v1/status", "").contains("both git and another client")
     });
-    assert_eq!(desk.session.json("/app")["n"], 7);
-    desk.treekeeper.file("token", &admin);
+    assert_eq!(fixture.session().json("/app")["n"], 7);
+    fixture.treekeeper.file("token", &admin);
     let server = format!("http://{address}");
     let sync = [
         "sync",
@@ -240,10 +239,10 @@ fn a_daemon_heals_and_overwrites_only_on_request() {
         "--token-file",
         "token",
     ];
-    desk.treekeeper.run(&sync).expect(0);
-    desk.wait_for(&second);
-    assert_eq!(desk.session.json("/app")["n"], 2);
-    assert!(desk.session.exists("/app/theirs"));
+    fixture.treekeeper.run(&sync).expect(0);
+    fixture.wait_for_commit(&second);
+    assert_eq!(fixture.session().json("/app")["n"], 2);
+    assert!(fixture.session().exists("/app/theirs"));
     send("POST /api/v1/heal", "{}");
-    wait("the heal", || !desk.session.exists("/app/theirs"));
+    wait("the heal", || !fixture.session().exists("/app/theirs"));
 }

@@ -3,26 +3,26 @@
 use insta::assert_snapshot;
 
 use crate::command_line::program::json::check;
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const FIRST: &str =
     "/app\n  /both\n    n = 1\n  /ours\n    n = 1\n  /theirs\n    n = 1\n  /gone\n    /child\n      n = 1\n";
 
 /// Returns a cluster with drift of every kind, and a commit that changes `both` and `ours`.
-fn drifted() -> Scene {
-    let scene = Scene::synced(&[("a.zk", FIRST)]);
-    scene.session.set("/app/both", b"{\"n\":7}");
-    scene.session.set("/app/theirs", b"{\"n\":7}");
-    scene.session.create("/app/new", b"only here");
-    scene.session.delete_tree("/app/gone");
-    scene.commit("second", &[("a.zk", &FIRST.replacen("n = 1", "n = 2", 2))]);
-    scene
+fn drifted() -> Fixture {
+    let fixture = Fixture::synced(&[("a.zk", FIRST)]);
+    fixture.session().set("/app/both", b"{\"n\":7}");
+    fixture.session().set("/app/theirs", b"{\"n\":7}");
+    fixture.session().create("/app/new", b"only here");
+    fixture.session().delete_tree("/app/gone");
+    fixture.commit("second", &[("a.zk", &FIRST.replacen("n = 1", "n = 2", 2))]);
+    fixture
 }
 
 #[test]
 fn keep_writes_what_the_commit_changed_and_marks_conflicts() {
-    let scene = drifted();
-    assert_snapshot!(scene.printed(&["plan", "--on-drift", "keep"]), @"
+    let fixture = drifted();
+    assert_snapshot!(fixture.printed(&["plan", "--on-drift", "keep"]), @"
     ~ /app/both
         ~ n = 7 -> 2
     ~ /app/ours
@@ -33,11 +33,13 @@ fn keep_writes_what_the_commit_changed_and_marks_conflicts() {
     ");
     check(
         "plan",
-        &scene.treekeeper.stdout(&["plan", "--on-drift", "keep", "--json"]),
+        &fixture
+            .treekeeper
+            .stdout(&["plan", "--on-drift", "keep", "--json"]),
         "keep",
     );
-    scene.configure("on_drift = \"keep\"\n");
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    fixture.configure("on_drift = \"keep\"\n");
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -49,32 +51,35 @@ fn keep_writes_what_the_commit_changed_and_marks_conflicts() {
     note: conflict: /app/both was also changed in ZooKeeper, and the commit wins
     Synced to <second short>: 0 created, 2 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.session.children("/app"), ["both", "new", "ours", "theirs"]);
+    assert_eq!(
+        fixture.session().children("/app"),
+        ["both", "new", "ours", "theirs"]
+    );
     let texts =
-        ["both", "ours", "theirs"].map(|name| scene.session.json(&format!("/app/{name}"))["n"].clone());
+        ["both", "ours", "theirs"].map(|name| fixture.session().json(&format!("/app/{name}"))["n"].clone());
     assert_eq!(texts, [2, 2, 7]);
-    scene.treekeeper.run(&["diff", "--exit-code"]).expect(2);
-    scene
+    fixture.treekeeper.run(&["diff", "--exit-code"]).expect(2);
+    fixture
         .treekeeper
         .run(&["sync", "--repair", "--on-drift", "keep"])
         .expect(64);
-    scene.said(&["sync", "--repair"]);
-    scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);
+    fixture.said(&["sync", "--repair"]);
+    fixture.treekeeper.run(&["diff", "--exit-code"]).expect(0);
 }
 
 #[test]
 fn keep_creates_the_deleted_parent_of_a_changed_znode() {
-    let scene = drifted();
-    scene.commit("third", &[("a.zk", &FIRST.replace("      n = 1", "      n = 3"))]);
-    scene.said(&["sync", "--on-drift", "keep"]);
-    assert_eq!(scene.session.json("/app/gone/child")["n"], 3);
-    assert_eq!(scene.session.json("/app/both")["n"], 7);
+    let fixture = drifted();
+    fixture.commit("third", &[("a.zk", &FIRST.replace("      n = 1", "      n = 3"))]);
+    fixture.said(&["sync", "--on-drift", "keep"]);
+    assert_eq!(fixture.session().json("/app/gone/child")["n"], 3);
+    assert_eq!(fixture.session().json("/app/both")["n"], 7);
 }
 
 #[test]
 fn refuse_lists_the_drift_and_writes_nothing() {
-    let scene = drifted();
-    assert_snapshot!(scene.refusal(&["sync", "--on-drift", "refuse", "--quiet"], 3), @"
+    let fixture = drifted();
+    assert_snapshot!(fixture.refusal(&["sync", "--on-drift", "refuse", "--quiet"], 3), @"
     refused[TK1019]: the sync would overwrite drift at /app/both and 4 more znodes
       /app/both
       /app/gone
@@ -84,31 +89,31 @@ fn refuse_lists_the_drift_and_writes_nothing() {
     hint: `treekeeper diff` shows the drift and `treekeeper capture --take-live` writes it into a clone; add `--on-drift keep` to leave it
     hint: to revert all drift (with a backup), run `treekeeper sync --on-drift overwrite`
     ");
-    let clean = Scene::synced(&[("a.zk", FIRST)]);
+    let clean = Fixture::synced(&[("a.zk", FIRST)]);
     clean.commit("second", &[("a.zk", "/app\n  /both\n    n = 2\n  /other\n")]);
     clean.said(&["sync", "--on-drift", "refuse"]);
-    assert!(!clean.session.exists("/treekeeper/backups") && !clean.session.exists("/treekeeper/edits"));
+    assert!(!clean.session().exists("/treekeeper/backups") && !clean.session().exists("/treekeeper/edits"));
 }
 
 #[test]
 fn a_saved_plan_remembers_that_it_keeps_drift() {
-    let scene = drifted();
-    scene.printed(&["plan", "--on-drift", "keep", "--out", "keep.json"]);
-    scene.printed(&["plan", "--out", "all.json"]);
-    scene.refusal(&["apply", "all.json", "--on-drift", "refuse"], 3);
-    scene.refusal(&["apply", "keep.json", "--on-drift", "refuse"], 64);
-    scene.said(&["apply", "keep.json"]);
-    assert_eq!(scene.session.text("/app/new"), "only here");
+    let fixture = drifted();
+    fixture.printed(&["plan", "--on-drift", "keep", "--out", "keep.json"]);
+    fixture.printed(&["plan", "--out", "all.json"]);
+    fixture.refusal(&["apply", "all.json", "--on-drift", "refuse"], 3);
+    fixture.refusal(&["apply", "keep.json", "--on-drift", "refuse"], 64);
+    fixture.said(&["apply", "keep.json"]);
+    assert_eq!(fixture.session().text("/app/new"), "only here");
 }
 
 #[test]
 fn after_a_force_push_everything_is_overwritten_and_backed_up() {
-    let scene = drifted();
-    scene.said(&["sync", "--on-drift", "keep"]);
-    scene.repository.git(&["reset", "--hard", "HEAD~1"]);
-    scene.commit("rewritten", &[("a.zk", &FIRST.replace("n = 1", "n = 5"))]);
-    let said = scene.said(&["sync", "--on-drift", "keep", "--allow-rewind"]);
+    let fixture = drifted();
+    fixture.said(&["sync", "--on-drift", "keep"]);
+    fixture.repository.git(&["reset", "--hard", "HEAD~1"]);
+    fixture.commit("rewritten", &[("a.zk", &FIRST.replace("n = 1", "n = 5"))]);
+    let said = fixture.said(&["sync", "--on-drift", "keep", "--allow-rewind"]);
     assert!(said.contains("on_drift = \"keep\" does not apply"), "{said}");
     assert!(said.contains("Saved 4 znodes in backup 3"), "{said}");
-    scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);
+    fixture.treekeeper.run(&["diff", "--exit-code"]).expect(0);
 }

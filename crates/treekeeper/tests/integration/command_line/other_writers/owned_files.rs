@@ -5,38 +5,38 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 
 const SETTINGS: &str = "[[mount]]\nat = '/configs'\nfrom = 'c'\nlayout = 'files'\n\
                         [ownership]\ncreate_only = ['/configs/*/schema']\nignore = ['/configs/*/overlay']\n";
 
-fn commit(scene: &Scene, files: &[(&str, &str)]) {
+fn commit_with_shop(fixture: &Fixture, files: &[(&str, &str)]) {
     let fixed = [("treekeeper.toml", SETTINGS), ("c/shop/config", "1")];
-    scene.commit("commit", &[&fixed, files].concat());
+    fixture.commit("commit", &[&fixed, files].concat());
 }
 
-fn synced() -> Scene {
-    let scene = Scene::new();
-    commit(&scene, &[("c/shop/schema", "1")]);
-    scene.said(&["sync"]);
-    scene
+fn synced() -> Fixture {
+    let fixture = Fixture::new();
+    commit_with_shop(&fixture, &[("c/shop/schema", "1")]);
+    fixture.said(&["sync"]);
+    fixture
 }
 
-fn capture(scene: &Scene, paths: &[&str]) -> String {
+fn capture(fixture: &Fixture, paths: &[&str]) -> String {
     let arguments = [&["capture", "--quiet"], paths].concat();
-    scene.both(
-        &scene
+    fixture.both(
+        &fixture
             .treekeeper
-            .run_in(&scene.repository.path(), &arguments)
+            .run_in(&fixture.repository.path(), &arguments)
             .expect(0),
     )
 }
 
 #[test]
 fn every_plan_and_sync_names_an_edit() {
-    let scene = synced();
-    commit(&scene, &[("c/shop/schema", "2"), ("c/shop/overlay", "2")]);
+    let fixture = synced();
+    commit_with_shop(&fixture, &[("c/shop/schema", "2"), ("c/shop/overlay", "2")]);
     for command in [
         "plan",
         "plan --json",
@@ -44,8 +44,8 @@ fn every_plan_and_sync_names_an_edit() {
         "sync --dry-run",
         "sync",
     ] {
-        let said = scene.both(
-            &scene
+        let said = fixture.both(
+            &fixture
                 .treekeeper
                 .run(&command.split(' ').collect::<Vec<_>>())
                 .expect(0),
@@ -55,34 +55,34 @@ fn every_plan_and_sync_names_an_edit() {
         }
     }
     let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "1s"];
-    let mut daemon = Foreground::start_with_messages(&scene.treekeeper, &arguments);
+    let mut daemon = Foreground::start_with_messages(&fixture.treekeeper, &arguments);
     daemon.line_with("treekeeper serves");
-    commit(&scene, &[("c/shop/schema", "3"), ("c/shop/overlay", "3")]);
+    commit_with_shop(&fixture, &[("c/shop/schema", "3"), ("c/shop/overlay", "3")]);
     assert_snapshot!(daemon.line_with("/configs/shop/overlay"), @"warning: /configs/shop/overlay is defined in the files but never synced, because it matches /configs/*/overlay in `ownership.ignore` [TK0582]");
     assert_snapshot!(daemon.line_with("/configs/shop/schema"), @"warning: the edit of /configs/shop/schema is not applied, because the znode exists and matches /configs/*/schema in `ownership.create_only`");
 }
 
 #[test]
 fn an_applications_change_is_no_edit_and_neither_is_its_capture() {
-    let scene = synced();
-    scene.session.set("/configs/shop/schema", b"theirs");
+    let fixture = synced();
+    fixture.session().set("/configs/shop/schema", b"theirs");
     for schema in ["1", "theirs"] {
-        commit(&scene, &[("c/shop/schema", schema), ("c/shop/words", schema)]);
-        assert!(!scene.said(&["sync"]).contains("schema"));
+        commit_with_shop(&fixture, &[("c/shop/schema", schema), ("c/shop/words", schema)]);
+        assert!(!fixture.said(&["sync"]).contains("schema"));
     }
 }
 
 #[test]
 fn capture_names_a_znode_that_differs_and_takes_it_by_its_path() {
-    let scene = synced();
-    scene.session.set("/configs/shop/schema", b"theirs");
-    assert_snapshot!(capture(&scene, &[]), @"
+    let fixture = synced();
+    fixture.session().set("/configs/shop/schema", b"theirs");
+    assert_snapshot!(capture(&fixture, &[]), @"
     Nothing to capture, apart from the znodes that [ownership] leaves to applications.
     warning: these create_only znodes differ from their files; to capture one, give its path: /configs/shop/schema
     ");
-    capture(&scene, &["/configs/shop/schema"]);
+    capture(&fixture, &["/configs/shop/schema"]);
     assert_eq!(
-        fs::read(scene.repository.path().join("c/shop/schema")).unwrap(),
+        fs::read(fixture.repository.path().join("c/shop/schema")).unwrap(),
         b"theirs"
     );
 }
@@ -90,13 +90,15 @@ fn capture_names_a_znode_that_differs_and_takes_it_by_its_path() {
 #[test]
 fn capture_takes_a_new_subtree_without_its_ignored_znodes() {
     for paths in [&[][..], &["/configs/logs"]] {
-        let scene = synced();
-        scene.session.create("/configs/logs", b"");
+        let fixture = synced();
+        fixture.session().create("/configs/logs", b"");
         for name in ["config", "schema", "overlay"] {
-            scene.session.create(&format!("/configs/logs/{name}"), b"theirs");
+            fixture
+                .session()
+                .create(&format!("/configs/logs/{name}"), b"theirs");
         }
-        capture(&scene, paths);
-        let new = scene.repository.git(&["ls-files", "--others"]);
+        capture(&fixture, paths);
+        let new = fixture.repository.git(&["ls-files", "--others"]);
         assert_eq!(new.trim(), "c/logs/config\nc/logs/schema");
     }
 }

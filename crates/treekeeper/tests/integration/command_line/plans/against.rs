@@ -6,24 +6,24 @@ use std::path::Path;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::{Output, Treekeeper};
 
 const CANARY: &str = "canary-7f3a";
 
-fn file(scene: &Scene) -> String {
-    let path = scene.treekeeper.home().join("snapshot.json");
+fn file(fixture: &Fixture) -> String {
+    let path = fixture.treekeeper.home().join("snapshot.json");
     path.display().to_string()
 }
 
-fn take(scene: &Scene) -> String {
-    scene.said(&["export", "--snapshot", &file(scene)])
+fn take(fixture: &Fixture) -> String {
+    fixture.said(&["export", "--snapshot", &file(fixture)])
 }
 
 /// Plans over the snapshot without a ZooKeeper.
-fn against(scene: &Scene, arguments: &[&str]) -> Output {
-    let path = file(scene);
-    let url = scene.repository.path().display().to_string();
+fn against(fixture: &Fixture, arguments: &[&str]) -> Output {
+    let path = file(fixture);
+    let url = fixture.repository.path().display().to_string();
     let elsewhere = Treekeeper::new("127.0.0.1:1", url);
     elsewhere.run(&[&["plan", "--against", &path], arguments].concat())
 }
@@ -39,25 +39,25 @@ fn without_hashes(text: &str) -> String {
 }
 
 /// A tree with secrets, an ephemeral provider, and an unmanaged top-level znode.
-fn scene() -> Scene {
+fn fixture() -> Fixture {
     let tree = format!("/a\n  n = 1\n  password = '{CANARY}-one'\n  /b\n    token = '{CANARY}-two'\n  /c\n");
-    let scene = Scene::synced(&[("a.zk", &tree), ("l.zk", "/l\n  m = 'x'\n")]);
-    scene.session.create("/scratch", b"{}");
-    scene
-        .session
+    let fixture = Fixture::synced(&[("a.zk", &tree), ("l.zk", "/l\n  m = 'x'\n")]);
+    fixture.session().create("/scratch", b"{}");
+    fixture
+        .session()
         .create("/hosts/web-1", b"{\"version\":\"old\",\"error\":\"no space\"}");
-    scene
+    fixture
 }
 
 #[test]
 fn a_snapshot_is_taken_for_its_owner_only_and_holds_no_secret() {
-    let scene = scene();
-    let before = scene.freeze();
-    assert_snapshot!(take(&scene), @"Snapshot: 4 znodes, 2 of them top-level; secrets hashed.");
-    assert_eq!(scene.freeze(), before);
-    let metadata = std::fs::metadata(file(&scene)).unwrap();
+    let fixture = fixture();
+    let before = fixture.freeze();
+    assert_snapshot!(take(&fixture), @"Snapshot: 4 znodes, 2 of them top-level; secrets hashed.");
+    assert_eq!(fixture.freeze(), before);
+    let metadata = std::fs::metadata(file(&fixture)).unwrap();
     assert_eq!(metadata.permissions().mode() & 0o777, 0o600);
-    let text = std::fs::read_to_string(file(&scene)).unwrap();
+    let text = std::fs::read_to_string(file(&fixture)).unwrap();
     assert!(!text.contains(CANARY), "{text}");
     assert!(
         text.contains("\"others\": [\"scratch\"]") && text.contains("no space"),
@@ -73,9 +73,9 @@ fn a_snapshot_is_taken_for_its_owner_only_and_holds_no_secret() {
             .map(str::to_owned)
             .collect::<Vec<_>>()
     };
-    let second = scene.treekeeper.stdout(&["export", "--snapshot", "-"]);
+    let second = fixture.treekeeper.stdout(&["export", "--snapshot", "-"]);
     assert_eq!(lasting(&second), lasting(&text));
-    let left: Vec<_> = std::fs::read_dir(scene.treekeeper.home())
+    let left: Vec<_> = std::fs::read_dir(fixture.treekeeper.home())
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .filter(|name| name.contains("snapshot"))
@@ -85,8 +85,8 @@ fn a_snapshot_is_taken_for_its_owner_only_and_holds_no_secret() {
 
 #[test]
 fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
-    let scene = scene();
-    take(&scene);
+    let fixture = fixture();
+    take(&fixture);
     let changed =
         format!("/a\n  n = 2\n  password = '{CANARY}-three'\n  /b\n    token = '{CANARY}-two'\n  /d\n");
     for (name, files) in [
@@ -97,19 +97,19 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
         ),
         ("gone", vec![("l.zk", "/l\n  m = 'y'\n")]),
     ] {
-        scene.commit(name, &files);
+        fixture.commit(name, &files);
         for arguments in [&[][..], &["--prune-roots"], &["--exit-code"]] {
-            let live = scene.treekeeper.run(&[&["plan"], arguments].concat());
-            let over = against(&scene, arguments);
+            let live = fixture.treekeeper.run(&[&["plan"], arguments].concat());
+            let over = against(&fixture, arguments);
             assert_eq!(over.status, live.status, "{name}");
             let plain = |text: &str| without_hashes(text);
             assert_eq!(
-                plain(&scene.words(&over.stdout)),
-                plain(&scene.words(&live.stdout)),
+                plain(&fixture.words(&over.stdout)),
+                plain(&fixture.words(&live.stdout)),
                 "{name}"
             );
             let said = over.stderr.split_once(".\n").map_or("", |(_, rest)| rest);
-            assert_eq!(scene.words(said), scene.words(&live.stderr), "{name}");
+            assert_eq!(fixture.words(said), fixture.words(&live.stderr), "{name}");
             assert!(
                 !over.stdout.contains(CANARY) && !over.stderr.contains(CANARY),
                 "{}",
@@ -117,11 +117,11 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
             );
         }
     }
-    scene.commit(
+    fixture.commit(
         "changed",
         &[("a.zk", changed.as_str()), ("l.zk", "/l\n  m = 'x'\n")],
     );
-    assert_snapshot!(without_hashes(&scene.both(&against(&scene, &[]).expect(0))), @r#"
+    assert_snapshot!(without_hashes(&fixture.both(&against(&fixture, &[]).expect(0))), @r#"
     ~ /a
         ~ n = 1 -> 2
         ~ password = ••• (changed)
@@ -135,7 +135,7 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
     hint: wait until the hosts report the version (see `treekeeper status`)
     hint: to continue without these hosts, run `treekeeper sync --force`
     "#);
-    let json = against(&scene, &["--json"]).expect(0).stdout;
+    let json = against(&fixture, &["--json"]).expect(0).stdout;
     let json: serde_json::Value = serde_json::from_str(&json).unwrap();
     assert!(
         json["snapshot"]["age_seconds"]
@@ -149,13 +149,13 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
 
 #[test]
 fn gates_are_judged_by_the_snapshot() {
-    let scene = scene();
-    scene.treekeeper.run(&["stop", "--reason", "fire"]).expect(0);
-    take(&scene);
-    scene.treekeeper.run(&["resume"]).expect(0);
+    let fixture = fixture();
+    fixture.treekeeper.run(&["stop", "--reason", "fire"]).expect(0);
+    take(&fixture);
+    fixture.treekeeper.run(&["resume"]).expect(0);
     let many: String = (0..40).map(|number| format!("  /n{number}\n")).collect();
-    scene.commit("many", &[("a.zk", &format!("/a\n{many}"))]);
-    assert_snapshot!(scene.words(&against(&scene, &[]).expect(0).stderr), @"
+    fixture.commit("many", &[("a.zk", &format!("/a\n{many}"))]);
+    assert_snapshot!(fixture.words(&against(&fixture, &[]).expect(0).stderr), @"
     Planned against a snapshot of TIME, just taken, by MACHINE.
     Plan for commit <many short> (branch main):
     A sync would be blocked now:
@@ -168,16 +168,16 @@ fn gates_are_judged_by_the_snapshot() {
 
 #[test]
 fn what_a_snapshot_lacks_is_reported() {
-    let scene = scene();
-    take(&scene);
-    scene.commit("adopting", &[("s.zk", "/scratch\n")]);
-    assert_snapshot!(scene.words(&against(&scene, &[]).expect(1).stderr), @"
+    let fixture = fixture();
+    take(&fixture);
+    fixture.commit("adopting", &[("s.zk", "/scratch\n")]);
+    assert_snapshot!(fixture.words(&against(&fixture, &[]).expect(1).stderr), @"
     Planned against a snapshot of TIME, just taken, by MACHINE.
     error[TK1124]: /scratch exists and the commit defines it, but the snapshot does not contain it
     hint: create a snapshot that does: `treekeeper export --snapshot FILE /scratch`
     ");
-    scene.said(&["export", "/scratch", "--snapshot", &file(&scene)]);
-    assert_snapshot!(scene.words(&against(&scene, &[]).expect(0).stdout), @r"
+    fixture.said(&["export", "/scratch", "--snapshot", &file(&fixture)]);
+    assert_snapshot!(fixture.words(&against(&fixture, &[]).expect(0).stdout), @r"
     ? /a is no longer in the files and is kept, 3 znodes (--prune-roots deletes it)
     ? /l is no longer in the files and is kept, 1 znode (--prune-roots deletes it)
     Nothing to change: 1 znode is in sync.
@@ -186,8 +186,8 @@ fn what_a_snapshot_lacks_is_reported() {
 
 #[test]
 fn snapshots_that_cannot_be_taken_or_read_are_reported() {
-    let scene = scene();
-    let snapshot = |arguments: &[&str], status| scene.refusal(&[&["export"], arguments].concat(), status);
+    let fixture = fixture();
+    let snapshot = |arguments: &[&str], status| fixture.refusal(&[&["export"], arguments].concat(), status);
     assert_snapshot!(snapshot(&["/hosts", "--snapshot", "x"], 3), @"refused[TK1010]: /hosts is reserved, and is never part of a plan");
     assert_snapshot!(snapshot(&["/nowhere", "--snapshot", "x"], 1), @"error[TK1106]: znode /nowhere does not exist");
     assert_snapshot!(snapshot(&["--snapshot", "/nowhere/x"], 1), @r"
@@ -196,21 +196,21 @@ fn snapshots_that_cannot_be_taken_or_read_are_reported() {
     ");
     assert_snapshot!(snapshot(&["--snapshot", "x", "--python2"], 64).lines().next().unwrap(), @"error: the argument '--snapshot <FILE>' cannot be used with '--python2'");
     let over = |path: &Path, status| {
-        let output = scene
+        let output = fixture
             .treekeeper
             .run(&["plan", "--against", path.to_str().unwrap()]);
-        scene.words(&output.expect(status).stderr)
+        fixture.words(&output.expect(status).stderr)
     };
     assert_snapshot!(over(Path::new("absent.json"), 1), @r"
     error[TK1123]: cannot read the snapshot absent.json: No such file or directory (os error 2)
     hint: create one with `treekeeper export --snapshot FILE`
     ");
-    let file = scene.treekeeper.file("wrong.json", "{\"format\": \"other\"}");
+    let file = fixture.treekeeper.file("wrong.json", "{\"format\": \"other\"}");
     assert_snapshot!(over(&file, 1), @r"
     error[TK1123]: cannot read the snapshot HOME/wrong.json: it is not a treekeeper snapshot
     hint: create one with `treekeeper export --snapshot FILE`
     ");
-    scene.session.set("/hosts", b"{}");
+    fixture.session().set("/hosts", b"{}");
     assert_snapshot!(snapshot(&["--snapshot", "x"], 1), @r"
     error[TK1114]: /hosts has no version
     hint: run `treekeeper resume VERSION` with the commit that the hosts run

@@ -3,24 +3,24 @@
 use insta::assert_snapshot;
 use serde_json::Value;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const FILES: &[(&str, &str)] = &[("a.zk", "/a\n  n = 1\n  password = 'canary-1'\n  /b\n  /c\n")];
 
 /// Commands with the same plan over a tree that was changed by hand.
 const COMMANDS: [&[&str]; 3] = [&["plan"], &["diff"], &["sync", "--dry-run", "--repair"]];
 
-fn drifted() -> Scene {
-    let scene = Scene::synced(FILES);
-    scene.session.set("/a", br#"{"n":2,"password":"canary-2"}"#);
-    scene.session.delete("/a/b");
-    scene.session.create("/a/extra", b"{}");
-    scene
+fn drifted() -> Fixture {
+    let fixture = Fixture::synced(FILES);
+    fixture.session().set("/a", br#"{"n":2,"password":"canary-2"}"#);
+    fixture.session().delete("/a/b");
+    fixture.session().create("/a/extra", b"{}");
+    fixture
 }
 
 /// Returns what a command prints in a format, without times and hashes, which differ from run to run.
-fn shown(scene: &Scene, command: &[&str], format: &str) -> String {
-    let output = scene
+fn shown(fixture: &Fixture, command: &[&str], format: &str) -> String {
+    let output = fixture
         .treekeeper
         .run(&[command, &["--format", format]].concat())
         .expect(0);
@@ -39,13 +39,13 @@ fn shown(scene: &Scene, command: &[&str], format: &str) -> String {
         }
     };
     assert!(!output.stdout.contains("canary"), "{}", output.stdout);
-    scene.words(&output.stdout).lines().map(line).collect()
+    fixture.words(&output.stdout).lines().map(line).collect()
 }
 
 #[test]
 fn plan_diff_and_dry_run_show_one_plan_in_every_format() {
-    let scene = drifted();
-    assert_snapshot!(shown(&scene, &["diff"], "text"), @"
+    let fixture = drifted();
+    assert_snapshot!(shown(&fixture, &["diff"], "text"), @"
     Drift since the last sync:
     ~ /a
         ~ n: live 2, git 1
@@ -54,7 +54,7 @@ fn plan_diff_and_dry_run_show_one_plan_in_every_format() {
     - /a/extra
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(shown(&scene, &["diff"], "markdown"), @"
+    assert_snapshot!(shown(&fixture, &["diff"], "markdown"), @"
     **Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).**
 
     Commit `<first short>`, against the live tree.
@@ -78,12 +78,12 @@ fn plan_diff_and_dry_run_show_one_plan_in_every_format() {
     </details>
     ");
     for format in ["text", "markdown"] {
-        let [plan, diff, dry_run] = COMMANDS.map(|command| shown(&scene, command, format));
+        let [plan, diff, dry_run] = COMMANDS.map(|command| shown(&fixture, command, format));
         assert_eq!(plan.replace(" \"Edit\"` of branch `main`", "`"), diff, "{format}");
         assert_eq!(plan, dry_run, "{format}");
     }
     let changes = |command: &[&str]| {
-        let text = scene
+        let text = fixture
             .treekeeper
             .stdout(&[command, &["--format", "json"]].concat());
         let reported: Value = serde_json::from_str(&text).expect("JSON");
@@ -109,30 +109,30 @@ fn plan_diff_and_dry_run_show_one_plan_in_every_format() {
     assert_eq!(plan, dry_run);
     for command in COMMANDS {
         let both = [command, &["--json"]].concat();
-        assert!(shown(&scene, &both, "json").starts_with("{\""));
+        assert!(shown(&fixture, &both, "json").starts_with("{\""));
     }
 }
 
 #[test]
 fn a_comment_of_drift_shows_who_was_last() {
-    let scene = drifted();
-    let said = scene.treekeeper.stdout(&["diff", "--format", "markdown"]);
-    let (_, stat) = scene.session.try_get("/a").expect("/a is there");
+    let fixture = drifted();
+    let said = fixture.treekeeper.stdout(&["diff", "--format", "markdown"]);
+    let (_, stat) = fixture.session().try_get("/a").expect("/a is there");
     assert!(said.contains(&format!("zxid 0x{:x})", stat.mzxid)), "{said}");
-    let said = scene.treekeeper.stdout(&["plan", "--format", "markdown"]);
+    let said = fixture.treekeeper.stdout(&["plan", "--format", "markdown"]);
     assert!(!said.contains("zxid"), "{said}");
 }
 
 #[test]
 fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
     let nodes: String = (0..30).map(|number| format!("  /n{number:02}\n")).collect();
-    let scene = Scene::synced(&[("a.zk", &format!("/a\n{nodes}"))]);
-    scene.commit("none", &[("a.zk", "/a\n")]);
-    let output = scene
+    let fixture = Fixture::synced(&[("a.zk", &format!("/a\n{nodes}"))]);
+    fixture.commit("none", &[("a.zk", "/a\n")]);
+    let output = fixture
         .treekeeper
         .run(&["sync", "--dry-run", "--format", "markdown"])
         .expect(3);
-    let said = scene.words(&output.stdout);
+    let said = fixture.words(&output.stdout);
     let lines: Vec<&str> = said.lines().filter(|line| !line.contains("/a/n")).collect();
     assert_snapshot!(lines.join("\n"), @r#"
     **Refused. Plan: 0 to create, 0 to change, 30 to delete.**
@@ -166,9 +166,9 @@ fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
 
 #[test]
 fn a_comment_says_what_the_server_said() {
-    let scene = drifted();
+    let fixture = drifted();
     let check = ["sync", "--dry-run", "--repair", "--check"];
-    let accepted = shown(&scene, &check, "markdown");
+    let accepted = shown(&fixture, &check, "markdown");
     assert!(
         accepted.contains("\nThe server would accept it: 1 transaction, "),
         "{accepted}"
@@ -184,13 +184,13 @@ fn a_comment_says_what_the_server_said() {
 
 #[test]
 fn formats_that_contradict_are_wrong_usage() {
-    let scene = drifted();
+    let fixture = drifted();
     for command in COMMANDS {
         let both = [command, &["--json", "--format", "markdown"]].concat();
-        let output = scene.treekeeper.run(&both).expect(64);
+        let output = fixture.treekeeper.run(&both).expect(64);
         assert_eq!(output.stderr, "error: --json and --format cannot be combined\n");
     }
-    assert_snapshot!(scene.refusal(&["sync", "--format", "markdown"], 64), @r"
+    assert_snapshot!(fixture.refusal(&["sync", "--format", "markdown"], 64), @r"
     error: the following required arguments were not provided:
       --dry-run
 

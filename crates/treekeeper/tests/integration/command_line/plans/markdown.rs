@@ -2,14 +2,14 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
-fn comment(scene: &Scene, status: i32) -> String {
-    let output = scene
+fn comment(fixture: &Fixture, status: i32) -> String {
+    let output = fixture
         .treekeeper
         .run(&["plan", "--format", "markdown"])
         .expect(status);
-    scene.words(&output.stdout)
+    fixture.words(&output.stdout)
 }
 
 /// Returns the hashes of a changed secret, and the text with words in their place.
@@ -24,24 +24,24 @@ fn without_hashes(text: &str) -> (Vec<String>, String) {
 
 #[test]
 fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
-    let scene = Scene::synced(&[(
+    let fixture = Fixture::synced(&[(
         "a.zk",
         "/a\n  n = 1\n  password = 'canary-7f3a'\n  /b\n  /c\n    x = 1\n",
     )]);
-    assert_snapshot!(comment(&scene, 0), @r#"
+    assert_snapshot!(comment(&fixture, 0), @r#"
     **Nothing to change: 3 znodes are in sync.**
 
     Commit `<first short> "Edit"` of branch `main`, against the live tree.
     "#);
-    scene.session.create("/hosts/web-1", b"{\"version\":\"old\"}");
-    scene.commit(
+    fixture.session().create("/hosts/web-1", b"{\"version\":\"old\"}");
+    fixture.commit(
         "next",
         &[(
             "a.zk",
             "/a\n  n = 2\n  password = 'canary-7f3b'\n  /d\n    y = ['<b>', '@ops', '`x`']\n",
         )],
     );
-    let (hashes, said) = without_hashes(&comment(&scene, 0));
+    let (hashes, said) = without_hashes(&comment(&fixture, 0));
     assert!(!said.contains("canary"), "{said}");
     assert_eq!(hashes.len(), 2, "a changed secret is told by two hashes");
     assert_ne!(hashes[0], hashes[1], "and they differ");
@@ -82,9 +82,9 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
 
 #[test]
 fn wrong_files_and_failures_are_comments_too() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.commit("wrong", &[("a.zk", "/a\n  n = `@ops` <b>\n")]);
-    assert_snapshot!(comment(&scene, 1), @r#"
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.commit("wrong", &[("a.zk", "/a\n  n = `@ops` <b>\n")]);
+    assert_snapshot!(comment(&fixture, 1), @r#"
     **Found 1 error in the files.**
 
     Commit `<wrong short> "Edit"` of branch `main`, against the live tree.
@@ -98,10 +98,10 @@ fn wrong_files_and_failures_are_comments_too() {
 
     ```
     "#);
-    let output = scene
+    let output = fixture
         .treekeeper
         .run(&["plan", "--format", "markdown", "--branch", "absent"]);
-    assert_snapshot!(scene.words(&output.expect(1).stdout), @"
+    assert_snapshot!(fixture.words(&output.expect(1).stdout), @"
     **There is no plan.**
 
     `TK1205` `branch absent is not in the repository; available: main`
@@ -112,7 +112,7 @@ fn wrong_files_and_failures_are_comments_too() {
 
 #[test]
 fn hostile_names_command_no_code_host_and_nothing_grows_without_bounds() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let nodes: String = (0..3_000)
         .map(|number| {
             format!(
@@ -121,8 +121,8 @@ fn hostile_names_command_no_code_host_and_nothing_grows_without_bounds() {
             )
         })
         .collect();
-    scene.commit("many", &[("a.zk", &format!("/a\n{nodes}"))]);
-    let said = comment(&scene, 0);
+    fixture.commit("many", &[("a.zk", &format!("/a\n{nodes}"))]);
+    let said = comment(&fixture, 0);
     assert!(said.len() < 60_000, "{}", said.len());
     assert!(
         said.contains(" lines omitted; `treekeeper plan` shows everything."),
@@ -139,9 +139,9 @@ fn hostile_names_command_no_code_host_and_nothing_grows_without_bounds() {
             "{outside}"
         );
     }
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.commit("none", &[("a.zk", "/a\n")]);
-    let said = comment(&scene, 0);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit("none", &[("a.zk", "/a\n")]);
+    let said = comment(&fixture, 0);
     assert!(
         said.len() < 60_000 && said.contains("**Deletes 3000 znodes:**"),
         "{}",

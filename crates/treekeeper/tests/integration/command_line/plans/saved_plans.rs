@@ -6,27 +6,27 @@ use std::os::unix::fs::PermissionsExt;
 use insta::assert_snapshot;
 use serde_json::Value;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const FIRST: &str = "/a\n  n = 1\n  /b\n  /c\n    password = 'old'\n  /d\n";
 const SECOND: &str = "/a\n  n = 2\n  /c\n    password = 'new'\n  /d\n  /e\n    text = 'caf\u{e9}'\n";
 
 /// A synced cluster, and a saved plan of the next commit.
-fn planned() -> Scene {
-    let scene = Scene::synced(&[("a.zk", FIRST)]);
-    scene.commit("second", &[("a.zk", SECOND)]);
-    scene.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
-    scene
+fn planned() -> Fixture {
+    let fixture = Fixture::synced(&[("a.zk", FIRST)]);
+    fixture.commit("second", &[("a.zk", SECOND)]);
+    fixture.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
+    fixture
 }
 
-fn text(scene: &Scene) -> String {
-    fs::read_to_string(scene.treekeeper.home().join("plan.json")).expect("a plan was saved")
+fn text(fixture: &Fixture) -> String {
+    fs::read_to_string(fixture.treekeeper.home().join("plan.json")).expect("a plan was saved")
 }
 
 /// Replaces numbers and hashes that differ from run to run.
 ///
 /// This comes first: a hash of decimal digits only would be mistaken for a time in milliseconds.
-fn without_numbers(scene: &Scene, text: &str) -> String {
+fn without_numbers(fixture: &Fixture, text: &str) -> String {
     let mut out = text.to_owned();
     for name in ["czxid\":", "data\":\"", "secret\":\"", "sha256:"] {
         let mut chunks = out.split(name);
@@ -36,13 +36,13 @@ fn without_numbers(scene: &Scene, text: &str) -> String {
             format!("{out}{name}N{rest}")
         });
     }
-    scene.words(&out)
+    fixture.words(&out)
 }
 
 #[test]
 fn the_file_is_readable_and_for_its_owner() {
-    let scene = planned();
-    assert_snapshot!(without_numbers(&scene, &text(&scene)), @r#"
+    let fixture = planned();
+    assert_snapshot!(without_numbers(&fixture, &text(&fixture)), @r#"
     {
     "kind":"treekeeper-plan",
     "schema":1,
@@ -66,10 +66,10 @@ fn the_file_is_readable_and_for_its_owner() {
     "orphans":[],
     "digest":"sha256:N"}
     "#);
-    let file = scene.treekeeper.home().join("plan.json");
+    let file = fixture.treekeeper.home().join("plan.json");
     let mode = fs::metadata(&file).unwrap().permissions().mode();
     assert_eq!(mode & 0o777, 0o600);
-    let left: Vec<_> = fs::read_dir(scene.treekeeper.home())
+    let left: Vec<_> = fs::read_dir(fixture.treekeeper.home())
         .unwrap()
         .map(|entry| entry.unwrap().file_name().into_string().unwrap())
         .filter(|name| name.contains("plan"))
@@ -79,14 +79,14 @@ fn the_file_is_readable_and_for_its_owner() {
 
 #[test]
 fn plan_says_where_it_saved_and_what_for() {
-    let scene = Scene::synced(&[("a.zk", FIRST)]);
-    let run = |arguments: &[&str], status| scene.both(&scene.treekeeper.run(arguments).expect(status));
+    let fixture = Fixture::synced(&[("a.zk", FIRST)]);
+    let run = |arguments: &[&str], status| fixture.both(&fixture.treekeeper.run(arguments).expect(status));
     assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @r#"
     Nothing to change: 4 znodes are in sync.
     Plan for commit <first short> "Edit" (branch main):
     Saved: `treekeeper apply plan.json` applies exactly this plan, unless the cluster changes first.
     "#);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(run(&["plan", "--out", "plan.json", "--exit-code"], 2), @r#"
     ~ /a
         ~ n = 1 -> 2
@@ -97,7 +97,7 @@ fn plan_says_where_it_saved_and_what_for() {
     Plan for commit <second short> "Edit" (branch main):
     Saved: `treekeeper apply plan.json` applies exactly this plan, unless the cluster changes first.
     "#);
-    scene.treekeeper.run(&["stop"]).expect(0);
+    fixture.treekeeper.run(&["stop"]).expect(0);
     assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @r#"
     ~ /a
         ~ n = 1 -> 2
@@ -120,7 +120,7 @@ fn plan_says_where_it_saved_and_what_for() {
     error: cannot write /: it is a directory
     hint: choose a file in a writable directory: `treekeeper plan --out FILE`
     ");
-    scene.commit("bad", &[("a.zk", "/a\n  n =\n")]);
+    fixture.commit("bad", &[("a.zk", "/a\n  n =\n")]);
     assert_snapshot!(run(&["plan", "--out", "bad.json", "--quiet"], 1), @"
     error[TK0101]: expected a znode, a property or a link
      --> a.zk:2:3
@@ -132,15 +132,15 @@ fn plan_says_where_it_saved_and_what_for() {
     error: found 1 error in the files; nothing was written
     No plan was saved.
     ");
-    assert!(!scene.treekeeper.home().join("bad.json").exists());
+    assert!(!fixture.treekeeper.home().join("bad.json").exists());
 }
 
 #[test]
 fn a_plan_is_applied_as_it_was_made_and_only_once() {
-    let scene = planned();
+    let fixture = planned();
     // What the branch points to meanwhile doesn't matter.
-    scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
-    assert_snapshot!(scene.said(&["apply", "plan.json"]), @r#"
+    fixture.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
+    assert_snapshot!(fixture.said(&["apply", "plan.json"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -151,14 +151,14 @@ fn a_plan_is_applied_as_it_was_made_and_only_once() {
     - /a/b
     Synced to <second short>: 1 created, 2 changed, 1 deleted in 1 transaction ("Edit").
     "#);
-    assert_eq!(scene.printed(&["get", "/a/c", "password"]).trim(), "\"new\"");
-    assert_snapshot!(scene.refusal(&["apply", "plan.json"], 7), @"
+    assert_eq!(fixture.printed(&["get", "/a/c", "password"]).trim(), "\"new\"");
+    assert_snapshot!(fixture.refusal(&["apply", "plan.json"], 7), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
     refused[TK1009]: the plan has already been applied: the cluster is at its commit, and the tree matches
     hint: nothing is left to do; `treekeeper plan` shows what the newest commit would change
     ");
-    let json = scene
+    let json = fixture
         .treekeeper
         .run(&["apply", "plan.json", "--json"])
         .expect(7)
@@ -170,16 +170,16 @@ fn a_plan_is_applied_as_it_was_made_and_only_once() {
 
 #[test]
 fn everything_that_changed_is_reported_and_nothing_written() {
-    let scene = planned();
-    scene.session.set("/a", b"{\"n\":5}");
-    scene.session.set("/a/b", b"{\"by\":\"hand\"}");
-    scene.session.delete("/a/c");
-    scene.session.create("/a/c", b"");
-    scene.session.delete("/a/d");
-    scene.session.create("/a/e", b"");
-    scene.session.create("/a/f", b"");
-    let reported = scene.refusal(&["apply", "plan.json"], 7);
-    assert_snapshot!(without_numbers(&scene, &reported), @"
+    let fixture = planned();
+    fixture.session().set("/a", b"{\"n\":5}");
+    fixture.session().set("/a/b", b"{\"by\":\"hand\"}");
+    fixture.session().delete("/a/c");
+    fixture.session().create("/a/c", b"");
+    fixture.session().delete("/a/d");
+    fixture.session().create("/a/e", b"");
+    fixture.session().create("/a/f", b"");
+    let reported = fixture.refusal(&["apply", "plan.json"], 7);
+    assert_snapshot!(without_numbers(&fixture, &reported), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -196,9 +196,9 @@ fn everything_that_changed_is_reported_and_nothing_written() {
 
 #[test]
 fn an_ephemeral_znode_below_what_is_deleted_is_reported() {
-    let scene = planned();
-    scene.session.create_ephemeral("/a/b/session", b"");
-    assert_snapshot!(scene.refusal(&["apply", "plan.json"], 7), @"
+    let fixture = planned();
+    fixture.session().create_ephemeral("/a/b/session", b"");
+    assert_snapshot!(fixture.refusal(&["apply", "plan.json"], 7), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -210,9 +210,9 @@ fn an_ephemeral_znode_below_what_is_deleted_is_reported() {
 
 #[test]
 fn another_sync_and_a_hand_in_hosts_are_reported() {
-    let scene = planned();
-    scene.session.set("/hosts", b"{\"version\":\"by hand\"}");
-    assert_snapshot!(without_numbers(&scene, &scene.refusal(&["apply", "plan.json"], 7)), @"
+    let fixture = planned();
+    fixture.session().set("/hosts", b"{\"version\":\"by hand\"}");
+    assert_snapshot!(without_numbers(&fixture, &fixture.refusal(&["apply", "plan.json"], 7)), @"
     INFO VCS Version: <second>
     INFO ZK Version: by hand
     refused[TK1009]: the plan is stale: the cluster has changed since it was created
@@ -220,11 +220,11 @@ fn another_sync_and_a_hand_in_hosts_are_reported() {
     hint: nothing was written, and no flag overrides this: review the changes, then create a new plan with `treekeeper plan --out plan.json`
     warning: the version had been changed manually since the last sync
     ");
-    scene.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
-    scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let reported = scene.refusal(&["apply", "plan.json"], 7);
-    assert_snapshot!(without_numbers(&scene, &reported), @"
+    fixture.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
+    fixture.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let reported = fixture.refusal(&["apply", "plan.json"], 7);
+    assert_snapshot!(without_numbers(&fixture, &reported), @"
     INFO VCS Version: <second>
     INFO ZK Version: <third>
     refused[TK1009]: the plan is stale: the cluster has changed in several places since it was created
@@ -240,11 +240,11 @@ fn another_sync_and_a_hand_in_hosts_are_reported() {
 
 #[test]
 fn an_edited_file_and_other_files_are_refused() {
-    let scene = planned();
-    let text = text(&scene);
+    let fixture = planned();
+    let text = text(&fixture);
     let run = |name: &str, text: &str| {
-        scene.treekeeper.file(name, text);
-        scene.refusal(&["apply", name], 1)
+        fixture.treekeeper.file(name, text);
+        fixture.refusal(&["apply", name], 1)
     };
     assert_snapshot!(run("edited.json", &text.replace("/a/b", "/a/c")), @"
     error[TK1121]: cannot apply edited.json: its digest does not match its content: it was edited or damaged
@@ -262,22 +262,22 @@ fn an_edited_file_and_other_files_are_refused() {
     error[TK1121]: cannot apply other.json: it is not a plan written by `treekeeper plan --out FILE` (its kind is `other`)
     hint: pass a file written by `plan --out`
     ");
-    assert_snapshot!(scene.refusal(&["apply", "absent.json"], 1), @"
+    assert_snapshot!(fixture.refusal(&["apply", "absent.json"], 1), @"
     error[TK1121]: cannot read the plan absent.json: No such file or directory (os error 2)
     hint: pass a file written by `plan --out`
     ");
     // Other line endings and indents are the same plan.
-    scene
+    fixture
         .treekeeper
         .file("spaced.json", text.replace(",\n", ",\r\n  "));
-    scene.said(&["apply", "spaced.json"]);
+    fixture.said(&["apply", "spaced.json"]);
 }
 
 #[test]
 fn the_gates_are_those_of_a_sync() {
-    let scene = planned();
-    scene.session.create("/hosts/web-1", b"{\"version\":\"old\"}");
-    assert_snapshot!(scene.refusal(&["apply", "plan.json"], 4), @"
+    let fixture = planned();
+    fixture.session().create("/hosts/web-1", b"{\"version\":\"old\"}");
+    assert_snapshot!(fixture.refusal(&["apply", "plan.json"], 4), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
@@ -285,7 +285,7 @@ fn the_gates_are_those_of_a_sync() {
     hint: wait until the hosts report the version (see `treekeeper status`)
     hint: to continue without these hosts, run `treekeeper apply plan.json --force`
     ");
-    assert_snapshot!(scene.said(&["apply", "plan.json", "--force"]), @r#"
+    assert_snapshot!(fixture.said(&["apply", "plan.json", "--force"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -296,20 +296,20 @@ fn the_gates_are_those_of_a_sync() {
     - /a/b
     Synced to <second short>: 1 created, 2 changed, 1 deleted in 1 transaction ("Edit").
     "#);
-    scene.treekeeper.run(&["stop", "--reason", "a fire"]).expect(0);
-    scene.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
-    assert_snapshot!(scene.refusal(&["apply", "plan.json"], 5), @"
+    fixture.treekeeper.run(&["stop", "--reason", "a fire"]).expect(0);
+    fixture.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
+    assert_snapshot!(fixture.refusal(&["apply", "plan.json"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: a fire
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop; then create a new plan
     hint: to lift the stop by deploying, run `treekeeper apply plan.json --force`
     ");
     let candidate = "/ZktoolsLocks/,hosts/0123456789abcdef0123456789abcdef-lock--";
-    let candidate = scene.session.create_candidate(candidate, b"somebody");
-    let reported = scene.refusal(&["apply", "plan.json", "--force"], 6);
+    let candidate = fixture.session().create_candidate(candidate, b"somebody");
+    let reported = fixture.refusal(&["apply", "plan.json", "--force"], 6);
     assert!(reported.contains("the lock is held by"), "{reported}");
-    scene.session.delete(&candidate);
-    scene.said(&["apply", "plan.json", "--force"]);
+    fixture.session().delete(&candidate);
+    fixture.said(&["apply", "plan.json", "--force"]);
 }
 
 #[test]
@@ -317,10 +317,10 @@ fn the_delete_budget_is_asked_and_granted_where_the_plan_is_applied() {
     let children = (0..30)
         .map(|number| format!("  /c{number}\n"))
         .collect::<String>();
-    let scene = Scene::synced(&[("a.zk", &format!("/a\n{children}"))]);
-    scene.commit("second", &[("a.zk", "/a\n")]);
-    scene.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
-    assert_snapshot!(scene.refusal(&["apply", "plan.json"], 3), @"
+    let fixture = Fixture::synced(&[("a.zk", &format!("/a\n{children}"))]);
+    fixture.commit("second", &[("a.zk", "/a\n")]);
+    fixture.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
+    assert_snapshot!(fixture.refusal(&["apply", "plan.json"], 3), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -329,7 +329,7 @@ fn the_delete_budget_is_asked_and_granted_where_the_plan_is_applied() {
     hint: review the deletions in the plan
     hint: to allow the deletions once, run `treekeeper apply plan.json --allow-delete 30`
     ");
-    assert_snapshot!(scene.said(&["apply", "plan.json", "--allow-delete", "30"]), @r#"
+    assert_snapshot!(fixture.said(&["apply", "plan.json", "--allow-delete", "30"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -351,17 +351,17 @@ fn the_delete_budget_is_asked_and_granted_where_the_plan_is_applied() {
 
 #[test]
 fn the_first_sync_can_be_a_saved_plan() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", FIRST)]);
-    scene.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", FIRST)]);
+    fixture.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
     // A refused attempt creates the lock's nodes, /hosts and the state: the plan is still valid.
-    scene.session.create("/ZktoolsLocks", b"");
-    scene.session.create("/ZktoolsLocks/,hosts", b"");
+    fixture.session().create("/ZktoolsLocks", b"");
+    fixture.session().create("/ZktoolsLocks/,hosts", b"");
     let candidate = "/ZktoolsLocks/,hosts/0123456789abcdef0123456789abcdef-lock--";
-    let candidate = scene.session.create_candidate(candidate, b"somebody");
-    scene.treekeeper.run(&["apply", "plan.json"]).expect(6);
-    scene.session.delete(&candidate);
-    assert_snapshot!(scene.said(&["apply", "plan.json"]), @r#"
+    let candidate = fixture.session().create_candidate(candidate, b"somebody");
+    fixture.treekeeper.run(&["apply", "plan.json"]).expect(6);
+    fixture.session().delete(&candidate);
+    assert_snapshot!(fixture.said(&["apply", "plan.json"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
@@ -376,12 +376,12 @@ fn the_first_sync_can_be_a_saved_plan() {
 
 #[test]
 fn another_repository_and_another_cluster_are_refused() {
-    let scene = planned();
-    let other = Scene::synced(&[("a.zk", FIRST)]);
-    let plan = scene.treekeeper.home().join("plan.json");
+    let fixture = planned();
+    let other = Fixture::synced(&[("a.zk", FIRST)]);
+    let plan = fixture.treekeeper.home().join("plan.json");
     let plan = plan.to_str().unwrap();
     let url = other.repository.url();
-    let reported = scene.treekeeper.run(&["apply", plan, "--url", &url]);
+    let reported = fixture.treekeeper.run(&["apply", plan, "--url", &url]);
     let reported = reported.expect(1).stderr;
     assert!(
         reported.contains("is not a branch, tag or commit of the repository"),

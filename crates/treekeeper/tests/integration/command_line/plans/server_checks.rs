@@ -4,7 +4,7 @@ use insta::assert_snapshot;
 use serde_json::Value;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::other_client::wait;
 
 const FIRST: &str = "/a\n  n = 1\n  /b\n  /c\n";
@@ -12,39 +12,39 @@ const SECOND: &str = "/a\n  n = 2\n  /c\n  /d\n    /e\n";
 
 /// Runs a command that must end with `status` and change nothing at all, not even a counter, and returns its
 /// output.
-fn asked(scene: &Scene, arguments: &[&str], status: i32) -> String {
-    let counters = |scene: &Scene| -> Vec<_> {
-        let nodes = scene.session.dump("/").into_iter();
+fn asked(fixture: &Fixture, arguments: &[&str], status: i32) -> String {
+    let counters = |fixture: &Fixture| -> Vec<_> {
+        let nodes = fixture.session().dump("/").into_iter();
         nodes
             .map(|node| (node.path, node.data, format!("{:?}", node.stat)))
             .collect()
     };
-    let before = counters(scene);
-    let output = scene.treekeeper.run(arguments).expect(status);
+    let before = counters(fixture);
+    let output = fixture.treekeeper.run(arguments).expect(status);
     assert_eq!(
-        counters(scene),
+        counters(fixture),
         before,
         "it changed something, and said:\n{}",
         output.stderr
     );
-    scene.both(&output)
+    fixture.both(&output)
 }
 
-fn waiting() -> Scene {
-    let scene = Scene::synced(&[("a.zk", FIRST)]);
-    scene.commit("second", &[("a.zk", SECOND)]);
-    scene
+fn waiting() -> Fixture {
+    let fixture = Fixture::synced(&[("a.zk", FIRST)]);
+    fixture.commit("second", &[("a.zk", SECOND)]);
+    fixture
 }
 
-fn allow(scene: &Scene, path: &str, permission: Permissions) {
+fn allow(fixture: &Fixture, path: &str, permission: Permissions) {
     let acl = [Acl::anyone(permission | Permissions::ADMIN)];
-    wait(scene.session.client().set_acl(path, &acl, -1)).expect("the ACL can be set");
+    wait(fixture.session().client().set_acl(path, &acl, -1)).expect("the ACL can be set");
 }
 
 #[test]
 fn the_server_accepts_and_nothing_changes() {
-    let scene = waiting();
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @r#"
+    let fixture = waiting();
+    assert_snapshot!(asked(&fixture, &["plan", "--check"], 0), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -54,7 +54,7 @@ fn the_server_accepts_and_nothing_changes() {
     The server would accept it: 1 transaction, 7 operations.
     Plan for commit <second short> "Edit" (branch main):
     "#);
-    assert_snapshot!(asked(&scene, &["sync", "--dry-run", "--check"], 0), @"
+    assert_snapshot!(asked(&fixture, &["sync", "--dry-run", "--check"], 0), @"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -67,7 +67,7 @@ fn the_server_accepts_and_nothing_changes() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk (dry run, no action taken)
     ");
-    assert_snapshot!(asked(&scene, &["plan", "--check", "--exit-code", "--quiet"], 2), @"
+    assert_snapshot!(asked(&fixture, &["plan", "--check", "--exit-code", "--quiet"], 2), @"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -76,8 +76,8 @@ fn the_server_accepts_and_nothing_changes() {
     Plan: 2 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     The server would accept it: 1 transaction, 7 operations.
     ");
-    scene.said(&["sync"]);
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @r#"
+    fixture.said(&["sync"]);
+    assert_snapshot!(asked(&fixture, &["plan", "--check"], 0), @r#"
     Nothing to change: 4 znodes are in sync.
     Nothing to check on the server: a sync would write nothing.
     Plan for commit <second short> "Edit" (branch main):
@@ -86,9 +86,9 @@ fn the_server_accepts_and_nothing_changes() {
 
 #[test]
 fn the_first_sync_is_asked_about_too() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", FIRST)]);
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @r#"
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", FIRST)]);
+    assert_snapshot!(asked(&fixture, &["plan", "--check"], 0), @r#"
     + /a
         + n = 1
     + /a/b
@@ -97,8 +97,8 @@ fn the_first_sync_is_asked_about_too() {
     The server would accept it: 1 transaction, 7 operations.
     Plan for commit <first short> "Edit" (branch main):
     "#);
-    allow(&scene, "/", Permissions::READ);
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 1), @r#"
+    allow(&fixture, "/", Permissions::READ);
+    assert_snapshot!(asked(&fixture, &["plan", "--check"], 1), @r#"
     + /a
         + n = 1
     + /a/b
@@ -109,14 +109,14 @@ fn the_first_sync_is_asked_about_too() {
     error[TK1122]: the server would refuse it: ZooKeeper denies creating in /
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     "#);
-    allow(&scene, "/", Permissions::ALL);
+    allow(&fixture, "/", Permissions::ALL);
 }
 
 #[test]
 fn a_denial_is_reported_with_all_others() {
-    let scene = waiting();
-    allow(&scene, "/a", Permissions::READ);
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 1), @r#"
+    let fixture = waiting();
+    allow(&fixture, "/a", Permissions::READ);
+    assert_snapshot!(asked(&fixture, &["plan", "--check"], 1), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -128,7 +128,7 @@ fn a_denial_is_reported_with_all_others() {
     error[TK1122]: the server would refuse it: ZooKeeper denies setting /a, creating in /a, deleting in /a
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     "#);
-    assert_snapshot!(asked(&scene, &["sync", "--dry-run", "--check", "--quiet"], 1), @"
+    assert_snapshot!(asked(&fixture, &["sync", "--dry-run", "--check", "--quiet"], 1), @"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -138,7 +138,7 @@ fn a_denial_is_reported_with_all_others() {
     error[TK1122]: the server would refuse it: ZooKeeper denies setting /a, creating in /a, deleting in /a
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
-    let json = scene
+    let json = fixture
         .treekeeper
         .run(&["plan", "--check", "--json"])
         .expect(1)
@@ -167,9 +167,9 @@ fn a_denial_is_reported_with_all_others() {
 
 #[test]
 fn own_nodes_are_asked_about() {
-    let scene = waiting();
-    allow(&scene, "/hosts", Permissions::READ);
-    assert_snapshot!(asked(&scene, &["plan", "--check", "--quiet"], 1), @"
+    let fixture = waiting();
+    allow(&fixture, "/hosts", Permissions::READ);
+    assert_snapshot!(asked(&fixture, &["plan", "--check", "--quiet"], 1), @"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -179,14 +179,14 @@ fn own_nodes_are_asked_about() {
     error[TK1122]: the server would refuse it: setting /hosts: the ACL denies it
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
-    scene.treekeeper.run(&["sync"]).expect(1);
+    fixture.treekeeper.run(&["sync"]).expect(1);
 }
 
 #[test]
 fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
-    let scene = waiting();
-    scene.treekeeper.run(&["stop"]).expect(0);
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 5), @r#"
+    let fixture = waiting();
+    fixture.treekeeper.run(&["stop"]).expect(0);
+    assert_snapshot!(asked(&fixture, &["plan", "--check"], 5), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -200,9 +200,9 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     "#);
-    scene.treekeeper.run(&["resume"]).expect(0);
-    scene.session.create("/hosts/web-1", b"{\"version\":\"old\"}");
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 4), @r#"
+    fixture.treekeeper.run(&["resume"]).expect(0);
+    fixture.session().create("/hosts/web-1", b"{\"version\":\"old\"}");
+    assert_snapshot!(asked(&fixture, &["plan", "--check"], 4), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -220,9 +220,9 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
 
 #[test]
 fn of_batches_it_is_reported_what_could_be_asked() {
-    let scene = waiting();
-    scene.configure("[limits]\ntransaction_operations = 5\n");
-    assert_snapshot!(asked(&scene, &["plan", "--check"], 0), @r#"
+    let fixture = waiting();
+    fixture.configure("[limits]\ntransaction_operations = 5\n");
+    assert_snapshot!(asked(&fixture, &["plan", "--check"], 0), @r#"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -233,11 +233,11 @@ fn of_batches_it_is_reported_what_could_be_asked() {
     Plan for commit <second short> "Edit" (branch main):
     "#);
     allow(
-        &scene,
+        &fixture,
         "/a",
         Permissions::READ | Permissions::WRITE | Permissions::CREATE,
     );
-    assert_snapshot!(asked(&scene, &["plan", "--check", "--quiet"], 1), @"
+    assert_snapshot!(asked(&fixture, &["plan", "--check", "--quiet"], 1), @"
     ~ /a
         ~ n = 1 -> 2
     + /a/d
@@ -248,12 +248,12 @@ fn of_batches_it_is_reported_what_could_be_asked() {
     error[TK1122]: the server would refuse it: ZooKeeper denies deleting in /a
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
-    scene.treekeeper.run(&["sync"]).expect(1);
+    fixture.treekeeper.run(&["sync"]).expect(1);
 }
 
 #[test]
 fn a_check_needs_a_dry_run() {
-    let scene = Scene::new();
-    let reported = scene.treekeeper.run(&["sync", "--check"]).expect(64).stderr;
+    let fixture = Fixture::new();
+    let reported = fixture.treekeeper.run(&["sync", "--check"]).expect(64).stderr;
     assert!(reported.contains("--dry-run"), "{reported}");
 }

@@ -4,36 +4,37 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const MOUNT: &str = "[[mount]]\nat = '/files'\nfrom = 'files'\nlayout = 'files'\n";
 
-fn edited() -> Scene {
-    let scene = Scene::synced(&[
+fn edited() -> Fixture {
+    let fixture = Fixture::synced(&[
         ("treekeeper.toml", MOUNT),
         (".gitignore", "*.swp\n"),
         ("files/a.xml", "<a>\n  <b/>\n</a>\n"),
         ("files/gone", "1"),
     ]);
-    let files = scene.repository.path().join("files");
+    let files = fixture.repository.path().join("files");
     fs::write(files.join("a.xml"), "<a>\n  <c/>\n</a>\n").unwrap();
     fs::write(files.join("new.properties"), "port=1\npassword=canary\n").unwrap();
     fs::write(files.join("a.swp"), "editor").unwrap();
     fs::remove_file(files.join("gone")).unwrap();
-    scene
+    fixture
 }
 
 #[test]
 fn edits_are_planned_from_anywhere_in_the_clone_which_stays_untouched() {
-    let scene = edited();
-    let state =
-        || scene.repository.git(&["status", "--porcelain"]) + &scene.repository.git(&["count-objects", "-v"]);
-    let (before, top) = (state(), scene.repository.path());
-    let output = scene
+    let fixture = edited();
+    let state = || {
+        fixture.repository.git(&["status", "--porcelain"]) + &fixture.repository.git(&["count-objects", "-v"])
+    };
+    let (before, top) = (state(), fixture.repository.path());
+    let output = fixture
         .treekeeper
         .run_in(&top.join("files"), &["plan", "--worktree", "--exit-code"])
         .expect(2);
-    assert_snapshot!(scene.words(&output.stdout), @"
+    assert_snapshot!(fixture.words(&output.stdout), @"
     ~ /files/a.xml
         ~ text: 1 of 3 lines changed
               1  <a>
@@ -52,7 +53,7 @@ fn edits_are_planned_from_anywhere_in_the_clone_which_stays_untouched() {
         format!("Plan for the files in {}:\n", top.display())
     );
     assert_eq!(state(), before);
-    let json = scene
+    let json = fixture
         .treekeeper
         .run_in(&top, &["plan", "--worktree", "--json"])
         .expect(0)
@@ -63,7 +64,7 @@ fn edits_are_planned_from_anywhere_in_the_clone_which_stays_untouched() {
         (json["commit"].is_null(), json["directory"].as_str()),
         (true, top.to_str())
     );
-    scene
+    fixture
         .treekeeper
         .run_in(&top, &["plan", "--worktree", "--out", "plan.json"])
         .expect(64);
@@ -71,11 +72,11 @@ fn edits_are_planned_from_anywhere_in_the_clone_which_stays_untouched() {
 
 #[test]
 fn a_directory_needs_files_but_no_git() {
-    let scene = Scene::new();
-    let directory = scene.repository.place("plain");
+    let fixture = Fixture::new();
+    let directory = fixture.repository.place("plain");
     fs::create_dir(&directory).unwrap();
     let plan = || {
-        scene
+        fixture
             .treekeeper
             .run(&["plan", "--worktree", directory.to_str().unwrap()])
     };
@@ -92,29 +93,29 @@ fn a_directory_needs_files_but_no_git() {
 
 #[test]
 fn validate_checks_the_whole_clone_from_a_subdirectory() {
-    let scene = edited();
-    let (top, files) = (scene.repository.path(), scene.repository.path().join("files"));
-    let from_the_top = scene.treekeeper.run_in(&top, &["validate"]).expect(0).stdout;
+    let fixture = edited();
+    let (top, files) = (fixture.repository.path(), fixture.repository.path().join("files"));
+    let from_the_top = fixture.treekeeper.run_in(&top, &["validate"]).expect(0).stdout;
     assert!(from_the_top.contains("1 mount"), "{from_the_top}");
-    let from_below = scene.treekeeper.run_in(&files, &["validate"]).expect(0).stdout;
+    let from_below = fixture.treekeeper.run_in(&files, &["validate"]).expect(0).stdout;
     assert_eq!(from_below, from_the_top);
     fs::write(top.join("a.zk"), "/a\n  n = \n").unwrap();
-    let said = scene.treekeeper.run_in(&files, &["validate"]).expect(1).stderr;
+    let said = fixture.treekeeper.run_in(&files, &["validate"]).expect(1).stderr;
     assert!(said.contains("../a.zk:2"), "{said}");
 }
 
 #[test]
 fn a_file_that_is_ignored_by_ownership_gets_a_warning() {
     let settings = format!("{MOUNT}[ownership]\nignore = ['/files/*.xml', '/files/absent']\n");
-    let scene = Scene::synced(&[
+    let fixture = Fixture::synced(&[
         ("treekeeper.toml", &settings),
         ("files/a.xml", "<a/>"),
         ("files/b", "1"),
     ]);
     for command in [&["validate"][..], &["plan", "--worktree"]] {
-        let said = scene
+        let said = fixture
             .treekeeper
-            .run_in(&scene.repository.path(), command)
+            .run_in(&fixture.repository.path(), command)
             .expect(0)
             .stderr;
         assert_eq!(said.matches("TK0582").count(), 1, "{said}");

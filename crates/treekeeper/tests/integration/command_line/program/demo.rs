@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::{machine, scrubbed};
+use crate::support::fixture::{machine, scrubbed};
 use crate::support::foreground::Foreground;
 use crate::support::other_client::OtherClient;
 use crate::support::repository::Repository;

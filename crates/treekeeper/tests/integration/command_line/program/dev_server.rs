@@ -9,7 +9,7 @@ use memkeeper::database::{Connect, SessionId};
 use memkeeper::wire::Wants;
 use treekeeper_testkit::wire::{decode_connected, encode_connect};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::other_client::OtherClient;
 use crate::support::treekeeper::Treekeeper;
@@ -183,19 +183,19 @@ fn a_directory_that_cannot_be_imported_starts_no_server() {
 fn a_cluster_on_clickhouse_keeper_is_synced_like_any_other() {
     for dialect in ["keeper", "old-keeper"] {
         let (_server, address) = serve(&Treekeeper::offline(), &["--dialect", dialect]);
-        let scene = Scene::on(&address);
-        scene.configure("[limits]\ntransaction_bytes = 4096\n");
+        let fixture = Fixture::builder().on(&address).build();
+        fixture.configure("[limits]\ntransaction_bytes = 4096\n");
         let many: String = (0..100)
             .map(|number| format!("  /n{number}\n    x = {number}\n"))
             .collect();
-        scene.commit("first", &[("a.zk", &format!("/a\n{many}"))]);
-        scene.treekeeper.run(&["sync"]).expect(0);
-        assert_eq!(scene.session.children("/a").len(), 100, "{dialect}");
-        scene.treekeeper.run(&["set", "/a/n1", "x=7"]).expect(0);
-        scene.treekeeper.run(&["diff", "--exit-code"]).expect(2);
-        scene.treekeeper.run(&["sync", "--repair"]).expect(0);
-        scene.treekeeper.run(&["status", "--exit-code"]).expect(0);
-        let judged = scene.treekeeper.run(&["doctor"]).expect(0).stdout;
+        fixture.commit("first", &[("a.zk", &format!("/a\n{many}"))]);
+        fixture.treekeeper.run(&["sync"]).expect(0);
+        assert_eq!(fixture.session().children("/a").len(), 100, "{dialect}");
+        fixture.treekeeper.run(&["set", "/a/n1", "x=7"]).expect(0);
+        fixture.treekeeper.run(&["diff", "--exit-code"]).expect(2);
+        fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
+        fixture.treekeeper.run(&["status", "--exit-code"]).expect(0);
+        let judged = fixture.treekeeper.run(&["doctor"]).expect(0).stdout;
         assert!(judged.contains(" runs ClickHouse Keeper v25."), "{judged}");
     }
 }

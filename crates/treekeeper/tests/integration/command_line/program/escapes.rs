@@ -3,7 +3,7 @@
 
 use std::fs;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::{Output, Treekeeper};
 
 /// Moves the cursor (ESC, C1), reorders, hides and is invisible.
@@ -91,8 +91,8 @@ impl Law {
     }
 
     /// Runs a command and checks its output.
-    pub fn run(&mut self, scene: &Scene, arguments: &[&str]) {
-        let output = scene.treekeeper.run(arguments);
+    pub fn run(&mut self, fixture: &Fixture, arguments: &[&str]) {
+        let output = fixture.treekeeper.run(arguments);
         self.judge(arguments, &output);
     }
 
@@ -137,9 +137,9 @@ fn quoted(text: &str) -> String {
 }
 
 /// Puts the hostile text wherever other clients may write.
-pub fn plant(scene: &Scene) {
+pub fn plant(fixture: &Fixture) {
     let value = quoted(HOSTILE);
-    let session = &scene.session;
+    let session = fixture.session();
     session.create(&format!("/a/{NAME}"), format!("{{{value}:{value}}}").as_bytes());
     session.create(&format!("/a/{NAME}/raw"), HOSTILE.as_bytes());
     session.create_ephemeral(&format!("/a/e{NAME}"), HOSTILE.as_bytes());
@@ -159,24 +159,24 @@ pub fn plant(scene: &Scene) {
 }
 
 /// Puts hostile text into the state.
-pub fn taint_state(scene: &Scene, keys: &[&str]) {
-    let mut state = scene.session.json("/treekeeper/state");
+pub fn taint_state(fixture: &Fixture, keys: &[&str]) {
+    let mut state = fixture.session().json("/treekeeper/state");
     for key in keys {
         state[key] = match *key {
             "pinned" => serde_json::json!({ "commit": HOSTILE, "by": HOSTILE, "at": HOSTILE }),
             _ => HOSTILE.into(),
         };
     }
-    scene
-        .session
+    fixture
+        .session()
         .set("/treekeeper/state", state.to_string().as_bytes());
 }
 
 /// Puts hostile text into every entry of the history.
-pub fn taint_history(scene: &Scene) {
-    for name in scene.session.children("/treekeeper/history") {
+pub fn taint_history(fixture: &Fixture) {
+    for name in fixture.session().children("/treekeeper/history") {
         let path = format!("/treekeeper/history/{name}");
-        let mut entry = scene.session.json(&path);
+        let mut entry = fixture.session().json(&path);
         for value in entry
             .as_object_mut()
             .into_iter()
@@ -186,17 +186,17 @@ pub fn taint_history(scene: &Scene) {
                 *value = HOSTILE.into();
             }
         }
-        scene.session.set(&path, entry.to_string().as_bytes());
+        fixture.session().set(&path, entry.to_string().as_bytes());
     }
 }
 
 #[test]
 fn nothing_that_others_write_reaches_a_terminal_raw() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    plant(&scene);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    plant(&fixture);
     let mut law = Law::default();
     let escaped = r"  n = '\x1b[31m\u202e'".replace("'\\x", "u'\\x");
-    scene.commit("next", &[("a.zk", &format!("/a\n{escaped}\n")), ("b.zk", "/b\n")]);
+    fixture.commit("next", &[("a.zk", &format!("/a\n{escaped}\n")), ("b.zk", "/b\n")]);
     let looks: &[&[&str]] = &[
         &["status"],
         &["status", "--json"],
@@ -264,12 +264,12 @@ fn nothing_that_others_write_reaches_a_terminal_raw() {
         &["sync", "--lock-wait", HOSTILE],
     ];
     for arguments in looks {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
     // A lock held by a hostile client, and one left by hand.
     let queue = "/ZktoolsLocks/,hosts";
-    scene
-        .session
+    fixture
+        .session()
         .create(&format!("{queue}/{NAME}--0000000000"), HOSTILE.as_bytes());
     for arguments in [
         &["sync", "--force"][..],
@@ -279,9 +279,9 @@ fn nothing_that_others_write_reaches_a_terminal_raw() {
         &["doctor"],
         &["lock", "break", &format!("{NAME}--0000000000")],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
-    let candidate = scene.session.create_candidate(
+    let candidate = fixture.session().create_candidate(
         &format!("{queue}/0123456789abcdef0123456789abcdef-lock--"),
         format!("{{\"by\":{},\"pid\":1}}", quoted(HOSTILE)).as_bytes(),
     );
@@ -290,7 +290,7 @@ fn nothing_that_others_write_reaches_a_terminal_raw() {
         &["sync", "--force"],
         &["lock", "break", &candidate],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
     // Stops, and a state with hostile text.
     for arguments in [
@@ -306,9 +306,9 @@ fn nothing_that_others_write_reaches_a_terminal_raw() {
         &["resume"],
         &["status"],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
-    taint_state(&scene, &["by", "at", "pinned", "sync_id"]);
+    taint_state(&fixture, &["by", "at", "pinned", "sync_id"]);
     for arguments in [
         &["status"][..],
         &["status", "--json"],
@@ -317,17 +317,17 @@ fn nothing_that_others_write_reaches_a_terminal_raw() {
         &["stop"],
         &["resume"],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
-    taint_history(&scene);
+    taint_history(&fixture);
     for arguments in [&["history"][..], &["history", "--json"], &["status"]] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
-    taint_state(&scene, &["commit", "repository", "to", "from"]);
+    taint_state(&fixture, &["commit", "repository", "to", "from"]);
     for arguments in [&["status"][..], &["plan"], &["sync"], &["sync", "--force"]] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
-    taint_state(&scene, &["phase"]);
+    taint_state(&fixture, &["phase"]);
     for arguments in [
         &["status"][..],
         &["status", "--json"],
@@ -335,14 +335,14 @@ fn nothing_that_others_write_reaches_a_terminal_raw() {
         &["doctor"],
         &["stop"],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
-    scene.session.set(
+    fixture.session().set(
         "/hosts",
         format!("{{\"version\":[{}]}}", quoted(HOSTILE)).as_bytes(),
     );
     for arguments in [&["status"][..], &["sync"], &["doctor"], &["resume"]] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
     law.hold(41);
 }

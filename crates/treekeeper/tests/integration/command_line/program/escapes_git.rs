@@ -4,16 +4,16 @@
 use std::fs;
 
 use super::escapes::{HOSTILE, Law, NAME, plant, taint_history, taint_state};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 /// Gives the newest commit a hostile author and subject.
-fn amend(scene: &Scene) {
+fn amend(fixture: &Fixture) {
     let author = format!(
         "{} <{}@example.com>",
         HOSTILE.replace(['<', '>', '\r'], ""),
         "a\u{202e}\u{ad}"
     );
-    scene.repository.git(&[
+    fixture.repository.git(&[
         "commit",
         "--quiet",
         "--amend",
@@ -27,13 +27,13 @@ fn amend(scene: &Scene) {
 
 #[test]
 fn authors_and_subjects_are_reported_escaped() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let file = format!("{NAME}.zk");
-    scene.commit(
+    fixture.commit(
         "next",
         &[("a.zk", "/a\n  n = 2\n"), (&file, "/b\n  password = '1'\n")],
     );
-    amend(&scene);
+    amend(&fixture);
     let mut law = Law::default();
     for arguments in [
         &["plan"][..],
@@ -54,24 +54,24 @@ fn authors_and_subjects_are_reported_escaped() {
         &["unpin"],
         &["sync"],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
-    let said = scene.treekeeper.stdout(&["blame", "/b"]);
+    let said = fixture.treekeeper.stdout(&["blame", "/b"]);
     assert!(
         said.contains(r"x\u{1b}[31m") && said.contains(r"a\u{202e}\u{ad}@example.com"),
         "{said}"
     );
-    taint_state(&scene, &["by", "at"]);
-    taint_history(&scene);
+    taint_state(&fixture, &["by", "at"]);
+    taint_history(&fixture);
     for arguments in [
         &["blame", "/b"][..],
         &["blame", "/b", "--json"],
         &["history"],
         &["history", "--json"],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
-    scene.repository.git(&["branch", "b\u{202e}\u{ad}<b>@ops"]);
+    fixture.repository.git(&["branch", "b\u{202e}\u{ad}<b>@ops"]);
     for arguments in [
         &["plan", "--branch", "absent"][..],
         &["plan", "--branch", "absent", "--format", "markdown"],
@@ -79,14 +79,14 @@ fn authors_and_subjects_are_reported_escaped() {
         &["plan", "--path", "d\u{202e}", "--format", "markdown"],
         &["doctor", "--branch", "absent"],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
     law.hold(15);
 }
 
 #[test]
 fn names_of_files_and_the_repositorys_settings_are_reported_escaped() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let mut law = Law::default();
     let file = format!("{NAME}.zk");
     let glob = format!(
@@ -94,7 +94,7 @@ fn names_of_files_and_the_repositorys_settings_are_reported_escaped() {
         NAME.replace('\u{202e}', "\\u202E")
     );
     let key = "\"x\u{202e}\u{ad}\" = 1\n";
-    scene.session.create(&format!("/a/{NAME}"), b"{}");
+    fixture.session().create(&format!("/a/{NAME}"), b"{}");
     for files in [
         &[(&*file, "/a\n  n = \u{202e}\n  <b>@ops\n")][..],
         &[(&*file, "/a\n"), ("b.zk", "/a\n")],
@@ -105,15 +105,15 @@ fn names_of_files_and_the_repositorys_settings_are_reported_escaped() {
             ("treekeeper.toml", "[delete]\nprotect = ['x\u{202e}']\n"),
         ],
     ] {
-        scene.commit("hostile", files);
+        fixture.commit("hostile", files);
         let names = files.iter().map(|(name, _)| *name);
-        fs::read_dir(scene.treekeeper.home())
+        fs::read_dir(fixture.treekeeper.home())
             .unwrap()
             .flatten()
             .for_each(|entry| drop(fs::remove_file(entry.path())));
         names
             .zip(files)
-            .for_each(|(name, (_, text))| drop(scene.treekeeper.file(name, text)));
+            .for_each(|(name, (_, text))| drop(fixture.treekeeper.file(name, text)));
         for arguments in [
             &["plan"][..],
             &["plan", "--json"],
@@ -124,7 +124,7 @@ fn names_of_files_and_the_repositorys_settings_are_reported_escaped() {
             &["validate", ".", "--format", "json"],
             &["validate", ".", "--format", "sarif"],
         ] {
-            law.run(&scene, arguments);
+            law.run(&fixture, arguments);
         }
     }
     law.hold(20);
@@ -132,18 +132,18 @@ fn names_of_files_and_the_repositorys_settings_are_reported_escaped() {
 
 #[test]
 fn saved_plans_and_snapshots_hold_nothing_raw() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    plant(&scene);
-    taint_state(&scene, &["by", "at"]);
-    scene.commit(
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    plant(&fixture);
+    taint_state(&fixture, &["by", "at"]);
+    fixture.commit(
         "next",
         &[
             ("a.zk", "/a\n  n = u'\\x1b[31m\\u202e\\xad'\n"),
             (&format!("{NAME}.zk"), "/b\n"),
         ],
     );
-    amend(&scene);
-    let home = scene.treekeeper.home().to_owned();
+    amend(&fixture);
+    let home = fixture.treekeeper.home().to_owned();
     let read = |name: &str| fs::read_to_string(home.join(name)).unwrap_or_default();
     let mut law = Law::default();
     for arguments in [
@@ -157,7 +157,7 @@ fn saved_plans_and_snapshots_hold_nothing_raw() {
         &["apply", HOSTILE],
         &["plan", "--against", HOSTILE],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
     for name in ["plan.json", "snapshot.json"] {
         assert!(read(name).contains("202e"), "{name}: {}", read(name));
@@ -165,14 +165,14 @@ fn saved_plans_and_snapshots_hold_nothing_raw() {
     }
     // What another program has written into such a file.
     let raw = "x\u{202e}\u{ad}<b>@ops";
-    let actor = crate::support::commands::scene::machine();
+    let actor = crate::support::fixture::machine();
     let tainted = read("snapshot.json").replace(&actor, raw);
     assert!(tainted.contains(raw), "{tainted}");
-    scene.treekeeper.file("tainted.json", tainted);
-    scene
+    fixture.treekeeper.file("tainted.json", tainted);
+    fixture
         .treekeeper
         .file("kind.json", format!("{{\"kind\":\"{raw}\",\"schema\":1}}"));
-    scene
+    fixture
         .treekeeper
         .file("format.json", format!("{{\"format\":\"{raw}\",\"{raw}\":1}}"));
     for arguments in [
@@ -184,7 +184,7 @@ fn saved_plans_and_snapshots_hold_nothing_raw() {
         &["apply", "kind.json"],
         &["apply", "format.json"],
     ] {
-        law.run(&scene, arguments);
+        law.run(&fixture, arguments);
     }
     law.hold(8);
 }

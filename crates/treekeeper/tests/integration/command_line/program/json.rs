@@ -8,7 +8,7 @@ use std::path::Path;
 use jsonschema::{Retrieve, Uri};
 use serde_json::Value;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::server::status_of_release;
 use crate::support::treekeeper::Treekeeper;
@@ -146,9 +146,9 @@ const STORY: &[(&str, i32, &str)] = &[
 
 #[test]
 fn every_command_prints_one_object_of_its_schema() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    let directory = scene.treekeeper.home();
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let directory = fixture.treekeeper.home();
     for (name, text) in [("more.zk", "/more\n"), ("wrong.zk", "/more\n/more\n")] {
         fs::write(directory.join(name), text).unwrap();
     }
@@ -157,22 +157,22 @@ fn every_command_prints_one_object_of_its_schema() {
             "doctor" => &status_of_release(),
             _ => status,
         };
-        run(&scene.treekeeper, schema, *status, line);
+        run(&fixture.treekeeper, schema, *status, line);
     }
     // What an agent writes.
     for path in ["/treekeeper/roster", "/treekeeper/roster/web-1"] {
-        scene.session.create(path, b"{}");
+        fixture.session().create(path, b"{}");
     }
     for line in ["hosts drain web-1", "hosts drain web-1", "hosts remove web-1"] {
-        run(&scene.treekeeper, "host", 0, line);
+        run(&fixture.treekeeper, "host", 0, line);
     }
 }
 
 #[test]
 fn hardening_is_reported_before_and_after() {
-    let secured = crate::support::commands::secured::Secured::new("[acl.hardening]");
+    let fixture = Fixture::builder().logins("[acl.hardening]").build();
     for (status, line) in [(2, "acl harden"), (0, "acl harden --apply")] {
-        run(&secured.scene.treekeeper, "acl-harden", status, line);
+        run(&fixture.treekeeper, "acl-harden", status, line);
     }
 }
 
@@ -200,14 +200,14 @@ fn a_server_says_where_it_listens() {
 
 #[test]
 fn who_holds_the_lock_is_named() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("second", &[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("second", &[("a.zk", "/a\n")]);
     let candidate = "/ZktoolsLocks/,hosts/0123456789abcdef0123456789abcdef-lock--0000000000";
-    scene.session.create(candidate, b"created manually");
-    run(&scene.treekeeper, "plan", 6, "sync");
-    run(&scene.treekeeper, "lock-show", 0, "lock show");
+    fixture.session().create(candidate, b"created manually");
+    run(&fixture.treekeeper, "plan", 6, "sync");
+    run(&fixture.treekeeper, "lock-show", 0, "lock show");
     run(
-        &scene.treekeeper,
+        &fixture.treekeeper,
         "lock-break",
         0,
         &format!("lock break {candidate}"),

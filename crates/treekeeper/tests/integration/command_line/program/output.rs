@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n";
@@ -42,40 +42,46 @@ fn completions_are_scripts() {
 
 #[test]
 fn global_options_stand_before_and_after_the_command() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     // A report without times, which would differ between two runs.
     let treekeeper = Treekeeper::offline();
-    let before = treekeeper.stdout(&["--zookeeper", &scene.connect, "--json", "ls"]);
-    assert_eq!(treekeeper.stdout(&["ls", "--json", "-z", &scene.connect]), before);
-    assert_eq!(treekeeper.stdout(&["-z", &scene.connect, "ls", "--json"]), before);
+    let before = treekeeper.stdout(&["--zookeeper", fixture.connect(), "--json", "ls"]);
+    assert_eq!(
+        treekeeper.stdout(&["ls", "--json", "-z", fixture.connect()]),
+        before
+    );
+    assert_eq!(
+        treekeeper.stdout(&["-z", fixture.connect(), "ls", "--json"]),
+        before
+    );
     // The option after the command wins.
     assert_eq!(
-        treekeeper.stdout(&["-z", "127.0.0.1:1", "ls", "--json", "-z", &scene.connect]),
+        treekeeper.stdout(&["-z", "127.0.0.1:1", "ls", "--json", "-z", fixture.connect()]),
         before
     );
 }
 
 #[test]
 fn a_flag_goes_over_the_environment_and_that_over_the_file() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     // The first line names the cluster; drift needs a repository.
     let status = |treekeeper: &Treekeeper, arguments: &[&str]| {
         let text = treekeeper.stdout(&[arguments, &["status"]].concat());
         text.lines().next().unwrap_or_default().to_owned()
     };
-    let expected = status(&scene.treekeeper, &[]);
+    let expected = status(&fixture.treekeeper, &[]);
     assert!(expected.starts_with("At "));
-    let variable = |name| Treekeeper::offline().with_environment(name, &scene.connect);
+    let variable = |name| Treekeeper::offline().with_environment(name, fixture.connect());
     assert_eq!(status(&variable("TREEKEEPER_ZOOKEEPER"), &[]), expected);
     assert_eq!(status(&variable("ZC_ZK_CONNECTION_STRING"), &[]), expected);
     let both = variable("TREEKEEPER_ZOOKEEPER").with_environment("ZC_ZK_CONNECTION_STRING", "127.0.0.1:1");
     let file = both.file("k.toml", "zookeeper = '127.0.0.1:1'\n");
     assert_eq!(status(&both, &["--config", file.to_str().unwrap()]), expected);
     let file = Treekeeper::offline();
-    let path = file.file("k.toml", format!("zookeeper = '{}'\n", scene.connect));
+    let path = file.file("k.toml", format!("zookeeper = '{}'\n", fixture.connect()));
     assert_eq!(status(&file, &["--config", path.to_str().unwrap()]), expected);
     let wrong = Treekeeper::offline().with_environment("TREEKEEPER_ZOOKEEPER", "127.0.0.1:1");
-    assert_eq!(status(&wrong, &["--zookeeper", &scene.connect]), expected);
+    assert_eq!(status(&wrong, &["--zookeeper", fixture.connect()]), expected);
 }
 
 #[test]
@@ -139,27 +145,27 @@ fn wrong_usage_exits_64() {
 
 #[test]
 fn quiet_prints_errors_only() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_eq!(scene.said(&["sync", "-q"]), "");
-    assert_eq!(scene.said(&["-q", "stop"]), "");
-    assert_snapshot!(scene.refusal(&["sync", "-q"], 5), @"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    assert_eq!(fixture.said(&["sync", "-q"]), "");
+    assert_eq!(fixture.said(&["-q", "stop"]), "");
+    assert_snapshot!(fixture.refusal(&["sync", "-q"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
-    assert_eq!(scene.said(&["-q", "resume"]), "");
-    assert_eq!(scene.said(&["-q", "pause"]), "");
+    assert_eq!(fixture.said(&["-q", "resume"]), "");
+    assert_eq!(fixture.said(&["-q", "pause"]), "");
     // The number of a backup is the way back, so it is always printed.
-    assert_snapshot!(scene.said(&["-q", "set", "/a", "n=3"]), @"Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.");
+    assert_snapshot!(fixture.said(&["-q", "set", "/a", "n=3"]), @"Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.");
 }
 
 #[test]
 fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(scene.said(&["sync", "-v"]), @r#"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    assert_snapshot!(fixture.said(&["sync", "-v"]), @r#"
     DEBUG these variables are not passed to git, because they could change what it reads or reveal secrets: TREEKEEPER_GIT_URL TREEKEEPER_ZOOKEEPER; to pass one, add it to `git.environment`
     DEBUG reading the cluster version and treekeeper's state
     DEBUG fetching the commit to deploy; <first short> is deployed
@@ -178,7 +184,7 @@ fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
     ~ /a
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    let requests = scene.said(&["sync", "-vv"]);
+    let requests = fixture.said(&["sync", "-vv"]);
     for request in ["TRACE zookeeper: reading /hosts (", "TRACE git ls-remote ("] {
         assert!(requests.contains(request), "{requests}");
     }
@@ -186,14 +192,14 @@ fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
 
 #[test]
 fn programs_that_collect_logs_get_times() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let text = scene.said(&["sync", "--log-format", "text"]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let text = fixture.said(&["sync", "--log-format", "text"]);
     assert_snapshot!(text, @"
     TIME INFO VCS Version: <first>
     TIME INFO ZK Version: <first>
     TIME INFO Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
-    let json = scene
+    let json = fixture
         .treekeeper
         .run(&["sync", "--log-format", "json", "--branch", "x"])
         .expect(1);
@@ -209,18 +215,18 @@ fn programs_that_collect_logs_get_times() {
 
 #[test]
 fn colours_come_when_they_are_asked_for() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("second", &[("a.zk", "/b\n")]);
-    let plain = scene.treekeeper.run(&["plan"]).expect(0);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("second", &[("a.zk", "/b\n")]);
+    let plain = fixture.treekeeper.run(&["plan"]).expect(0);
     assert!(!plain.stdout.contains('\u{1b}'));
-    let coloured = scene.treekeeper.run(&["plan", "--color", "always"]).expect(0);
+    let coloured = fixture.treekeeper.run(&["plan", "--color", "always"]).expect(0);
     assert!(coloured.stdout.contains('\u{1b}'));
-    let refused = scene
+    let refused = fixture
         .treekeeper
         .run(&["--color", "always", "sync", "--branch", "x"])
         .expect(1);
     assert!(refused.stderr.contains("\u{1b}["), "{}", refused.stderr);
-    let never = scene
+    let never = fixture
         .treekeeper
         .run(&["--color", "never", "sync", "--branch", "x"])
         .expect(1);
@@ -229,9 +235,9 @@ fn colours_come_when_they_are_asked_for() {
 
 #[test]
 fn json_says_how_a_sync_ended() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    assert_snapshot!(scene.printed(&["plan", "--json"]), @r#"
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    assert_snapshot!(fixture.printed(&["plan", "--json"]), @r#"
     {"branch":"main","codes":[],"commit":"<first>","outcome":"planned","reasons":[],"revision":"<first>","schema":2,"warnings":[],
     "plan":{"schema":1,"counts":{"created":1,"changed":0,"deleted":0,"create":1,"change":0,"delete":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
     "changes":[
@@ -241,7 +247,7 @@ fn json_says_how_a_sync_ended() {
     "obstacles":[]}
     }
     "#);
-    assert_snapshot!(scene.printed(&["sync", "--json"]), @r#"
+    assert_snapshot!(fixture.printed(&["sync", "--json"]), @r#"
     {"branch":"main","codes":[],"commit":"<first>","outcome":"applied","reasons":[],"revision":"<first>","schema":2,"warnings":[],
     "plan":{"schema":1,"counts":{"created":1,"changed":0,"deleted":0,"create":1,"change":0,"delete":0,"unchanged":0,"managed":0},"transactions":1,"bytes":N,
     "changes":[
@@ -251,14 +257,14 @@ fn json_says_how_a_sync_ended() {
     "obstacles":[]}
     }
     "#);
-    assert_snapshot!(scene.printed(&["sync", "--json"]), @r#"
+    assert_snapshot!(fixture.printed(&["sync", "--json"]), @r#"
     {"branch":"main","codes":[],"commit":"<first>","outcome":"same-version","reasons":[],"revision":"<first>","schema":2,"warnings":[],
     "plan":null}
     "#);
-    scene.session.create("/hosts/lame", br#"{"version":"old"}"#);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    let refused = scene.treekeeper.run(&["sync", "--json"]).expect(4);
-    assert_snapshot!(scene.words(&refused.stdout), @r#"
+    fixture.session().create("/hosts/lame", br#"{"version":"old"}"#);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let refused = fixture.treekeeper.run(&["sync", "--json"]).expect(4);
+    assert_snapshot!(fixture.words(&refused.stdout), @r#"
     {"branch":"main","codes":["TK1002"],"commit":"<second>","outcome":"refused","reasons":["host lame has not converged (old -> <first>)"],"revision":"<second>","schema":2,"warnings":[],
     "plan":null}
     "#);
@@ -266,22 +272,22 @@ fn json_says_how_a_sync_ended() {
 
 #[test]
 fn a_closed_pipe_is_no_error() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let mut child = scene.treekeeper.command(&["tree"]).spawn().unwrap();
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let mut child = fixture.treekeeper.command(&["tree"]).spawn().unwrap();
     drop(child.stdout.take());
     assert!(child.wait().unwrap().success());
 }
 
 #[test]
 fn the_path_of_a_znode_and_that_in_the_repository_are_two() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let node = |arguments: &[&str]| scene.treekeeper.stdout(arguments);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let node = |arguments: &[&str]| fixture.treekeeper.stdout(arguments);
     // `--path` names a directory of the repository, which these commands don't use.
     assert_eq!(node(&["--path", "trees", "tree"]), node(&["tree"]));
     assert_eq!(node(&["--path", "trees", "export"]), node(&["export"]));
     assert_eq!(node(&["get", "/a", "--path", "trees"]), node(&["get", "/a"]));
     assert_eq!(node(&["--path", "trees", "resolve", "/a"]), "/a\n");
-    scene
+    fixture
         .treekeeper
         .run(&["set", "/a", "n=2", "--path", "trees"])
         .expect(0);

@@ -6,7 +6,7 @@ use std::process::Command;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 
@@ -45,16 +45,16 @@ fn no_core_is_dumped() {
 
 #[test]
 fn files_with_secrets_are_private_or_are_reported() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  password = 'hunter2'\n")]);
-    let export = scene.treekeeper.home().join("a.zk");
-    scene.said(&["export", "/a", "--output", export.to_str().expect("UTF-8")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  password = 'hunter2'\n")]);
+    let export = fixture.treekeeper.home().join("a.zk");
+    fixture.said(&["export", "/a", "--output", export.to_str().expect("UTF-8")]);
     let mode = |path: &std::path::Path| fs::metadata(path).expect("it is there").permissions().mode() & 0o777;
     assert_eq!(mode(&export), 0o600);
-    let digest = scene.treekeeper.file("digest", "ann:secret");
+    let digest = fixture.treekeeper.file("digest", "ann:secret");
     fs::set_permissions(&digest, fs::Permissions::from_mode(0o644)).expect("its own file");
-    scene.configure(&format!("[auth]\ndigest = {{ file = {digest:?} }}\n"));
-    let said = scene.said(&["get", "/a"]);
-    let said = said.replace(&scene.treekeeper.home().display().to_string(), "HOME");
+    fixture.configure(&format!("[auth]\ndigest = {{ file = {digest:?} }}\n"));
+    let said = fixture.said(&["get", "/a"]);
+    let said = said.replace(&fixture.treekeeper.home().display().to_string(), "HOME");
     assert_snapshot!(said, @"warning: HOME/digest contains a secret and is readable by other users: run `chmod 600 HOME/digest`");
     // The secret itself, in place of where it is kept.
     for place in [
@@ -62,8 +62,8 @@ fn files_with_secrets_are_private_or_are_reported() {
         "env = 'ann:secret'",
         "file = '/ann:secret/x'",
     ] {
-        scene.configure(&format!("[auth]\ndigest = {{ {place} }}\n"));
-        let refused = scene.refusal(&["get", "/a"], 1);
+        fixture.configure(&format!("[auth]\ndigest = {{ {place} }}\n"));
+        let refused = fixture.refusal(&["get", "/a"], 1);
         assert!(!refused.contains("secret"), "{refused}");
     }
 }

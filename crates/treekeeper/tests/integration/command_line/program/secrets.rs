@@ -1,7 +1,7 @@
 //! What must never be printed: values of properties whose names sound secret, and treekeeper's own
 //! credentials.
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::server::status_of_release;
 use crate::support::treekeeper::{Output, Treekeeper};
 
@@ -37,7 +37,7 @@ fn assert_silent(what: &str, output: &Output) {
 
 #[test]
 fn a_syntax_error_does_not_print_the_secret_in_its_line() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let mounts = "[[mount]]\nat = '/m'\nfrom = 'm'\nlayout = 'files'\n[[validate]]\npaths = ['/m/*.xml']\nformat = 'xml'\n";
     let leaves = |name: &str| format!("[[mount]]\nat = '/m'\nfrom = '{name}'\nlayout = 'leaves'\n");
     for (settings, name, text) in [
@@ -63,9 +63,9 @@ fn a_syntax_error_does_not_print_the_secret_in_its_line() {
             "<a>\n<password Pl4nt3d</password></a>",
         ),
     ] {
-        scene.commit("broken", &[("treekeeper.toml", &settings), (name, text)]);
+        fixture.commit("broken", &[("treekeeper.toml", &settings), (name, text)]);
         for format in ["text", "markdown", "json"] {
-            let said = scene.both(&scene.treekeeper.run(&["plan", "--format", format]).expect(1));
+            let said = fixture.both(&fixture.treekeeper.run(&["plan", "--format", format]).expect(1));
             assert!(said.contains(name) && !said.contains("Pl4nt3d"), "{said}");
         }
     }
@@ -73,16 +73,16 @@ fn a_syntax_error_does_not_print_the_secret_in_its_line() {
 
 #[test]
 fn a_plan_shows_ordinary_settings_and_hides_a_value_that_becomes_secret() {
-    let scene = Scene::new();
-    scene.configure("[secrets]\nnot_secret = ['page-token']\n");
+    let fixture = Fixture::new();
+    fixture.configure("[secrets]\nnot_secret = ['page-token']\n");
     let settings =
         "[[mount]]\nat = '/config/shop'\nfrom = 'a.properties'\nlayout = 'leaves'\nseparator = '.'\n";
-    let commit = |text| scene.commit("next", &[("treekeeper.toml", settings), ("a.properties", text)]);
+    let commit = |text| fixture.commit("next", &[("treekeeper.toml", settings), ("a.properties", text)]);
     commit("db.password=${DB}\nssl.key-store-type=JKS\napi.page-token=a\n");
-    scene.said(&["sync"]);
+    fixture.said(&["sync"]);
     commit("db.password=Pl4nt3d\nssl.key-store-type=PKCS12\napi.page-token=next\n");
     for format in ["text", "json"] {
-        let plan = scene.printed(&["plan", "--format", format]);
+        let plan = fixture.printed(&["plan", "--format", format]);
         assert!(
             plan.contains("PKCS12") && plan.contains("next") && !plan.contains("Pl4nt3d"),
             "{plan}"
@@ -92,17 +92,17 @@ fn a_plan_shows_ordinary_settings_and_hides_a_value_that_becomes_secret() {
 
 #[test]
 fn secret_values_are_never_reported() {
-    let scene = Scene::new();
-    scene.configure("[secrets]\nnames = ['house_number']\n");
+    let fixture = Fixture::new();
+    fixture.configure("[secrets]\nnames = ['house_number']\n");
     let run = |arguments: &[&str], status: i32| {
-        let output = scene
+        let output = fixture
             .treekeeper
             .run(&[arguments, &["-v"]].concat())
             .expect(status);
         assert_silent(&arguments.join(" "), &output);
         output
     };
-    scene.commit("first", &[("a.zk", &tree("one"))]);
+    fixture.commit("first", &[("a.zk", &tree("one"))]);
     for arguments in [
         &["plan"][..],
         &["plan", "--json"],
@@ -112,34 +112,34 @@ fn secret_values_are_never_reported() {
     ] {
         run(arguments, 0);
     }
-    scene.commit("second", &[("a.zk", &tree("two"))]);
+    fixture.commit("second", &[("a.zk", &tree("two"))]);
     let shown = run(&["plan"], 0).stdout;
     assert!(shown.contains("password = ••• (changed, "), "{shown}");
     run(&["plan", "--check", "--out", "plan.json"], 0);
-    assert_file_is_silent(&scene, "plan.json");
-    scene
-        .session
+    assert_file_is_silent(&fixture, "plan.json");
+    fixture
+        .session()
         .set("/a", format!("{{\"password\":\"{CANARY}-by-hand\"}}").as_bytes());
     run(&["apply", "plan.json"], 7);
     run(&["apply", "plan.json", "--json"], 7);
     run(&["plan", "--out", "plan.json", "--json"], 0);
-    assert_file_is_silent(&scene, "plan.json");
+    assert_file_is_silent(&fixture, "plan.json");
     for arguments in [
         &["sync", "--dry-run", "--check"][..],
         &["apply", "plan.json"],
         &["apply", "plan.json", "--force"],
     ] {
-        let output = scene.treekeeper.run(&[arguments, &["-v"]].concat());
+        let output = fixture.treekeeper.run(&[arguments, &["-v"]].concat());
         assert_silent(&arguments.join(" "), &output);
     }
     assert!(
-        scene
+        fixture
             .treekeeper
             .stdout(&["get", "/a", "password"])
             .contains("-two")
     );
-    scene
-        .session
+    fixture
+        .session()
         .set("/a", format!("{{\"password\":\"{CANARY}-again\"}}").as_bytes());
     for arguments in [
         &["plan", "--json"][..],
@@ -172,36 +172,36 @@ fn secret_values_are_never_reported() {
     }
     run(&["set", "/a", &format!("password='{CANARY}-three'")], 0);
     for arguments in [&["capture", "-v", "--dry-run"][..], &["capture", "--json"]] {
-        let output = scene.treekeeper.run_in(&scene.repository.path(), arguments);
+        let output = fixture.treekeeper.run_in(&fixture.repository.path(), arguments);
         assert_silent("capture", &output.expect(0));
     }
-    let file = scene.treekeeper.file("f.zk", tree("four"));
+    let file = fixture.treekeeper.file("f.zk", tree("four"));
     run(&["import", file.to_str().unwrap(), "--dry-run"], 0);
     run(&["import", file.to_str().unwrap(), "--dry-run", "--json"], 0);
-    scene.commit("third", &[("a.zk", "/a\n")]);
+    fixture.commit("third", &[("a.zk", "/a\n")]);
     run(&["plan"], 0);
     run(&["plan", "--json"], 0);
     // The data commands print data: that is what they are for.
     assert!(
-        scene
+        fixture
             .treekeeper
             .stdout(&["get", "/a", "password"])
             .contains(CANARY)
     );
-    assert!(scene.treekeeper.stdout(&["export", "/a"]).contains(CANARY));
+    assert!(fixture.treekeeper.stdout(&["export", "/a"]).contains(CANARY));
     let nested = |suffix: &str| format!("/a\n  deep = {{'list': [{{'token': '{CANARY}-{suffix}'}}]}}\n");
-    scene.commit("nested", &[("a.zk", &nested("one"))]);
+    fixture.commit("nested", &[("a.zk", &nested("one"))]);
     run(&["sync"], 0);
-    scene.commit("nested again", &[("a.zk", &nested("two"))]);
+    fixture.commit("nested again", &[("a.zk", &nested("two"))]);
     let shown = run(&["plan", "--out", "plan.json"], 0).stdout;
     assert!(shown.contains("'token': •••"), "{shown}");
-    let text = std::fs::read_to_string(scene.treekeeper.home().join("plan.json")).unwrap();
+    let text = std::fs::read_to_string(fixture.treekeeper.home().join("plan.json")).unwrap();
     assert!(!text.contains(CANARY), "{text}");
     run(&["plan", "--json"], 0);
 }
 
-fn assert_file_is_silent(scene: &Scene, name: &str) {
-    let text = std::fs::read_to_string(scene.treekeeper.home().join(name)).expect("a plan was saved");
+fn assert_file_is_silent(fixture: &Fixture, name: &str) {
+    let text = std::fs::read_to_string(fixture.treekeeper.home().join(name)).expect("a plan was saved");
     assert!(!text.contains(CANARY), "{name} holds a secret:\n{text}");
     assert!(text.contains("\"password\":{\"secret\":\""), "{text}");
 }
@@ -248,7 +248,7 @@ fn no_command_is_forgotten_here() {
 
 #[test]
 fn errors_in_lines_with_secrets_do_not_show_them() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let bad = [
         format!("/a\n  password = '{CANARY}\n"),
         format!("/a\n  password = {CANARY}\n"),
@@ -261,22 +261,25 @@ fn errors_in_lines_with_secrets_do_not_show_them() {
         format!("/a\n  secret = ['{CANARY}', \n"),
     ];
     for text in &bad {
-        scene.commit("bad", &[("a.zk", text)]);
+        fixture.commit("bad", &[("a.zk", text)]);
         for arguments in [&["sync", "-v"][..], &["sync", "--json"], &["plan", "--json"]] {
-            assert_silent(text, &scene.treekeeper.run(arguments).expect(1));
+            assert_silent(text, &fixture.treekeeper.run(arguments).expect(1));
         }
-        let file = scene.treekeeper.file("bad.zk", text);
+        let file = fixture.treekeeper.file("bad.zk", text);
         for command in ["validate", "parse", "import"] {
-            let output = scene.treekeeper.run(&[command, file.to_str().unwrap()]).expect(1);
+            let output = fixture
+                .treekeeper
+                .run(&[command, file.to_str().unwrap()])
+                .expect(1);
             assert_silent(&format!("{command} of {text}"), &output);
         }
-        let output = scene
+        let output = fixture
             .treekeeper
             .run(&["validate", "--json", file.to_str().unwrap()])
             .expect(1);
         assert_silent(text, &output);
     }
-    scene.commit(
+    fixture.commit(
         "overlaid",
         &[
             ("a.zk", "/a\n"),
@@ -284,14 +287,14 @@ fn errors_in_lines_with_secrets_do_not_show_them() {
             ("c.zkx", &format!("/a\n  password = '{CANARY}-c'\n")),
         ],
     );
-    assert_silent("two overlays", &scene.treekeeper.run(&["sync"]).expect(1));
+    assert_silent("two overlays", &fixture.treekeeper.run(&["sync"]).expect(1));
     for value in [
         format!("'{CANARY}"),
         CANARY.to_owned(),
         format!("open('{CANARY}')"),
         format!("'{CANARY}' % 1"),
     ] {
-        let output = scene
+        let output = fixture
             .treekeeper
             .run(&["set", "/a", &format!("password={value}")])
             .expect(64);
@@ -301,8 +304,8 @@ fn errors_in_lines_with_secrets_do_not_show_them() {
 
 #[test]
 fn credentials_in_urls_are_never_reported() {
-    let scene = Scene::new();
-    scene.configure("[git]\nretry_pause = '1ms'\n");
+    let fixture = Fixture::new();
+    fixture.configure("[git]\nretry_pause = '1ms'\n");
     for url in [
         format!("https://jim:{CANARY}@127.0.0.1:1/trees.git"),
         format!("https://{CANARY}@127.0.0.1:1/trees.git"),
@@ -311,7 +314,7 @@ fn credentials_in_urls_are_never_reported() {
         format!("ftp://jim:{CANARY}@127.0.0.1:1/trees.git"),
         format!("https://jim:{CANARY}@127.0.0.1:1/trees.git?token={CANARY}"),
     ] {
-        let output = scene.treekeeper.run(&["sync", "-v", "--url", &url]).expect(1);
+        let output = fixture.treekeeper.run(&["sync", "-v", "--url", &url]).expect(1);
         assert_silent(&url, &output);
     }
     for url in [
@@ -328,17 +331,17 @@ fn credentials_in_urls_are_never_reported() {
             "status",
         ] {
             let arguments: Vec<_> = command.split(' ').chain(["-v", "--url", &url]).collect();
-            assert_silent(&url, &scene.treekeeper.run(&arguments));
+            assert_silent(&url, &fixture.treekeeper.run(&arguments));
         }
     }
-    let mirrors = walk(scene.treekeeper.home());
+    let mirrors = walk(fixture.treekeeper.home());
     assert!(!mirrors.iter().any(|path| path.contains(CANARY)), "{mirrors:?}");
 }
 
 #[test]
 fn credentials_of_zookeeper_are_never_reported() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let environment = Treekeeper::new(&scene.connect, scene.repository.path())
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let environment = Treekeeper::new(fixture.connect(), fixture.repository.path())
         .with_environment("ZK_SECRET", &format!("keeper:{CANARY}"));
     let secret = environment.file("secret", format!("keeper:{CANARY}\n"));
     let by_variable = environment.file("env.toml", "[auth.digest]\nenv = 'ZK_SECRET'\n");

@@ -3,11 +3,10 @@
 use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::{
-    Desk, RARELY, SECRET, exchange, get, request, state, token, wait_until_idle,
-};
 use crate::support::commands::solr_mock::{BAD, Shop};
+use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
 use crate::support::foreground::Foreground;
+use crate::support::requests::{exchange, get, request, state, wait_until_idle};
 
 /// A daemon that writes only on request, and a user's token.
 struct Dashboard {
@@ -17,9 +16,9 @@ struct Dashboard {
 }
 
 impl Dashboard {
-    fn start(desk: &Desk, role: &str) -> Dashboard {
-        let token = token(desk, role, role);
-        let (daemon, address) = desk.serve(&[
+    fn start(fixture: &Fixture, role: &str) -> Dashboard {
+        let token = fixture.token(&format!("{role} --role {role}"));
+        let (daemon, address) = fixture.serve(&[
             "--poll", RARELY, "--sync", "manual", "--drift", "report", "--tokens", "tokens",
         ]);
         let dashboard = Dashboard {
@@ -106,37 +105,42 @@ fn between(text: &str, start: &str, end: &str) -> String {
 }
 
 /// Returns a cluster with a pending commit, and with the blockers that `words` names.
-fn blocked(words: &str) -> Desk {
-    let desk = Desk::configured(SECRET, |_| {
-        "on_drift = 'never-overwrite'\ndelete.znodes_max = 1\ndelete.protect = ['/app/c']".to_owned()
-    });
-    let deployed = desk
+fn blocked(words: &str) -> Fixture {
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration("on_drift = 'never-overwrite'\ndelete.znodes_max = 1\ndelete.protect = ['/app/c']")
+        .build();
+    let deployed = fixture
         .repository
         .commit(&[("app.zk", "/app\n  n = 1\n  /a\n  /b\n  /c\n")]);
-    desk.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["sync"]).expect(0);
 
     let mut children = "  /a\n    n = 2\n  /b\n  /c\n";
     for word in words.split_whitespace() {
         match word {
             "pin" => {
-                desk.treekeeper.run(&["rollback", &deployed]).expect(0);
+                fixture.treekeeper.run(&["rollback", &deployed]).expect(0);
             }
             "stop" => {
-                desk.treekeeper.run(&["stop"]).expect(0);
+                fixture.treekeeper.run(&["stop"]).expect(0);
             }
             "conflict" => {
-                desk.session.set("/app", br#"{"n":7}"#);
+                fixture.session().set("/app", br#"{"n":7}"#);
             }
             "lag" => {
-                desk.session
+                fixture
+                    .session()
                     .create_ephemeral("/hosts/web", br#"{"version":"old"}"#);
             }
             "failure" => {
-                desk.repository
+                fixture
+                    .repository
                     .commit(&[("app.zk", "/app\n  n = 0\n  /a\n  /b\n  /c\n")]);
-                desk.treekeeper.run(&["sync"]).expect(0);
+                fixture.treekeeper.run(&["sync"]).expect(0);
                 let host = serde_json::json!({ "version": deployed, "error": "exit 1" });
-                desk.session
+                fixture
+                    .session()
                     .create_ephemeral("/hosts/web", host.to_string().as_bytes());
             }
             "deletes" => children = "  /c\n",
@@ -144,17 +148,18 @@ fn blocked(words: &str) -> Desk {
             _ => assert_eq!(word, "nothing"),
         }
     }
-    desk.repository
+    fixture
+        .repository
         .commit(&[("app.zk", &format!("/app\n  n = 2\n{children}"))]);
-    desk
+    fixture
 }
 
 /// Submits each offered form in a cluster of its own, and returns the titles of the buttons.
 fn accepted_buttons(words: &str) -> String {
     let mut titles = Vec::new();
     loop {
-        let desk = blocked(words);
-        let dashboard = Dashboard::start(&desk, "admin");
+        let fixture = blocked(words);
+        let dashboard = Dashboard::start(&fixture, "admin");
         let buttons = dashboard.buttons();
         if !buttons.iter().any(|(_, link)| link.starts_with("/orders/sync")) {
             assert!(
@@ -208,9 +213,9 @@ fn every_offered_form_is_accepted() {
 
 #[test]
 fn a_rollback_carries_all_its_overrides() {
-    let desk = blocked("stop lag conflict");
-    let dashboard = Dashboard::start(&desk, "admin");
-    let deployed = desk.repository.git(&["rev-parse", "HEAD~"]);
+    let fixture = blocked("stop lag conflict");
+    let dashboard = Dashboard::start(&fixture, "admin");
+    let deployed = fixture.repository.git(&["rev-parse", "HEAD~"]);
 
     let form = dashboard.page(&format!("/orders/rollback?target={}", deployed.trim()));
     assert!(form.contains("I want to lift the stop"), "{form}");
@@ -219,8 +224,8 @@ fn a_rollback_carries_all_its_overrides() {
 
 #[test]
 fn git_wins_only_for_an_admin_and_only_at_the_reviewed_paths() {
-    let desk = blocked("conflict");
-    let dashboard = Dashboard::start(&desk, "admin");
+    let fixture = blocked("conflict");
+    let dashboard = Dashboard::start(&fixture, "admin");
     wait("the conflict", || {
         dashboard.page("/").contains("Why syncs are blocked")
     });
@@ -229,51 +234,53 @@ fn git_wins_only_for_an_admin_and_only_at_the_reviewed_paths() {
         overview.contains("capture --take-live /app") && !overview.contains("Sync now"),
         "{overview}"
     );
-    assert_eq!(Dashboard::start(&desk, "operator").buttons(), []);
+    assert_eq!(Dashboard::start(&fixture, "operator").buttons(), []);
 
     let form = dashboard.page("/orders/sync");
-    desk.session.set("/app/a", br#"{"n":8}"#);
+    fixture.session().set("/app/a", br#"{"n":8}"#);
     assert_eq!(dashboard.submit(&form)["state"], "refused");
-    assert_eq!(desk.session.json("/app")["n"], 7);
+    assert_eq!(fixture.session().json("/app")["n"], 7);
     assert!(dashboard.page("/activity").contains("kind=order\">action "));
 }
 
 #[test]
 fn the_end_of_drift_is_good_news() {
-    let desk = blocked("conflict");
-    let dashboard = Dashboard::start(&desk, "viewer");
+    let fixture = blocked("conflict");
+    let dashboard = Dashboard::start(&fixture, "viewer");
     let shows = |text: &str| wait(text, || dashboard.page("/activity").contains(text));
     shows("tag wait\">drift<");
 
-    desk.session.set("/app", br#"{"n":1}"#);
+    fixture.session().set("/app", br#"{"n":1}"#);
     shows("tag good\">drift<");
 }
 
 #[test]
 fn refresh_fetches_but_not_for_another_site() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--poll", RARELY]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY]);
     wait("the first sync", || state(&address)["commit"].is_string());
     wait_until_idle(&address, None);
-    let pushed = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let pushed = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     let head = |site| format!("POST /refresh HTTP/1.1\r\nHost: localhost\r\nSec-Fetch-Site: {site}");
 
     assert_eq!(request(&address, &head("cross-site"), "").0, 403);
     let response = exchange(&address, &head("same-origin"), "part=//elsewhere");
     assert!(response.contains("location: /\r"), "{response}");
-    desk.wait_for(&pushed);
+    fixture.wait_for_commit(&pushed);
 }
 
 #[test]
 fn the_values_of_children_are_masked_and_truncated() {
-    let desk = blocked("nothing");
-    desk.session.create("/app/port", b"8080");
-    desk.session.create("/app/password", b"hunter2");
-    desk.session.create("/app/db", br#"{"password":"hunter2"}"#);
-    desk.session.create("/app/long", "word ".repeat(100).as_bytes());
-    desk.session.create("/app/large", &[b'x'; 70_000]);
+    let fixture = blocked("nothing");
+    fixture.session().create("/app/port", b"8080");
+    fixture.session().create("/app/password", b"hunter2");
+    fixture.session().create("/app/db", br#"{"password":"hunter2"}"#);
+    fixture
+        .session()
+        .create("/app/long", "word ".repeat(100).as_bytes());
+    fixture.session().create("/app/large", &[b'x'; 70_000]);
 
-    let page = Dashboard::start(&desk, "viewer").page("/tree?path=/app");
+    let page = Dashboard::start(&fixture, "viewer").page("/tree?path=/app");
     assert!(
         ["8080", "...</pre>", "70000 bytes"]
             .iter()
@@ -285,8 +292,8 @@ fn the_values_of_children_are_masked_and_truncated() {
 
 #[test]
 fn hosts_appear_with_the_first_agent() {
-    let desk = blocked("nothing");
-    let dashboard = Dashboard::start(&desk, "viewer");
+    let fixture = blocked("nothing");
+    let dashboard = Dashboard::start(&fixture, "viewer");
     wait("the first reading", || {
         dashboard.json("/api/v1/status")["commit"].is_string()
     });
@@ -298,7 +305,8 @@ fn hosts_appear_with_the_first_agent() {
     }
     assert!(dashboard.page("/hosts").contains("No hosts are registered"));
 
-    desk.session
+    fixture
+        .session()
         .create_ephemeral("/hosts/web", br#"{"version":"old"}"#);
     wait("the host", || dashboard.page("/").contains(">Hosts<"));
 }
@@ -306,8 +314,12 @@ fn hosts_appear_with_the_first_agent() {
 #[test]
 fn an_approval_is_beside_the_headline() {
     let stage = "[[stage]]\nname = 'prod'\napprove = true\n[clusters.one]\nstage = 'prod'";
-    let desk = Desk::configured(SECRET, |_| stage.to_owned());
-    let dashboard = Dashboard::start(&desk, "operator");
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration(stage)
+        .build();
+    let dashboard = Dashboard::start(&fixture, "operator");
     wait("the button", || {
         between(&dashboard.page("/fleet"), "<h1>", "</section>").contains(">Approve prod ")
     });
@@ -323,8 +335,8 @@ fn collections_show_their_last_reload() {
     shop.commit("bad", BAD);
     shows("shop</a></td><td><span class=\"tag bad\">failed");
 
-    shop.scene
-        .session
+    shop.fixture
+        .session()
         .set("/treekeeper/follow-up-failures", b"damaged");
     shows("shop</a></td><td><span class=\"tag bad\">unknown");
 }

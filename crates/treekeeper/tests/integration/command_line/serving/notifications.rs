@@ -11,7 +11,8 @@ use treekeeper_testkit::waiting::wait;
 use super::receiver::{Received, Receiver, Reply};
 use super::webhooks::mac;
 use crate::command_line::program::json::check;
-use crate::support::commands::desk::{Desk, RARELY, SECRET, get};
+use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
+use crate::support::requests::get;
 use crate::support::treekeeper::Treekeeper;
 
 /// Returns a section that posts to `url`.
@@ -40,7 +41,7 @@ fn a_command_a_server_and_a_chat_are_notified() {
         Receiver::start(&[Reply::Status(204)]),
         Receiver::start(&[Reply::Status(200)]),
     );
-    let desk = Desk::configured(SECRET, |treekeeper| {
+    let fixture = Fixture::builder().files(APP_FILES).webhook(SECRET).configuration_with(|treekeeper| {
         let slack = treekeeper.file("slack", format!("{}/services/canary\n", chat.url));
         let slack = slack.display().to_string();
         let post = post(treekeeper, "server", &server.url);
@@ -49,10 +50,13 @@ fn a_command_a_server_and_a_chat_are_notified() {
             "cluster = 'production'\n{post}[[notify]]\nslack = {{ file = {slack:?} }}\nevents = ['stopped']\n\
              [[notify]]\ncommand = ['sh', '-c', 'cat >> \"$0\"; echo >> \"$0\"', {log:?}]\n"
         )
-    });
-    let (mut daemon, address) = desk.serve(&["--poll", "1s", "--rescan", "1s"]);
+    }).build();
+    let (mut daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
     server.wait_for(1);
-    desk.treekeeper.run(&["stop", "--reason", "a <test>"]).expect(0);
+    fixture
+        .treekeeper
+        .run(&["stop", "--reason", "a <test>"])
+        .expect(0);
     let received = server.wait_for(2);
     assert_eq!(events(&received), ["1-synced", "2-stopped"]);
     for request in &received {
@@ -74,7 +78,7 @@ fn a_command_a_server_and_a_chat_are_notified() {
         text.starts_with("production: ALL STOP") && text.contains("a &lt;test&gt;"),
         "{text}"
     );
-    let log = desk.treekeeper.home().join("notified");
+    let log = fixture.treekeeper.home().join("notified");
     let logged = || fs::read_to_string(&log).unwrap_or_default();
     wait("the command", || logged().lines().count() == 2);
     assert_eq!(logged().lines().next(), Some(received[0].text.as_str()));
@@ -94,10 +98,14 @@ fn a_notification_is_sent_until_it_is_answered() {
         Reply::Status(200),
     ];
     let server = Receiver::start(&replies);
-    let desk = Desk::configured(SECRET, |treekeeper| post(treekeeper, "server", &server.url));
-    let (_daemon, _) = desk.serve(&["--poll", "1s"]);
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration_with(|treekeeper| post(treekeeper, "server", &server.url))
+        .build();
+    let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
     assert_eq!(events(&server.wait_for(4)), ["1-synced"; 4]);
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     let received = server.wait_for(5);
     assert_eq!(received[0].text, received[3].text);
     assert_eq!(events(&received[4..]), ["2-synced"]);
@@ -111,23 +119,28 @@ fn who_refuses_or_hangs_holds_up_nobody() {
         Receiver::start(&[Reply::Never]),
         Receiver::start(&[Reply::Status(200)]),
     );
-    let desk = Desk::configured(SECRET, |treekeeper| {
-        let servers = [("gone", &gone), ("hanging", &hanging), ("well", &well)];
-        servers
-            .map(|(name, server)| post(treekeeper, name, &server.url))
-            .concat()
-    });
-    let (mut daemon, _) = desk.serve(&["--poll", "1s"]);
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration_with(|treekeeper| {
+            let servers = [("gone", &gone), ("hanging", &hanging), ("well", &well)];
+            servers
+                .map(|(name, server)| post(treekeeper, name, &server.url))
+                .concat()
+        })
+        .build();
+    let (mut daemon, _) = fixture.serve(&["--poll", "1s"]);
     let line = daemon.line_with("notifications to gone");
     let line = line.replace(&gone.url, "http://HOST");
     assert_snapshot!(line, @"warning: notifications to gone are disabled until the configuration is reloaded: http://HOST answered 410");
     hanging.wait_for(1);
     // Another file's change enables nobody again.
-    desk.treekeeper
+    fixture
+        .treekeeper
         .file("hook-secret", "another secret of some length");
     daemon.line_with("Reloaded the changed");
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
-    desk.wait_for(&commit);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    fixture.wait_for_commit(&commit);
     assert_eq!(events(&well.wait_for(2)), ["1-synced", "2-synced"]);
     assert_eq!((gone.received().len(), hanging.received().len()), (1, 1));
 }
@@ -135,14 +148,19 @@ fn who_refuses_or_hangs_holds_up_nobody() {
 #[test]
 fn who_comes_next_sends_what_waits() {
     let server = Receiver::start(&[Reply::Never, Reply::Status(200)]);
-    let desk = Desk::configured(SECRET, |treekeeper| post(treekeeper, "server", &server.url));
-    let (daemon, _) = desk.serve(&["--poll", RARELY]);
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration_with(|treekeeper| post(treekeeper, "server", &server.url))
+        .build();
+    let (daemon, _) = fixture.serve(&["--poll", RARELY]);
     server.wait_for(1);
     daemon.signal("-KILL");
-    let (_daemon, _) = desk.serve(&["--poll", RARELY]);
+    let (_daemon, _) = fixture.serve(&["--poll", RARELY]);
     assert_eq!(events(&server.wait_for(2)), ["1-synced"; 2]);
     wait("an empty outbox", || {
-        desk.session
+        fixture
+            .session()
             .text("/treekeeper/outbox")
             .contains("\"messages\":[]")
     });
@@ -151,15 +169,21 @@ fn who_comes_next_sends_what_waits() {
 #[test]
 fn ids_differ_between_clusters_and_a_whsec_secret_is_decoded() {
     let server = Receiver::start(&[Reply::Status(200)]);
-    let desk = || {
-        Desk::configured(SECRET, |treekeeper| {
-            let section = post(treekeeper, "server", &server.url);
-            treekeeper.file("signing-secret", format!("whsec_{}\n", STANDARD.encode([7; 32])));
-            section
-        })
+    let fixture = || {
+        Fixture::builder()
+            .files(APP_FILES)
+            .webhook(SECRET)
+            .configuration_with(|treekeeper| {
+                let section = post(treekeeper, "server", &server.url);
+                treekeeper.file("signing-secret", format!("whsec_{}\n", STANDARD.encode([7; 32])));
+                section
+            })
+            .build()
     };
-    let desks = [desk(), desk()];
-    let _daemons = desks.each_ref().map(|desk| desk.serve(&["--poll", RARELY]));
+    let fixtures = [fixture(), fixture()];
+    let _daemons = fixtures
+        .each_ref()
+        .map(|fixture| fixture.serve(&["--poll", RARELY]));
     let received = server.wait_for(2);
     let [id, time] = ["webhook-id", "webhook-timestamp"].map(|name| received[0].header(name));
     assert_ne!(id, received[1].header("webhook-id"));
@@ -180,8 +204,12 @@ fn a_redirect_is_followed_within_the_origin_only() {
         Reply::Status(200),
     ];
     let server = Receiver::start(&replies);
-    let desk = Desk::configured(SECRET, |treekeeper| post(treekeeper, "server", &server.url));
-    let (_daemon, _) = desk.serve(&["--poll", RARELY]);
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration_with(|treekeeper| post(treekeeper, "server", &server.url))
+        .build();
+    let (_daemon, _) = fixture.serve(&["--poll", RARELY]);
     let received = server.wait_for(3);
     assert_eq!(received[2].line, "POST /moved HTTP/1.1");
     assert_eq!(received[2].text, received[0].text);
@@ -196,19 +224,23 @@ fn a_proxy_is_used_except_for_no_proxy_and_plain_http_to_loopback() {
     );
     let excepted = TcpListener::bind("127.0.0.1:0").unwrap();
     let port = excepted.local_addr().unwrap().port();
-    let mut desk = Desk::configured(SECRET, |treekeeper| {
-        post(treekeeper, "proxied", "https://127.0.0.1:1")
-            + &post(treekeeper, "plain", &plain.url)
-            + &post(treekeeper, "excepted", &format!("https://localhost:{port}"))
-    });
+    let mut fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration_with(|treekeeper| {
+            post(treekeeper, "proxied", "https://127.0.0.1:1")
+                + &post(treekeeper, "plain", &plain.url)
+                + &post(treekeeper, "excepted", &format!("https://localhost:{port}"))
+        })
+        .build();
     for (name, value) in [
         ("HTTPS_PROXY", &*proxy.url),
         ("http_proxy", &proxy.url),
         ("NO_PROXY", "a.example,localhost"),
     ] {
-        desk.treekeeper = desk.treekeeper.with_environment(name, value);
+        fixture.treekeeper = fixture.treekeeper.with_environment(name, value);
     }
-    let (_daemon, _) = desk.serve(&["--poll", RARELY]);
+    let (_daemon, _) = fixture.serve(&["--poll", RARELY]);
     assert_eq!(plain.wait_for(1)[0].line, "POST /canary HTTP/1.1");
     excepted.set_nonblocking(true).unwrap();
     wait("a direct connection", || excepted.accept().is_ok());

@@ -6,30 +6,31 @@ use insta::assert_snapshot;
 use treekeeper_testkit::proxy::relay::Relay;
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::{Desk, RARELY, SECRET, get, request, state};
+use crate::support::fixture::{Fixture, RARELY, SECRET};
 use crate::support::foreground::Foreground;
+use crate::support::requests::{get, request, state};
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
 fn a_push_goes_live_by_poll_and_by_webhook() {
-    let desk = Desk::new();
-    let (polling, _) = desk.serve(&["--poll", "1s"]);
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
-    desk.wait_for(&commit);
+    let fixture = Fixture::for_daemon();
+    let (polling, _) = fixture.serve(&["--poll", "1s"]);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    fixture.wait_for_commit(&commit);
     polling.signal("-TERM");
     assert_eq!(polling.finish().0, 0);
 
-    let (daemon, address) = desk.serve(&["--poll", RARELY]);
+    let (daemon, address) = fixture.serve(&["--poll", RARELY]);
     wait("the first look", || state(&address)["state"] == "in-sync");
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 3\n")]);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 3\n")]);
     let hook = |secret: &str| {
         let head = format!("POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: {secret}");
         request(&address, &head, "{}").0
     };
     assert_eq!(hook("wrong"), 401);
     assert_eq!(hook(SECRET), 202);
-    desk.wait_for(&commit);
-    assert_eq!(desk.session.text("/app"), r#"{"n":3}"#);
+    fixture.wait_for_commit(&commit);
+    assert_eq!(fixture.session().text("/app"), r#"{"n":3}"#);
     wait("the new state", || state(&address)["commit"] == commit);
     daemon.signal("-INT");
     assert_eq!(daemon.finish().0, 0);
@@ -37,44 +38,44 @@ fn a_push_goes_live_by_poll_and_by_webhook() {
 
 #[test]
 fn a_manual_daemon_only_plans() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--poll", "1s", "--sync", "manual"]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--sync", "manual"]);
     wait("the plan", || state(&address)["state"] == "pending");
-    assert_eq!(desk.version(), "");
-    desk.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(fixture.hosts_text(), "");
+    fixture.treekeeper.run(&["sync"]).expect(0);
     wait("the sync of another", || state(&address)["state"] == "in-sync");
 }
 
 #[test]
 fn drift_is_reported_and_left_alone() {
-    let desk = Desk::new();
-    let (mut daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", "1s"]);
+    let fixture = Fixture::for_daemon();
+    let (mut daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", "1s"]);
     wait("the first look", || state(&address)["state"] == "in-sync");
-    desk.session.set("/app", br#"{"n":99}"#);
+    fixture.session().set("/app", br#"{"n":99}"#);
     assert_snapshot!(daemon.line_with("drifted"), @"warning: the tree has drifted: 1 changed, 0 missing, 0 extra");
     wait("the report", || state(&address)["state"] == "drifted");
     assert_eq!(state(&address)["drift"]["changed"], 1);
     let (status, metrics) = get(&address, "/metrics");
     assert_eq!(status, 200);
     assert!(metrics.contains("\ntreekeeper_drift_znodes 1\n"), "{metrics}");
-    assert_eq!(desk.session.text("/app"), r#"{"n":99}"#);
+    assert_eq!(fixture.session().text("/app"), r#"{"n":99}"#);
 }
 
 /// Nothing but a watch can tell within an hour.
 #[test]
 fn drift_is_seen_when_it_happens_and_healed() {
-    let desk = Desk::new();
-    let (mut daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
+    let fixture = Fixture::for_daemon();
+    let (mut daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
     wait("the first look", || state(&address)["state"] == "in-sync");
-    desk.session.set("/app", br#"{"n":99}"#);
-    wait("the heal", || desk.session.text("/app") == r#"{"n":1}"#);
+    fixture.session().set("/app", br#"{"n":99}"#);
+    wait("the heal", || fixture.session().text("/app") == r#"{"n":1}"#);
     let healed = daemon.line_with("Healed");
     assert!(healed.contains("1 changed, 0 deleted"), "{healed}");
     // The same change comes again: it is healed later.
-    desk.session.set("/app", br#"{"n":99}"#);
-    desk.session.create("/app/extra", b"");
-    wait("the other heal", || !desk.session.exists("/app/extra"));
-    assert_eq!(desk.session.text("/app"), r#"{"n":99}"#);
+    fixture.session().set("/app", br#"{"n":99}"#);
+    fixture.session().create("/app/extra", b"");
+    wait("the other heal", || !fixture.session().exists("/app/extra"));
+    assert_eq!(fixture.session().text("/app"), r#"{"n":99}"#);
     wait("the report", || state(&address)["drift"]["changed"] == 1);
     // The tree is healed before the heal is counted.
     let counted = "\ntreekeeper_heals_total{outcome=\"applied\"} 2\n";
@@ -84,16 +85,16 @@ fn drift_is_seen_when_it_happens_and_healed() {
 /// What stood before the connection broke has to be asked for again.
 #[test]
 fn drift_is_seen_after_a_broken_connection() {
-    let desk = Desk::new();
+    let fixture = Fixture::for_daemon();
     let connections = Arc::new(Mutex::new(Vec::new()));
     let accepted = connections.clone();
-    let relay = Relay::start(&desk.connect, move |pair| {
+    let relay = Relay::start(fixture.connect(), move |pair| {
         accepted.lock().expect("no panic").push(pair.clone());
         pair.carry(|frame| frame.bytes().to_vec(), |frame| frame.bytes().to_vec());
     });
-    let through = relay.connect(&desk.connect);
+    let through = relay.connect(fixture.connect());
     let rarely = ["--poll", RARELY, "--rescan", RARELY, "--zookeeper", &through];
-    let (_daemon, address) = desk.serve(&rarely);
+    let (_daemon, address) = fixture.serve(&rarely);
     wait("the first look", || state(&address)["state"] == "in-sync");
     for pair in connections.lock().expect("no panic").drain(..) {
         pair.close();
@@ -103,7 +104,9 @@ fn drift_is_seen_after_a_broken_connection() {
     });
     // The first change may be seen by the look that follows a broken connection; the others only by watches.
     for (data, expected) in [(99, "drifted"), (1, "in-sync"), (98, "drifted"), (1, "in-sync")] {
-        desk.session.set("/app", format!("{{\"n\":{data}}}").as_bytes());
+        fixture
+            .session()
+            .set("/app", format!("{{\"n\":{data}}}").as_bytes());
         wait("the change", || state(&address)["state"] == expected);
     }
 }
@@ -111,26 +114,28 @@ fn drift_is_seen_after_a_broken_connection() {
 /// A commit waits for hosts, and for nothing else.
 #[test]
 fn hosts_that_converge_are_heard() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY]);
     wait("the first look", || state(&address)["state"] == "in-sync");
-    desk.session.create("/hosts/one", br#"{"version":"older"}"#);
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    fixture.session().create("/hosts/one", br#"{"version":"older"}"#);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     let head = format!("POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: {SECRET}");
     assert_eq!(request(&address, &head, "{}").0, 202);
     wait("the refusal", || state(&address)["state"] == "blocked");
-    desk.session.set("/hosts/one", desk.version().as_bytes());
-    desk.wait_for(&commit);
+    fixture
+        .session()
+        .set("/hosts/one", fixture.hosts_text().as_bytes());
+    fixture.wait_for_commit(&commit);
 }
 
 #[test]
 fn neither_the_log_nor_an_answer_shows_a_secret() {
-    let desk = Desk::new();
+    let fixture = Fixture::for_daemon();
     let tree = |value: &str| format!("/app\n  password = 'canary-{value}'\n");
-    desk.repository.commit(&[("app.zk", &tree("one"))]);
-    let (mut daemon, address) = desk.serve(&["--poll", "1s", "--rescan", "1s", "--verbose"]);
+    fixture.repository.commit(&[("app.zk", &tree("one"))]);
+    let (mut daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", "1s", "--verbose"]);
     wait("the first look", || state(&address)["state"] == "in-sync");
-    desk.session.set("/app", br#"{"password":"canary-two"}"#);
+    fixture.session().set("/app", br#"{"password":"canary-two"}"#);
     wait("the report", || state(&address)["state"] == "drifted");
     let answers = [
         "/api/v1/status",
@@ -150,9 +155,9 @@ fn neither_the_log_nor_an_answer_shows_a_secret() {
 
 #[test]
 fn it_waits_for_a_cluster_and_says_what_is_missing() {
-    let desk = Desk::new();
+    let fixture = Fixture::for_daemon();
     let nobody = ["--zookeeper", "127.0.0.1:1", "--poll", "1s"];
-    let offline = Treekeeper::offline().with(&["--url", &desk.repository.url()]);
+    let offline = Treekeeper::offline().with(&["--url", &fixture.repository.url()]);
     let all = [&["serve", "--listen", "127.0.0.1:0"], &nobody[..]].concat();
     let mut daemon = Foreground::start_with_messages(&offline, &all);
     let line = daemon.line_with("treekeeper serves http://");
@@ -168,10 +173,10 @@ fn it_waits_for_a_cluster_and_says_what_is_missing() {
 
 #[test]
 fn it_starts_without_git_and_comes_up_with_it() {
-    let desk = Desk::new();
-    let away = desk.repository.place("away");
-    std::fs::rename(desk.repository.path(), &away).expect("it is ours");
-    let (mut daemon, address) = desk.serve(&["--poll", "1s"]);
+    let fixture = Fixture::for_daemon();
+    let away = fixture.repository.place("away");
+    std::fs::rename(fixture.repository.path(), &away).expect("it is ours");
+    let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);
     daemon.line_with("error[");
     wait("the reason", || {
         get(&address, "/readyz")
@@ -183,8 +188,8 @@ fn it_starts_without_git_and_comes_up_with_it() {
         status == 200 && verbose.starts_with("zookeeper: ok\ngit: git has been unreachable"),
         "{verbose}"
     );
-    std::fs::rename(&away, desk.repository.path()).expect("it is ours");
-    desk.wait_for(&desk.repository.git(&["rev-parse", "HEAD"]));
+    std::fs::rename(&away, fixture.repository.path()).expect("it is ours");
+    fixture.wait_for_commit(&fixture.repository.git(&["rev-parse", "HEAD"]));
     wait("all of it", || {
         get(&address, "/readyz") == (200, "ok\n".to_owned())
     });
@@ -192,8 +197,8 @@ fn it_starts_without_git_and_comes_up_with_it() {
 
 #[test]
 fn requests_that_are_not_meant_for_it_are_refused() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--poll", RARELY]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY]);
     let elsewhere = "GET /api/v1/status HTTP/1.1\r\nHost: evil.example.com";
     assert_eq!(request(&address, elsewhere, "").0, 421);
     assert_eq!(get(&address, "/api/v1/nothing").0, 404);
@@ -207,18 +212,20 @@ fn requests_that_are_not_meant_for_it_are_refused() {
 
 #[test]
 fn what_can_not_be_served_is_refused_before_it_starts() {
-    let desk = Desk::new();
+    let fixture = Fixture::for_daemon();
     let refused = |arguments: &[&str], status| {
         let all = [&["serve"], arguments].concat();
-        desk.treekeeper.run(&all).expect(status).stderr
+        fixture.treekeeper.run(&all).expect(status).stderr
     };
     assert_snapshot!(refused(&["--listen", "0.0.0.0:7070"], 64), @"
     error: other machines can reach 0.0.0.0:7070, and no tokens are configured to authenticate users
     hint: create one with `treekeeper token new NAME --role admin` and set `tokens` in [serve] to the file with its line, or listen on 127.0.0.1
     ");
-    desk.treekeeper
+    fixture
+        .treekeeper
         .file("tokens", format!("ada admin {}", "0".repeat(64)));
-    desk.treekeeper
+    fixture
+        .treekeeper
         .file("wrong", "ada admin tk_0123456789abcdef0123456789abcdef");
     let reachable = |tokens| ["--listen", "0.0.0.0:7070", "--tokens", tokens];
     assert_snapshot!(refused(&reachable("tokens"), 64), @"

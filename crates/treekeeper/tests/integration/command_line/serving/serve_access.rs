@@ -8,13 +8,13 @@ use insta::assert_snapshot;
 use treekeeper_testkit::repository::text_of;
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::token;
-use crate::support::commands::desk::{Desk, RARELY, exchange, get, request};
+use crate::support::fixture::{Fixture, RARELY};
 use crate::support::foreground::Foreground;
+use crate::support::requests::{exchange, get, request};
 
 /// Starts a daemon that knows the tokens of the file.
-pub fn serve(desk: &Desk) -> (Foreground, String) {
-    desk.serve(&["--poll", RARELY, "--tokens", "tokens"])
+pub fn serve(fixture: &Fixture) -> (Foreground, String) {
+    fixture.serve(&["--poll", RARELY, "--tokens", "tokens"])
 }
 
 /// Sends a request with one more header, and returns the status.
@@ -33,9 +33,9 @@ fn bearer(token: &str) -> String {
 
 #[test]
 fn with_tokens_only_health_is_for_everybody() {
-    let desk = Desk::new();
-    let viewer = bearer(&token(&desk, "vera", "viewer"));
-    let (_daemon, address) = serve(&desk);
+    let fixture = Fixture::for_daemon();
+    let viewer = bearer(&fixture.token("vera --role viewer"));
+    let (_daemon, address) = serve(&fixture);
     wait("the first look", || status(&address, "GET /readyz", "") == 200);
     let mut table = String::new();
     for line in [
@@ -82,9 +82,9 @@ fn with_tokens_only_health_is_for_everybody() {
 
 #[test]
 fn who_logs_in_with_wrong_tokens_must_wait() {
-    let desk = Desk::new();
-    let viewer = bearer(&token(&desk, "vera", "viewer"));
-    let (_daemon, address) = serve(&desk);
+    let fixture = Fixture::for_daemon();
+    let viewer = bearer(&fixture.token("vera --role viewer"));
+    let (_daemon, address) = serve(&fixture);
     let login = |_| status(&address, "POST /login", "\r\nOrigin: http://localhost");
     let wrong: Vec<u16> = (0..12).map(login).collect();
     assert_eq!(wrong[..10], [401; 10]);
@@ -96,16 +96,16 @@ fn who_logs_in_with_wrong_tokens_must_wait() {
 
 #[test]
 fn tokens_are_read_again_when_asked() {
-    let desk = Desk::new();
-    let first = bearer(&token(&desk, "vera", "viewer"));
-    let (mut daemon, address) = serve(&desk);
+    let fixture = Fixture::for_daemon();
+    let first = bearer(&fixture.token("vera --role viewer"));
+    let (mut daemon, address) = serve(&fixture);
     let read = |header: &str| status(&address, "GET /api/v1/status", header);
-    desk.treekeeper.file("tokens", "nonsense");
+    fixture.treekeeper.file("tokens", "nonsense");
     daemon.signal("-HUP");
     assert_snapshot!(daemon.line_with("remains in effect"), @"The new configuration is invalid; the previous one remains in effect.");
     assert_eq!(read(&first), 200);
-    desk.treekeeper.file("tokens", "");
-    let second = bearer(&token(&desk, "ben", "viewer"));
+    fixture.treekeeper.file("tokens", "");
+    let second = bearer(&fixture.token("ben --role viewer"));
     daemon.signal("-HUP");
     daemon.line_with("Reloaded the configuration");
     assert_eq!((read(&first), read(&second)), (401, 200));
@@ -113,9 +113,9 @@ fn tokens_are_read_again_when_asked() {
 
 #[test]
 fn a_browser_shows_its_token_once() {
-    let desk = Desk::new();
-    let token = token(&desk, "vera", "viewer");
-    let (daemon, address) = serve(&desk);
+    let fixture = Fixture::for_daemon();
+    let token = fixture.token("vera --role viewer");
+    let (daemon, address) = serve(&fixture);
     let login = |token: &str, from: &str| {
         let head = format!("POST /login HTTP/1.1\r\nHost: localhost\r\nSec-Fetch-Site: {from}");
         exchange(&address, &head, &format!("token={token}"))
@@ -149,15 +149,16 @@ fn a_browser_shows_its_token_once() {
 
 #[test]
 fn a_browser_is_forgotten_with_its_token() {
-    let desk = Desk::new();
-    let token = token(&desk, "vera", "viewer");
-    let (mut daemon, address) = serve(&desk);
+    let fixture = Fixture::for_daemon();
+    let token = fixture.token("vera --role viewer");
+    let (mut daemon, address) = serve(&fixture);
     let head = "POST /login HTTP/1.1\r\nHost: localhost\r\nOrigin: http://localhost";
     let answer = exchange(&address, head, &format!("token={token}"));
     let (_, cookie) = answer.split_once("set-cookie: ").expect("a cookie");
     let cookie = format!("\r\nCookie: {}", cookie.split(';').next().expect("a value"));
     assert_eq!(status(&address, "GET /", &cookie), 200);
-    desk.treekeeper
+    fixture
+        .treekeeper
         .file("tokens", format!("ben viewer {}", "0".repeat(64)));
     daemon.signal("-HUP");
     daemon.line_with("Reloaded the configuration");
@@ -166,8 +167,8 @@ fn a_browser_is_forgotten_with_its_token() {
 
 #[test]
 fn one_peer_cant_ask_all_the_time() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--poll", RARELY]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY]);
     let mut stream = TcpStream::connect(&address).expect("the server listens");
     let request = "GET /api/v1/status HTTP/1.1\r\nHost: localhost\r\n";
     let asked = format!("{request}\r\n").repeat(1_000) + request + "Connection: close\r\n\r\n";
@@ -189,21 +190,21 @@ fn one_peer_cant_ask_all_the_time() {
 /// Only another address needs a restart; whatever else changes counts at once.
 #[test]
 fn everything_but_the_address_follows_the_configuration() {
-    let desk = Desk::new();
-    let heard = desk.treekeeper.home().join("heard");
+    let fixture = Fixture::for_daemon();
+    let heard = fixture.treekeeper.home().join("heard");
     let configure = |serve: &str| {
         let text = format!(
             "[[notify]]\nname = 'file'\ncommand = ['tee', '-a', {:?}]\n[serve]\ntokens = 'tokens'\n{serve}\n",
             heard.display().to_string()
         );
-        desk.treekeeper.file("treekeeper.toml", text);
+        fixture.treekeeper.file("treekeeper.toml", text);
     };
-    token(&desk, "ada", "admin");
-    desk.treekeeper.file(
+    fixture.token("ada --role admin");
+    fixture.treekeeper.file(
         "treekeeper.toml",
         "[serve]\nlisten = '127.0.0.1:0'\ntokens = 'tokens'\n",
     );
-    let mut daemon = Foreground::start_with_messages(&desk.treekeeper, &["serve"]);
+    let mut daemon = Foreground::start_with_messages(&fixture.treekeeper, &["serve"]);
     let line = daemon.line_with("treekeeper serves http://");
     let address = line.rsplit('/').next().expect("an address");
     let answers = || {
@@ -224,8 +225,8 @@ fn everything_but_the_address_follows_the_configuration() {
     daemon.signal("-HUP");
     daemon.line_with("Reloaded the configuration");
     assert_eq!(answers(), [200, 200]);
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 7\n")]);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 7\n")]);
     daemon.signal("-HUP");
-    desk.wait_for(&commit);
+    fixture.wait_for_commit(&commit);
     wait("the notification", || text_of(&heard).contains(&commit));
 }

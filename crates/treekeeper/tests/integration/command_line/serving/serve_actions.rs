@@ -6,8 +6,7 @@ use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Acl, Permissions};
 
 use crate::command_line::program::json::check;
-use crate::support::commands::desk::token;
-use crate::support::commands::desk::{Desk, RARELY, SECRET};
+use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
 use crate::support::foreground::Foreground;
 use crate::support::other_client;
 use crate::support::treekeeper::Treekeeper;
@@ -42,9 +41,9 @@ impl Person {
 }
 
 /// Starts a replica that deploys only when it is asked to, and waits until it has its role.
-fn replica(desk: &Desk, mirror: &str, token: &str) -> (Foreground, Person) {
+fn replica(fixture: &Fixture, mirror: &str, token: &str) -> (Foreground, Person) {
     let options = "--sync manual --tokens tokens --session-timeout 2s --poll".split(' ');
-    let (daemon, address) = desk.serve(
+    let (daemon, address) = fixture.serve(
         &options
             .chain([RARELY, "--tree-directory", mirror])
             .collect::<Vec<_>>(),
@@ -54,24 +53,25 @@ fn replica(desk: &Desk, mirror: &str, token: &str) -> (Foreground, Person) {
     (daemon, person)
 }
 
-fn push(desk: &Desk, n: usize) -> String {
-    desk.repository
+fn push(fixture: &Fixture, n: usize) -> String {
+    fixture
+        .repository
         .commit(&[("app.zk", &format!("/app\n  n = {n}\n"))])
 }
 
 #[test]
 fn a_standby_reports_what_the_leader_did_with_the_local_exit_code() {
-    let desk = Desk::new();
-    let admin = token(&desk, "ada", "admin");
-    let (_leader, at_leader) = replica(&desk, "first", &admin);
-    let (_standby, ada) = replica(&desk, "second", &admin);
+    let fixture = Fixture::for_daemon();
+    let admin = fixture.token("ada --role admin");
+    let (_leader, at_leader) = replica(&fixture, "first", &admin);
+    let (_standby, ada) = replica(&fixture, "second", &admin);
     assert!(ada.run("sync", 0).contains("+ /app\nSynced to "));
     assert!(ada.run("sync", 0).starts_with("Already at "));
     assert_eq!(ada.run("sync --quiet", 0), "");
     ada.run("resume", 1);
     ada.run("stop --reason fire", 0);
     ada.run("pause", 5);
-    push(&desk, 2);
+    push(&fixture, 2);
     let refused = ada.run("sync", 5);
     assert!(
         refused.contains("run `treekeeper sync --force --server URL`"),
@@ -84,15 +84,17 @@ fn a_standby_reports_what_the_leader_did_with_the_local_exit_code() {
         (&json!("refused"), &json!(["TK1001"]))
     );
     ada.run("resume", 0);
-    desk.session.create("/hosts/web-1", br#"{"version":"older"}"#);
+    fixture
+        .session()
+        .create("/hosts/web-1", br#"{"version":"older"}"#);
     ada.run("sync", 4);
     let queued = ada.json("sync --force --no-wait --reason urgent", 0);
     let id = queued["order"].as_str().expect("an id");
     wait("the outcome", || {
         ada.json(&format!("audit {id}"), 0)["action"]["state"] == "succeeded"
     });
-    assert_eq!(desk.session.json("/app")["n"], 2);
-    desk.repository.commit(&[("app.zk", "/app\n  n = (\n")]);
+    assert_eq!(fixture.session().json("/app")["n"], 2);
+    fixture.repository.commit(&[("app.zk", "/app\n  n = (\n")]);
     assert!(ada.run("sync --force", 1).contains("app.zk:2"));
 
     let log = ada.json("audit", 0);
@@ -122,14 +124,18 @@ fn a_standby_reports_what_the_leader_did_with_the_local_exit_code() {
 
 #[test]
 fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
-    let desk = Desk::configured(SECRET, |_| "[delete]\nznodes_max = 1\n".to_owned());
-    let [admin, operator] = ["admin", "operator"].map(|role| token(&desk, role, role));
-    let first = desk
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration("[delete]\nznodes_max = 1\n")
+        .build();
+    let [admin, operator] = ["admin", "operator"].map(|role| fixture.token(&format!("{role} --role {role}")));
+    let first = fixture
         .repository
         .commit(&[("app.zk", "/app\n  n = 1\n  /a\n  /b\n")]);
-    let (_daemon, ada) = replica(&desk, "mirror", &admin);
+    let (_daemon, ada) = replica(&fixture, "mirror", &admin);
     let otto = Person::new(&operator, ada.server.trim_start_matches("http://"));
-    let second = push(&desk, 2);
+    let second = push(&fixture, 2);
     ada.run(&format!("sync --revision {first}"), 0);
     assert!(otto.run("sync", 3).contains("--allow-delete 2"));
     for line in [
@@ -151,7 +157,7 @@ fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
     });
     assert!(ada.run("unpin", 0).starts_with("Unpinned: "));
     assert_eq!(ada.run("unpin", 0), "The cluster is not pinned.\n");
-    desk.session.set("/app", br#"{"n":7}"#);
+    fixture.session().set("/app", br#"{"n":7}"#);
     let saved = ada.run("sync --repair --allow-delete 2", 0);
     assert!(saved.contains("`treekeeper restore 4 --server URL`"), "{saved}");
     assert!(otto.run("restore 4 /app --dry-run", 0).contains("~ n = 2 -> 7"));
@@ -159,11 +165,11 @@ fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
         ada.run("restore 4 /app", 0)
             .contains("Self-healing of the restored znodes is paused")
     );
-    assert_eq!(desk.session.json("/app")["n"], 7);
+    assert_eq!(fixture.session().json("/app")["n"], 7);
     assert!(ada.run("restore 99", 1).contains("there is no backup 99"));
     assert!(ada.run("hosts drain web-9", 1).contains("is not on the roster"));
     // The subjects of commits come from the local mirror.
-    desk.treekeeper.run(&["plan"]).expect(0);
+    fixture.treekeeper.run(&["plan"]).expect(0);
     for line in [
         "history",
         "history show 2",
@@ -172,9 +178,12 @@ fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
         "blame /app n",
         &format!("blame /app --revision {second}"),
     ] {
-        let local = desk.treekeeper.stdout(&line.split(' ').collect::<Vec<_>>());
+        let local = fixture.treekeeper.stdout(&line.split(' ').collect::<Vec<_>>());
         let local = local.replace(
-            &format!(" --config {}/treekeeper.toml", desk.treekeeper.home().display()),
+            &format!(
+                " --config {}/treekeeper.toml",
+                fixture.treekeeper.home().display()
+            ),
             "",
         );
         assert_eq!(otto.run(line, 0).replace(" --server URL", ""), local, "{line}");
@@ -183,19 +192,19 @@ fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
 
 #[test]
 fn an_action_survives_its_leader_and_overrides_no_later_stop() {
-    let desk = Desk::new();
-    let admin = token(&desk, "ada", "admin");
-    let (leader, _) = replica(&desk, "first", &admin);
-    let (_standby, ada) = replica(&desk, "second", &admin);
+    let fixture = Fixture::for_daemon();
+    let admin = fixture.token("ada --role admin");
+    let (leader, _) = replica(&fixture, "first", &admin);
+    let (_standby, ada) = replica(&fixture, "second", &admin);
     ada.run("sync", 0);
     leader.signal("-KILL");
-    push(&desk, 2);
+    push(&fixture, 2);
     assert!(ada.run("sync", 0).contains("Synced to "));
 
     // A candidate that sorts first and does nothing, as a leader that hangs.
-    desk.session.create("/treekeeper/leader/0-0000000000", b"{}");
+    fixture.session().create("/treekeeper/leader/0-0000000000", b"{}");
     wait("the other leader", || ada.json("status", 0)["is_leader"] == false);
-    push(&desk, 3);
+    push(&fixture, 3);
     let [forced, dropped] = ["sync --force", "sync"].map(|line| {
         ada.json(&format!("{line} --no-wait"), 0)["order"]
             .as_str()
@@ -205,55 +214,61 @@ fn an_action_survives_its_leader_and_overrides_no_later_stop() {
     let state = |id: &str| ada.json(&format!("audit {id}"), 0)["action"]["state"].clone();
     assert_eq!(state(&forced), "pending");
     // A leader of 0.2.0 deletes a request and records nothing.
-    desk.session
+    fixture
+        .session()
         .delete(&format!("/treekeeper/requests/order-{dropped}"));
     wait("the loss", || state(&dropped) == "unknown");
     ada.run("stop --reason later", 0);
-    desk.session.delete("/treekeeper/leader/0-0000000000");
+    fixture.session().delete("/treekeeper/leader/0-0000000000");
     wait("the refusal", || state(&forced) == "refused");
-    assert_eq!(desk.session.json("/app")["n"], 2);
+    assert_eq!(fixture.session().json("/app")["n"], 2);
 }
 
 #[test]
 fn an_audit_log_that_cannot_be_written_blocks_nothing() {
-    let desk = Desk::new();
-    let admin = token(&desk, "ada", "admin");
-    let (_daemon, ada) = replica(&desk, "mirror", &admin);
+    let fixture = Fixture::for_daemon();
+    let admin = fixture.token("ada --role admin");
+    let (_daemon, ada) = replica(&fixture, "mirror", &admin);
     ada.run("sync", 0);
-    push(&desk, 2);
+    push(&fixture, 2);
     ada.run("sync", 0);
     let read_only = [Acl {
         permissions: Permissions::READ,
         ..Acl::open().remove(0)
     }];
-    other_client::wait(desk.session.client().set_acl("/treekeeper/audit", &read_only, -1))
-        .expect("the ACL is set");
+    other_client::wait(
+        fixture
+            .session()
+            .client()
+            .set_acl("/treekeeper/audit", &read_only, -1),
+    )
+    .expect("the ACL is set");
     ada.run("stop", 0);
     ada.run("rollback 1 --force", 0);
-    assert_eq!(desk.session.json("/app")["n"], 1);
-    let stopped = desk.treekeeper.run(&["stop"]).expect(0).stderr;
+    assert_eq!(fixture.session().json("/app")["n"], 1);
+    let stopped = fixture.treekeeper.run(&["stop"]).expect(0).stderr;
     assert!(
         stopped.contains("warning: the action succeeded, but could not be recorded in the audit log: "),
         "{stopped}"
     );
-    assert_eq!(desk.session.json("/hosts")["version"], Value::Null);
+    assert_eq!(fixture.session().json("/hosts")["version"], Value::Null);
 }
 
 #[test]
 fn a_leader_that_wakes_up_leaves_the_outcome_of_its_successor() {
     let hang = std::cell::OnceCell::new();
-    let desk = Desk::configured(SECRET, |treekeeper| {
+    let fixture = Fixture::builder().files(APP_FILES).webhook(SECRET).configuration_with(|treekeeper| {
         let hang = hang.get_or_init(|| treekeeper.file("hang", "").with_extension("now"));
         let script = "mv \"$0\" \"$0.taken\" || exit 0; for _ in $(seq 600); do [ -e \"$0.taken\" ] || break; sleep 0.1; done";
         format!("[[before_sync]]\nrun = ['sh', '-c', '{script}', {hang:?}]\n")
-    });
+    }).build();
     let hang = hang.get().expect("a path");
     let taken = hang.with_extension("now.taken");
-    let admin = token(&desk, "ada", "admin");
-    let (leader, at_leader) = replica(&desk, "first", &admin);
-    let (_standby, ada) = replica(&desk, "second", &admin);
+    let admin = fixture.token("ada --role admin");
+    let (leader, at_leader) = replica(&fixture, "first", &admin);
+    let (_standby, ada) = replica(&fixture, "second", &admin);
     ada.run("sync", 0);
-    let commit = push(&desk, 2);
+    let commit = push(&fixture, 2);
     std::fs::write(hang, "").expect("a file");
     let id = ada.json("sync --no-wait", 0)["order"].clone();
     wait("the hook", || taken.exists());

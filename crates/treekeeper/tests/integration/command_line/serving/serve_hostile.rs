@@ -8,8 +8,8 @@ use std::time::Duration;
 use insta::assert_snapshot;
 
 use super::serve_access::serve;
-use crate::support::commands::desk::token;
-use crate::support::commands::desk::{Desk, get};
+use crate::support::fixture::{Fixture, RARELY};
+use crate::support::requests::get;
 
 /// Sends bytes and returns the status of the answer, or that there was none.
 fn sent(address: &str, bytes: &[u8]) -> String {
@@ -43,9 +43,9 @@ fn request(line: &str, more: &str, body: &str) -> Vec<u8> {
 
 #[test]
 fn no_request_is_too_strange() {
-    let desk = Desk::new();
-    let admin = format!("Authorization: Bearer {}\r\n", token(&desk, "ada", "admin"));
-    let (mut daemon, address) = serve(&desk);
+    let fixture = Fixture::for_daemon();
+    let admin = format!("Authorization: Bearer {}\r\n", fixture.token("ada --role admin"));
+    let (mut daemon, address) = serve(&fixture);
     let read = |path: &str, more: &str| request(&format!("GET {path}"), &format!("{admin}{more}"), "");
     let order = |path: &str, body: &str| request(&format!("POST /api/v1/{path}"), &admin, body);
     let long = "x".repeat(20_000);
@@ -219,8 +219,8 @@ fn order_with(admin: &str, more: &str, body: &str) -> Vec<u8> {
 
 #[test]
 fn whoever_never_finishes_is_left() {
-    let desk = Desk::new();
-    let (_daemon, address) = serve_slowly(&desk);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = serve_slowly(&fixture);
     let open = |bytes: &str| {
         let mut stream = TcpStream::connect(&address).expect("the server listens");
         stream
@@ -241,6 +241,6 @@ fn whoever_never_finishes_is_left() {
     assert_snapshot!(streams.map(answer).join(", "), @"hangs up, hangs up, 408, 408");
 }
 
-fn serve_slowly(desk: &Desk) -> (crate::support::foreground::Foreground, String) {
-    desk.serve(&["--poll", crate::support::commands::desk::RARELY])
+fn serve_slowly(fixture: &Fixture) -> (crate::support::foreground::Foreground, String) {
+    fixture.serve(&["--poll", RARELY])
 }

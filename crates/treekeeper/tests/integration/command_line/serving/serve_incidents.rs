@@ -7,16 +7,16 @@ use treekeeper_testkit::proxy::relay::Relay;
 use treekeeper_testkit::waiting::wait;
 
 use super::serve_access::serve;
-use crate::support::commands::desk::token;
-use crate::support::commands::desk::{Desk, RARELY, SECRET, get, request, state};
+use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
+use crate::support::requests::{get, request, state};
 
 #[test]
 fn revoking_the_last_token_admits_nobody() {
-    let desk = Desk::new();
-    token(&desk, "ada", "admin");
-    let (mut daemon, address) = serve(&desk);
+    let fixture = Fixture::for_daemon();
+    fixture.token("ada --role admin");
+    let (mut daemon, address) = serve(&fixture);
     wait("the first look", || get(&address, "/readyz").0 == 200);
-    desk.treekeeper.file("tokens", "# nobody\n");
+    fixture.treekeeper.file("tokens", "# nobody\n");
     daemon.signal("-HUP");
     daemon.line_with("Reloaded the configuration.");
     assert_eq!(get(&address, "/api/v1/status").0, 401);
@@ -24,17 +24,18 @@ fn revoking_the_last_token_admits_nobody() {
 
 #[test]
 fn a_replica_without_zookeeper_neither_is_in_sync_nor_leads() {
-    let desk = Desk::new();
+    let fixture = Fixture::for_daemon();
     let is_cut = Arc::new(AtomicBool::new(false));
     let cut = Arc::clone(&is_cut);
-    let relay = Relay::start(&desk.connect, move |pair| {
+    let relay = Relay::start(fixture.connect(), move |pair| {
         if cut.load(Ordering::Relaxed) {
             pair.close()
         } else {
             pair.carry(|frame| frame.bytes().to_vec(), |frame| frame.bytes().to_vec())
         }
     });
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--zookeeper", &relay.connect(&desk.connect)]);
+    let (_daemon, address) =
+        fixture.serve(&["--poll", RARELY, "--zookeeper", &relay.connect(fixture.connect())]);
     wait("the first look", || state(&address)["state"] == "in-sync");
     is_cut.store(true, Ordering::Relaxed);
     relay.cut();
@@ -42,10 +43,11 @@ fn a_replica_without_zookeeper_neither_is_in_sync_nor_leads() {
     assert_eq!(get(&address, "/readyz").0, 503);
     assert!(get(&address, "/metrics").1.contains("treekeeper_leader 0"));
     let server = format!("http://{address}");
-    desk.treekeeper
+    fixture
+        .treekeeper
         .run(&["status", "--exit-code", "--server", &server])
         .expect(8);
-    desk.session.set("/app", b"{\"n\":7}");
+    fixture.session().set("/app", b"{\"n\":7}");
     is_cut.store(false, Ordering::Relaxed);
     wait("the edit that was made meanwhile", || {
         state(&address)["state"] == "drifted"
@@ -58,27 +60,34 @@ fn an_edit_right_after_a_sync_that_adds_a_root_is_seen() {
 paths = ["/new"]
 run = ["sh", "-c", "touch synced; until test -e edited; do sleep 0.05; done"]
 "#;
-    let desk = Desk::configured(SECRET, |_| hook.to_owned());
-    let (_daemon, address) = desk.serve(&["--poll", "1s", "--rescan", RARELY]);
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration(hook)
+        .build();
+    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", RARELY]);
     wait("the first look", || state(&address)["state"] == "in-sync");
-    desk.repository.commit(&[("app.zk", "/app\n  n = 1\n/new\n")]);
-    wait("the command", || desk.treekeeper.home().join("synced").exists());
-    desk.session.set("/app", b"{\"n\":7}");
-    desk.treekeeper.file("edited", "");
+    fixture.repository.commit(&[("app.zk", "/app\n  n = 1\n/new\n")]);
+    wait("the command", || {
+        fixture.treekeeper.home().join("synced").exists()
+    });
+    fixture.session().set("/app", b"{\"n\":7}");
+    fixture.treekeeper.file("edited", "");
     wait("the drift", || state(&address)["state"] == "drifted");
 }
 
 #[test]
 fn a_sync_from_the_plan_page_deploys_the_reviewed_commit_or_none() {
-    let desk = Desk::new();
-    let admin = token(&desk, "ada", "admin");
-    desk.treekeeper.run(&["sync"]).expect(0);
+    let fixture = Fixture::for_daemon();
+    let admin = fixture.token("ada --role admin");
+    fixture.treekeeper.run(&["sync"]).expect(0);
     let push = |n: usize| {
-        desk.repository
+        fixture
+            .repository
             .commit(&[("app.zk", &format!("/app\n  n = {n}\n"))])
     };
     let reviewed = push(2);
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--sync", "manual", "--tokens", "tokens"]);
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--sync", "manual", "--tokens", "tokens"]);
     let send = |line: &str, body: &str| {
         let head = format!("{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {admin}");
         request(&address, &head, body).1
@@ -97,21 +106,22 @@ fn a_sync_from_the_plan_page_deploys_the_reviewed_commit_or_none() {
             send("GET /api/v1/activity", "").contains(&refusal)
         });
     }
-    assert_eq!(desk.session.json("/app")["n"], 1);
+    assert_eq!(fixture.session().json("/app")["n"], 1);
     send("POST /api/v1/sync", &format!("{{\"commit\":\"{unseen}\"}}"));
-    desk.wait_for(&unseen);
+    fixture.wait_for_commit(&unseen);
 }
 
 #[test]
 fn resume_ends_each_kind_of_pause() {
-    let desk = Desk::new();
+    let fixture = Fixture::for_daemon();
     let run = |line: &str| {
-        desk.treekeeper
+        fixture
+            .treekeeper
             .run(&line.split(' ').collect::<Vec<_>>())
             .expect(0)
             .stderr
     };
-    let pauses = || desk.treekeeper.stdout(&["status"]).matches(" until ").count();
+    let pauses = || fixture.treekeeper.stdout(&["status"]).matches(" until ").count();
     run("sync");
     for held in ["--sync", "--heal /app", "--heal /app/a", "--heal /other"] {
         run(&format!("pause {held} --until 1h"));
@@ -132,7 +142,7 @@ fn resume_ends_each_kind_of_pause() {
     );
     run("pause --sync --until 1h --reason token=hunter2");
     run("stop --reason password=hunter2");
-    let shown = desk.treekeeper.stdout(&["status"]) + &desk.treekeeper.stdout(&["audit", "--json"]);
+    let shown = fixture.treekeeper.stdout(&["status"]) + &fixture.treekeeper.stdout(&["audit", "--json"]);
     assert!(shown.contains("token=") && !shown.contains("hunter2"), "{shown}");
     run("resume");
     run("resume --sync");
@@ -140,16 +150,16 @@ fn resume_ends_each_kind_of_pause() {
 
 #[test]
 fn drift_is_healed_when_the_pause_of_its_path_ends() {
-    let desk = Desk::new();
-    desk.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
+    let fixture = Fixture::for_daemon();
+    fixture.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
     wait("the first look", || state(&address)["state"] == "in-sync");
-    let run = |line: &str| desk.treekeeper.stdout(&line.split(' ').collect::<Vec<_>>());
-    let is_edited = |path| desk.session.get(path) == b"edited";
+    let run = |line: &str| fixture.treekeeper.stdout(&line.split(' ').collect::<Vec<_>>());
+    let is_edited = |path| fixture.session().get(path) == b"edited";
     run("pause --heal /app/a --until 1h");
     run("pause --heal /app/b --until 3s");
-    desk.session.set("/app/a", b"edited");
-    desk.session.set("/app/b", b"edited");
+    fixture.session().set("/app/a", b"edited");
+    fixture.session().set("/app/b", b"edited");
     wait("the pause that runs out", || !is_edited("/app/b"));
     assert!(is_edited("/app/a"));
     let status = run(&format!("status --server http://{address}"));
@@ -160,26 +170,30 @@ fn drift_is_healed_when_the_pause_of_its_path_ends() {
 
 #[test]
 fn healing_goes_on_beside_a_refusal_and_gives_up_a_fight() {
-    let desk = Desk::configured(SECRET, |_| "[delete]\nznodes_max = 1\n".to_owned());
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--drift", "heal"]);
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration("[delete]\nznodes_max = 1\n")
+        .build();
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--drift", "heal"]);
     wait("the first look", || state(&address)["state"] == "in-sync");
-    desk.treekeeper.stdout(&["pause", "--heal", "--until", "1h"]);
-    desk.session.create("/app/job", b"");
-    desk.session.create("/app/other-job", b"");
-    desk.treekeeper.stdout(&["resume", "--heal"]);
+    fixture.treekeeper.stdout(&["pause", "--heal", "--until", "1h"]);
+    fixture.session().create("/app/job", b"");
+    fixture.session().create("/app/other-job", b"");
+    fixture.treekeeper.stdout(&["resume", "--heal"]);
     wait("the reason", || {
         state(&address)["sentence"]
             .to_string()
             .contains("Self-healing failed: ")
     });
     for n in 2..5 {
-        desk.session.set("/app", format!("{{\"n\":{n}}}").as_bytes());
-        wait("the heal", || desk.session.json("/app")["n"] == 1);
+        fixture.session().set("/app", format!("{{\"n\":{n}}}").as_bytes());
+        wait("the heal", || fixture.session().json("/app")["n"] == 1);
     }
-    desk.session.set("/app", b"{\"n\":5}");
+    fixture.session().set("/app", b"{\"n\":5}");
     wait("the end of the fight", || {
         state(&address)["contested"][0] == "/app"
     });
-    assert_eq!(desk.session.json("/app")["n"], 5);
-    assert!(desk.session.try_get("/app/job").is_some());
+    assert_eq!(fixture.session().json("/app")["n"], 5);
+    assert!(fixture.session().try_get("/app/job").is_some());
 }

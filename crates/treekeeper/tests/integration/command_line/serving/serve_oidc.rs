@@ -9,7 +9,8 @@ use sha2::{Digest, Sha256};
 use treekeeper_testkit::waiting::wait;
 
 use super::provider::{Key, Provider, encoded};
-use crate::support::commands::desk::{Desk, SECRET, exchange, get, request};
+use crate::support::fixture::{APP_FILES, Fixture, SECRET};
+use crate::support::requests::{exchange, get, request};
 use crate::support::treekeeper::Treekeeper;
 
 const RULE: &str = "[[serve.oidc.rule]]\nclaims = { groups = 'ops' }\nrole = 'operator'\n";
@@ -43,10 +44,12 @@ fn a_bearer_token_is_checked_entirely_and_its_user_is_audited() {
         "[[serve.oidc.rule]]\nissuer = '{}'\naudience = 'ci'\nclaims = {{ id = '4' }}\nrole = 'viewer'\n",
         jobs.url
     );
-    let desk = Desk::configured(SECRET, |treekeeper| {
-        section(treekeeper, &provider.url, &format!("{RULE}{of_jobs}"))
-    });
-    let (mut daemon, address) = desk.serve(&[]);
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration_with(|treekeeper| section(treekeeper, &provider.url, &format!("{RULE}{of_jobs}")))
+        .build();
+    let (mut daemon, address) = fixture.serve(&[]);
     daemon.line_with("Synced to");
     assert_eq!(get(&address, "/api/v1/status").0, 401);
     let signed = |more: Value| key.sign(&provider.claims(&more));
@@ -88,11 +91,13 @@ fn a_bearer_token_is_checked_entirely_and_its_user_is_audited() {
     job with a user's group: 403 no rule in [serve.oidc] grants 7 a role
     ");
 
-    desk.treekeeper
+    fixture
+        .treekeeper
         .file("token", signed(json!({"email": "ada@example.com"})));
     let server = format!("http://{address}");
     let run = |command| {
-        desk.treekeeper
+        fixture
+            .treekeeper
             .run(&[command, "--server", &server, "--token-file", "token"])
     };
     run("pause").expect(0);
@@ -102,7 +107,7 @@ fn a_bearer_token_is_checked_entirely_and_its_user_is_audited() {
             .stderr
             .contains("ada@example.com has the role operator")
     );
-    assert!(desk.treekeeper.stdout(&["audit"]).contains("ada@example.com"));
+    assert!(fixture.treekeeper.stdout(&["audit"]).contains("ada@example.com"));
 }
 
 #[test]
@@ -110,14 +115,19 @@ fn keys_rotate_and_static_tokens_survive_the_provider() {
     let (old, new) = (Key::new("old"), Key::new("new"));
     let provider = Provider::start(&old);
     provider.state().is_down = true;
-    let desk = Desk::configured(SECRET, |treekeeper| section(treekeeper, &provider.url, RULE));
-    let token = desk
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration_with(|treekeeper| section(treekeeper, &provider.url, RULE))
+        .build();
+    let token = fixture
         .treekeeper
         .stdout(&["token", "new", "ada", "--role", "admin", "--json"]);
     let token: Value = serde_json::from_str(&token).expect("JSON");
-    desk.treekeeper
+    fixture
+        .treekeeper
         .file("tokens", token["line"].as_str().expect("a line"));
-    let (mut daemon, address) = desk.serve(&["--tokens", "tokens"]);
+    let (mut daemon, address) = fixture.serve(&["--tokens", "tokens"]);
     let status = |key: &Key| {
         std::thread::sleep(Duration::from_millis(50));
         verdict(&address, &key.sign(&provider.claims(&json!({}))))[..3].to_owned()
@@ -156,8 +166,12 @@ fn keys_rotate_and_static_tokens_survive_the_provider() {
 fn a_sign_in_belongs_to_its_browser_and_is_valid_on_every_replica() {
     let key = Key::new("1");
     let provider = Provider::start(&key);
-    let desk = Desk::configured(SECRET, |treekeeper| section(treekeeper, &provider.url, RULE));
-    let ((_one, one), (_two, two)) = (desk.serve(&[]), desk.serve(&[]));
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(SECRET)
+        .configuration_with(|treekeeper| section(treekeeper, &provider.url, RULE))
+        .build();
+    let ((_one, one), (_two, two)) = (fixture.serve(&[]), fixture.serve(&[]));
     let send = |address: &str, path: &str, cookie: &str| {
         exchange(
             address,
@@ -206,7 +220,7 @@ fn a_sign_in_belongs_to_its_browser_and_is_valid_on_every_replica() {
     let is_admitted = |cookie: &str| send(&one, "/api/v1/status", cookie).starts_with("HTTP/1.1 200");
     assert!(is_admitted(&session));
     assert!(!is_admitted(&pending.replace("pending-", "")));
-    desk.treekeeper.file("session", SECRET.repeat(3));
+    fixture.treekeeper.file("session", SECRET.repeat(3));
     wait("the new secret to end the sign-in", || {
         std::thread::sleep(Duration::from_millis(50));
         send(&one, "/api/v1/status", &session).starts_with("HTTP/1.1 401")

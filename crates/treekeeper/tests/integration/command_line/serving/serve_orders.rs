@@ -10,13 +10,13 @@ use serde_json::{Value, json};
 
 use super::serve_access::serve;
 use crate::command_line::program::json::check_by;
-use crate::support::commands::desk::token;
-use crate::support::commands::desk::{Desk, request};
+use crate::support::fixture::Fixture;
+use crate::support::requests::request;
 use crate::support::treekeeper::Treekeeper;
 
 /// Returns the newest commit.
-fn head(desk: &Desk) -> String {
-    desk.repository.git(&["rev-parse", "HEAD"]).trim().to_owned()
+fn head(fixture: &Fixture) -> String {
+    fixture.repository.git(&["rev-parse", "HEAD"]).trim().to_owned()
 }
 
 /// Sends a request with a token and returns the status and the answer.
@@ -27,11 +27,12 @@ fn send(address: &str, line: &str, token: &str, body: &str) -> (u16, String) {
 
 #[test]
 fn orders_are_taken_from_those_who_may_give_them() {
-    let desk = Desk::new();
-    let [viewer, operator, admin] = ["viewer", "operator", "admin"].map(|role| token(&desk, role, role));
-    let (_daemon, address) = serve(&desk);
-    let first = head(&desk);
-    desk.wait_for(&first);
+    let fixture = Fixture::for_daemon();
+    let [viewer, operator, admin] =
+        ["viewer", "operator", "admin"].map(|role| fixture.token(&format!("{role} --role {role}")));
+    let (_daemon, address) = serve(&fixture);
+    let first = head(&fixture);
+    fixture.wait_for_commit(&first);
     let order = |name: &str, token: &str, body: &str| {
         let (status, answer) = send(&address, &format!("POST /api/v1/{name}"), token, body);
         let answer: Value = serde_json::from_str(&answer).expect("JSON");
@@ -56,24 +57,24 @@ fn orders_are_taken_from_those_who_may_give_them() {
     rollback {"target":"1"}: 403 operator has the role operator, and this action requires admin
     resume {"version":"nonsense"}: 404 "nonsense" is not a commit that was deployed to this cluster
     "#);
-    assert!(!desk.version().contains(&first), "{}", desk.version());
-    let stop = desk.session.json("/treekeeper/state")["stop"].clone();
+    assert!(!fixture.hosts_text().contains(&first), "{}", fixture.hosts_text());
+    let stop = fixture.session().json("/treekeeper/state")["stop"].clone();
     assert_eq!(
         (&stop["by"], &stop["reason"]),
         (&json!("operator"), &json!("fire"))
     );
     assert_eq!(order("resume", &admin, ""), "resume : 202");
-    desk.wait_for(&first);
+    fixture.wait_for_commit(&first);
 }
 
 #[test]
 fn a_stop_that_zookeeper_does_not_confirm_is_no_success() {
-    let desk = Desk::new();
-    let token = token(&desk, "ada", "admin");
+    let fixture = Fixture::for_daemon();
+    let token = fixture.token("ada --role admin");
     // It takes connections and never answers.
     let silent = TcpListener::bind("127.0.0.1:0").expect("a port");
     let connect = silent.local_addr().expect("an address").to_string();
-    let (_daemon, address) = desk.serve(&["--tokens", "tokens", "--zookeeper", &connect]);
+    let (_daemon, address) = fixture.serve(&["--tokens", "tokens", "--zookeeper", &connect]);
     let server = format!("http://{address}");
     let person = Treekeeper::offline().with_environment("TREEKEEPER_TOKEN", &token);
     assert_snapshot!(person.run(&["stop", "--server", &server]).expect(8).stderr, @"
@@ -84,10 +85,10 @@ fn a_stop_that_zookeeper_does_not_confirm_is_no_success() {
 
 #[test]
 fn every_route_answers_as_it_is_described() {
-    let desk = Desk::new();
-    let admin = token(&desk, "ada", "admin");
-    let (_daemon, address) = serve(&desk);
-    desk.wait_for(&head(&desk));
+    let fixture = Fixture::for_daemon();
+    let admin = fixture.token("ada --role admin");
+    let (_daemon, address) = serve(&fixture);
+    fixture.wait_for_commit(&head(&fixture));
     let (_, document) = send(&address, "GET /api/v1/openapi.json", &admin, "");
     let document: Value = serde_json::from_str(&document).expect("JSON");
     let mut seen = BTreeSet::new();
@@ -127,10 +128,10 @@ fn every_route_answers_as_it_is_described() {
 
 #[test]
 fn a_browser_hears_what_changed() {
-    let desk = Desk::new();
-    let admin = token(&desk, "ada", "admin");
-    let (mut daemon, address) = serve(&desk);
-    desk.wait_for(&head(&desk));
+    let fixture = Fixture::for_daemon();
+    let admin = fixture.token("ada --role admin");
+    let (mut daemon, address) = serve(&fixture);
+    fixture.wait_for_commit(&head(&fixture));
     let mut stream = TcpStream::connect(&address).expect("the server listens");
     stream
         .set_read_timeout(Some(Duration::from_secs(60)))
@@ -146,7 +147,8 @@ fn a_browser_hears_what_changed() {
     let mut news = std::iter::from_fn(&mut next);
     assert!(news.any(|data| data.contains("activity")));
     // Whoever has lost its token learns nothing more.
-    desk.treekeeper
+    fixture
+        .treekeeper
         .file("tokens", format!("ben viewer {}", "0".repeat(64)));
     daemon.signal("-HUP");
     daemon.line_with("Reloaded the configuration");

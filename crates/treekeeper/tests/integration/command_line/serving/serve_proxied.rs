@@ -3,8 +3,8 @@
 use treekeeper_testkit::waiting::wait;
 
 use super::serve_access::serve;
-use crate::support::commands::desk::token;
-use crate::support::commands::desk::{Desk, RARELY, exchange, request};
+use crate::support::fixture::{Fixture, RARELY};
+use crate::support::requests::{exchange, request};
 
 /// Signs in, and returns the cookie as `NAME=VALUE`.
 pub fn sign_in(address: &str, path: &str, token: &str) -> String {
@@ -24,9 +24,9 @@ pub fn ask(address: &str, line: &str, headers: &str) -> (u16, String) {
 
 #[test]
 fn a_login_and_a_logout_count_on_every_replica() {
-    let desk = Desk::new();
-    let token = token(&desk, "vera", "viewer");
-    let ((_one, first), (_other, second)) = (serve(&desk), serve(&desk));
+    let fixture = Fixture::for_daemon();
+    let token = fixture.token("vera --role viewer");
+    let ((_one, first), (_other, second)) = (serve(&fixture), serve(&fixture));
     for address in [&first, &second] {
         wait("the first look", || {
             ask(address, "GET /readyz", "Accept: */*").0 == 200
@@ -43,10 +43,10 @@ fn a_login_and_a_logout_count_on_every_replica() {
 
 #[test]
 fn two_daemons_on_one_host_name_have_their_own_cookies() {
-    let desks = [Desk::new(), Desk::new()];
-    let [(_one, first, one), (_other, second, other)] = desks.each_ref().map(|desk| {
-        let token = token(desk, "vera", "viewer");
-        let (daemon, address) = serve(desk);
+    let fixtures = [Fixture::for_daemon(), Fixture::for_daemon()];
+    let [(_one, first, one), (_other, second, other)] = fixtures.each_ref().map(|fixture| {
+        let token = fixture.token("vera --role viewer");
+        let (daemon, address) = serve(fixture);
         let cookie = sign_in(&address, "/login", &token);
         (daemon, address, cookie)
     });
@@ -59,9 +59,9 @@ fn two_daemons_on_one_host_name_have_their_own_cookies() {
 
 #[test]
 fn a_proxy_may_add_credentials_of_its_own() {
-    let desk = Desk::new();
-    let token = token(&desk, "vera", "viewer");
-    let (_daemon, address) = serve(&desk);
+    let fixture = Fixture::for_daemon();
+    let token = fixture.token("vera --role viewer");
+    let (_daemon, address) = serve(&fixture);
     let cookie = sign_in(&address, "/login", &token);
     let large = "x".repeat(12_000);
     for theirs in ["Basic YTpi", "Bearer eyJhbGciOiJSUzI1NiJ9.e30.c2ln"] {
@@ -77,9 +77,9 @@ fn a_proxy_may_add_credentials_of_its_own() {
 
 #[test]
 fn below_a_path_every_link_stays_below_it() {
-    let desk = Desk::new();
-    let (_one, configured) = desk.serve(&["--poll", RARELY, "--base-path", "/zk/"]);
-    let (_other, told) = desk.serve(&["--poll", RARELY]);
+    let fixture = Fixture::for_daemon();
+    let (_one, configured) = fixture.serve(&["--poll", RARELY, "--base-path", "/zk/"]);
+    let (_other, told) = fixture.serve(&["--poll", RARELY]);
     for (address, path, header) in [
         (&configured, "/zk/history", "Accept: */*"),
         (&configured, "/history", "Accept: */*"),

@@ -5,16 +5,17 @@ use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
 use crate::command_line::program::json::check;
-use crate::support::commands::desk::{Desk, RARELY, get, state};
+use crate::support::fixture::{Fixture, RARELY};
 use crate::support::foreground::Foreground;
+use crate::support::requests::{get, state};
 
 const TREE: &str = "/app\n  n = 1\n  password = 'canary-one'\n";
 
 /// Starts a daemon that has deployed a tree with a secret.
-fn serving(desk: &Desk) -> (Foreground, String) {
-    desk.repository.commit(&[("app.zk", TREE)]);
-    let (daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY, "--sync", "manual"]);
-    desk.treekeeper.run(&["sync"]).expect(0);
+fn serving(fixture: &Fixture) -> (Foreground, String) {
+    fixture.repository.commit(&[("app.zk", TREE)]);
+    let (daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--sync", "manual"]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     (daemon, address)
 }
 
@@ -41,16 +42,18 @@ fn forget_hashes(value: &mut Value) {
 
 #[test]
 fn answers_are_what_commands_print() {
-    let desk = Desk::new();
-    let (_daemon, address) = serving(&desk);
-    desk.session.set("/app", br#"{"n":99,"password":"canary-one"}"#);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = serving(&fixture);
+    fixture
+        .session()
+        .set("/app", br#"{"n":99,"password":"canary-one"}"#);
     for (schema, path, command) in [
         ("plan", "drift", &["diff"][..]),
         ("hosts", "hosts", &["hosts"][..]),
         ("history", "history", &["history"][..]),
         ("history-show", "history/1", &["history", "show", "1"][..]),
     ] {
-        let printed = desk.treekeeper.stdout(&[command, &["--json"]].concat());
+        let printed = fixture.treekeeper.stdout(&[command, &["--json"]].concat());
         let mut printed: Value = serde_json::from_str(&printed).expect("JSON");
         let mut answered = read(&address, schema, path);
         // The daemon has the repository at hand, and says whose the commits are.
@@ -70,11 +73,13 @@ fn answers_are_what_commands_print() {
         [&mut printed, &mut answered].into_iter().for_each(forget_hashes);
         assert_eq!(answered, printed, "{path}");
     }
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 3\n")]);
-    let daemon = desk.serve(&["--poll", RARELY, "--sync", "manual"]);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 3\n")]);
+    let daemon = fixture.serve(&["--poll", RARELY, "--sync", "manual"]);
     wait("the look", || state(&daemon.1)["state"] == "pending");
     let mut plan = read(&daemon.1, "plan", "plan");
-    let printed = desk.treekeeper.stdout(&["plan", "--json", "--on-drift", "keep"]);
+    let printed = fixture
+        .treekeeper
+        .stdout(&["plan", "--json", "--on-drift", "keep"]);
     let mut printed: Value = serde_json::from_str(&printed).expect("JSON");
     assert!(
         plan.as_object_mut()
@@ -87,16 +92,18 @@ fn answers_are_what_commands_print() {
 
 #[test]
 fn a_znode_is_shown_without_its_secrets() {
-    let desk = Desk::new();
-    let (_daemon, address) = serving(&desk);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = serving(&fixture);
     let mut znode = read(&address, "serve-znode", "znode?path=/app");
     for changing in ["ctime", "mtime", "czxid", "mzxid"] {
         znode[changing] = 0.into();
     }
     assert_snapshot!(znode, @r#"{"acl":["world:anyone:cdrwa"],"bytes":31,"children":0,"codes":[],"ctime":0,"czxid":0,"mtime":0,"mzxid":0,"outcome":"ok","path":"/app","properties":{"n":1,"password":"•••"},"schema":2,"session":null,"version":0}"#);
-    desk.session.create("/app/raw", b"\xff\x00\x1b[2J\xe2\x80\xae");
+    fixture
+        .session()
+        .create("/app/raw", b"\xff\x00\x1b[2J\xe2\x80\xae");
     assert_snapshot!(read(&address, "serve-znode", "znode?path=/app/raw")["properties"], @r#"{"string_value":{"hex":"ff001b5b324ae280ae"}}"#);
-    desk.session.create("/app/long", &[b'x'; 100_000]);
+    fixture.session().create("/app/long", &[b'x'; 100_000]);
     let long = read(&address, "serve-znode", "znode?path=%2Fapp%2Flong");
     assert_eq!(long["properties"], Value::Null);
     assert_eq!(long["excerpt"].as_str().map(str::len), Some(64 * 1024));
@@ -104,10 +111,10 @@ fn a_znode_is_shown_without_its_secrets() {
 
 #[test]
 fn a_level_of_the_tree_has_pages() {
-    let desk = Desk::new();
-    let (_daemon, address) = serving(&desk);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = serving(&fixture);
     for number in 0..450 {
-        desk.session.create(&format!("/app/{number:03}"), b"");
+        fixture.session().create(&format!("/app/{number:03}"), b"");
     }
     let mut names = Vec::new();
     let mut pages = 0;
@@ -126,8 +133,8 @@ fn a_level_of_the_tree_has_pages() {
 
 #[test]
 fn a_question_without_an_answer_says_why() {
-    let desk = Desk::new();
-    let (_daemon, address) = serving(&desk);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = serving(&fixture);
     let refused = |path: &str| {
         let (status, body) = get(&address, &format!("/api/v1/{path}"));
         check("error", &body, path);
@@ -163,16 +170,17 @@ fn a_question_without_an_answer_says_why() {
 
 #[test]
 fn the_tree_page_shows_a_file_as_lines_and_beside_its_drift() {
-    let desk = Desk::new();
-    let (_daemon, address) = serving(&desk);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = serving(&fixture);
     let mount = "[[mount]]\nat = '/files'\nfrom = 'files'\nlayout = 'files'\n";
-    desk.repository.commit(&[
+    fixture.repository.commit(&[
         ("app.zk", TREE),
         ("treekeeper.toml", mount),
         ("files/a.properties", "port=1\npassword=canary\n"),
     ]);
-    desk.treekeeper.run(&["sync"]).expect(0);
-    desk.session
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture
+        .session()
         .set("/files/a.properties", b"port=<2>\npassword=canary\n");
     let [data, sides] =
         ["data", "files"].map(|tab| get(&address, &format!("/tree?path=/files/a.properties&tab={tab}")).1);
@@ -189,11 +197,13 @@ fn the_tree_page_shows_a_file_as_lines_and_beside_its_drift() {
 
 #[test]
 fn hosts_are_found_by_name_and_role() {
-    let desk = Desk::new();
-    let (_daemon, address) = serving(&desk);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = serving(&fixture);
     for (name, role) in [("web-1", "web"), ("web-2", "canary"), ("db-1", "db")] {
         let data = format!(r#"{{"version":1,"role":"{role}"}}"#);
-        desk.session.create(&format!("/hosts/{name}"), data.as_bytes());
+        fixture
+            .session()
+            .create(&format!("/hosts/{name}"), data.as_bytes());
     }
     let found = |query: &str| {
         let (_, page) = get(&address, &format!("/hosts?{query}"));

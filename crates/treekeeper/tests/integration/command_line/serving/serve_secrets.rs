@@ -2,8 +2,8 @@
 
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::token;
-use crate::support::commands::desk::{Desk, SECRET, request};
+use crate::support::fixture::{APP_FILES, Fixture, SECRET};
+use crate::support::requests::request;
 
 /// Every planted secret has this in it.
 const PLANTED: &str = "Pl4nt3d";
@@ -60,7 +60,7 @@ fn utf16(text: &str) -> Vec<u8> {
     text.encode_utf16().flat_map(u16::to_le_bytes).collect()
 }
 
-fn commit(desk: &Desk, round: &str, more: &[(&str, Vec<u8>)]) -> String {
+fn commit_secrets(fixture: &Fixture, round: &str, more: &[(&str, Vec<u8>)]) -> String {
     let text = plant(TEXT, round);
     let files = [
         ("app.zk", plant(TREE, round).into_bytes()),
@@ -71,13 +71,13 @@ fn commit(desk: &Desk, round: &str, more: &[(&str, Vec<u8>)]) -> String {
         ("files/utf16-ascii", utf16(&text.replace('\u{fc}', "u"))),
         ("files/utf8", text.into_bytes()),
     ];
-    desk.repository.git(&["rm", "-r", "--quiet", "."]);
-    std::fs::create_dir_all(desk.repository.path().join("files")).expect("a directory");
+    fixture.repository.git(&["rm", "-r", "--quiet", "."]);
+    std::fs::create_dir_all(fixture.repository.path().join("files")).expect("a directory");
     for (name, bytes) in files.iter().chain(more) {
-        std::fs::write(desk.repository.path().join(name), bytes).expect("a file");
+        std::fs::write(fixture.repository.path().join(name), bytes).expect("a file");
     }
-    desk.repository.git(&["add", "--all"]);
-    desk.repository.commit_index(round)
+    fixture.repository.git(&["add", "--all"]);
+    fixture.repository.commit_index(round)
 }
 
 /// Fails if a text has a planted secret: as it is, as UTF-16, escaped or in hexadecimal digits.
@@ -91,7 +91,7 @@ fn assert_masked(place: &str, text: &str) {
     }
 }
 
-fn search_everywhere(desk: &Desk, get: &dyn Fn(&str) -> String) {
+fn search_everywhere(fixture: &Fixture, get: &dyn Fn(&str) -> String) {
     let routes = "/ /plan /drift /hosts /history /history/1 /history/2 /activity /metrics /readyz?verbose /tree?text=a \
                   /orders/rollback?target=1 /api/v1/status /api/v1/plan?text=true /api/v1/plan?back_to=1&text=true \
                   /api/v1/plan?restore=2&text=true /api/v1/drift?text=true /api/v1/hosts /api/v1/history \
@@ -113,29 +113,29 @@ fn search_everywhere(desk: &Desk, get: &dyn Fn(&str) -> String) {
     let commands = "plan --full,plan --json,plan --format markdown,plan --out plan.json,diff --full,diff --json,status,audit,\
                     history show 1 --full,history show 2 --json,blame /app/pair value,tree --mask /leaves,tree --mask /files";
     for command in commands.split(',') {
-        let output = desk.treekeeper.run(&command.split(' ').collect::<Vec<_>>());
+        let output = fixture.treekeeper.run(&command.split(' ').collect::<Vec<_>>());
         assert!(!output.stderr.contains("Usage:"), "{}", output.stderr);
         assert_masked(command, &(output.stdout + &output.stderr));
     }
     assert_masked(
         "a saved plan",
-        &std::fs::read_to_string(desk.treekeeper.home().join("plan.json")).expect("a plan"),
+        &std::fs::read_to_string(fixture.treekeeper.home().join("plan.json")).expect("a plan"),
     );
 }
 
 #[test]
 fn planted_secrets_are_masked_everywhere() {
-    let desk = Desk::configured(SECRET, |treekeeper| {
+    let fixture = Fixture::builder().files(APP_FILES).webhook(SECRET).configuration_with(|treekeeper| {
         let log = treekeeper.file("notified", "");
         format!(
             "[secrets]\nnames = ['license']\n[[notify]]\ncommand = ['sh', '-c', 'cat >> \"$0\"', {log:?}]\n"
         )
-    });
-    let admin = token(&desk, "ada", "admin");
-    commit(&desk, "one", &[]);
-    desk.treekeeper.run(&["sync"]).expect(0);
+    }).build();
+    let admin = fixture.token("ada --role admin");
+    commit_secrets(&fixture, "one", &[]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     let (mut daemon, address) =
-        desk.serve(&["--poll", "1s", "--sync", "manual", "--tokens", "tokens", "-vv"]);
+        fixture.serve(&["--poll", "1s", "--sync", "manual", "--tokens", "tokens", "-vv"]);
     let send = |line: &str| {
         let head = format!("{line} HTTP/1.1\r\nHost: localhost\r\nAuthorization: Bearer {admin}");
         let mut answer = (0, String::new());
@@ -148,25 +148,28 @@ fn planted_secrets_are_masked_everywhere() {
     let get = |route: &str| send(&format!("GET {route}"));
     let wait_for = |commit: &str| wait("the look", || get("/api/v1/status").contains(commit));
     let edit = || {
-        desk.session.set("/files/latin1", &latin1(&plant(TEXT, "edit")));
-        desk.session
+        fixture
+            .session()
+            .set("/files/latin1", &latin1(&plant(TEXT, "edit")));
+        fixture
+            .session()
             .set("/leaves/env[0]/value", plant("@", "edit").as_bytes());
-        desk.session.set(
+        fixture.session().set(
             "/app/pair",
             plant(r#"{"name":"DB_PASSWORD","value":"@"}"#, "edit").as_bytes(),
         );
     };
     edit();
-    commit(&desk, "two", &[]);
-    desk.treekeeper.run(&["sync"]).expect(0);
+    commit_secrets(&fixture, "two", &[]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     edit();
-    desk.session.create(
+    fixture.session().create(
         "/hosts/web-1",
         plant(r#"{"version":"old","error":"login failed: password=@"}"#, "host").as_bytes(),
     );
-    wait_for(&commit(&desk, "three", &[]));
+    wait_for(&commit_secrets(&fixture, "three", &[]));
     assert!(get("/plan").contains("•••"));
-    search_everywhere(&desk, &get);
+    search_everywhere(&fixture, &get);
 
     let broken = plant(
         "/broken\n  password = '@\n  token = @ @\n  secret '@'\n  x = {'password': '@'\n",
@@ -184,7 +187,7 @@ fn planted_secrets_are_masked_everywhere() {
         plant("db:\n  password: \"@\n  token: [@\n", "broken").into_bytes(),
     )];
     for files in [&more[..], &yaml] {
-        wait_for(&commit(&desk, "four", files));
+        wait_for(&commit_secrets(&fixture, "four", files));
         send("POST /api/v1/sync");
         wait("the action", || !get("/api/v1/audit").contains("\"pending\""));
         for route in [
@@ -197,24 +200,24 @@ fn planted_secrets_are_masked_everywhere() {
         ] {
             assert_masked(route, &get(route));
         }
-        let output = desk.treekeeper.run(&["plan"]).expect(1);
+        let output = fixture.treekeeper.run(&["plan"]).expect(1);
         assert_masked("diagnostics", &output.stderr);
     }
 
     assert_masked("the log", &daemon.messages_until_ended("-TERM"));
-    let notified = std::fs::read_to_string(desk.treekeeper.home().join("notified")).expect("a file");
+    let notified = std::fs::read_to_string(fixture.treekeeper.home().join("notified")).expect("a file");
     assert!(notified.contains("drift"), "{notified}");
     assert_masked("the notifications", &notified);
     let mut ours = vec!["/treekeeper".to_owned()];
     while let Some(path) = ours.pop() {
-        let data = desk
-            .session
+        let data = fixture
+            .session()
             .try_get(&path)
             .map(|(data, _)| data)
             .unwrap_or_default();
         assert_masked(&path, &String::from_utf8_lossy(&data));
-        let children = desk
-            .session
+        let children = fixture
+            .session()
             .children(&path)
             .into_iter()
             .filter(|name| name != "backups");

@@ -5,20 +5,24 @@ use std::collections::BTreeSet;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use crate::support::commands::desk::{Desk, RARELY, SECRET, get, state};
+use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
 use crate::support::other_client;
+use crate::support::requests::{get, state};
 
 #[test]
 fn a_stop_and_an_edit_show_while_git_hangs() {
-    let mut desk = Desk::new();
-    let (hang, hangs) = (desk.repository.place("hang"), desk.repository.place("hangs"));
+    let mut fixture = Fixture::for_daemon();
+    let (hang, hangs) = (
+        fixture.repository.place("hang"),
+        fixture.repository.place("hangs"),
+    );
     let script = format!(
         "case \"$*\" in *ls-remote*|*fetch*) for _ in $(seq 1200); do [ -e {hang:?} ] || break; touch {hangs:?}; sleep 0.1; done;; esac"
     );
-    desk.treekeeper = desk
+    fixture.treekeeper = fixture
         .treekeeper
-        .with_environment("PATH", &desk.repository.path_with_git(&script));
-    let (mut daemon, address) = desk.serve(&["--poll", "1s", "--rescan", RARELY]);
+        .with_environment("PATH", &fixture.repository.path_with_git(&script));
+    let (mut daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", RARELY]);
     wait("the first look", || state(&address)["state"] == "in-sync");
     let observed = state(&address)["observed"].clone();
     assert!(
@@ -39,14 +43,14 @@ fn a_stop_and_an_edit_show_while_git_hangs() {
     };
     let before = looks();
 
-    desk.session.set("/app", br#"{"n":7}"#);
+    fixture.session().set("/app", br#"{"n":7}"#);
     wait("the drift", || state(&address)["state"] == "drifted");
-    desk.treekeeper.run(&["stop", "--reason", "fire"]).expect(0);
+    fixture.treekeeper.run(&["stop", "--reason", "fire"]).expect(0);
     wait("the stop", || {
         get(&address, "/metrics").1.contains("\ntreekeeper_stopped 1\n")
     });
     assert!(get(&address, "/").1.contains("fire"));
-    desk.treekeeper.run(&["resume"]).expect(0);
+    fixture.treekeeper.run(&["resume"]).expect(0);
     wait("the resume", || state(&address)["state"] == "drifted");
     assert_eq!(looks(), before, "the same look has hung all the time");
 
@@ -63,15 +67,15 @@ fn a_stop_and_an_edit_show_while_git_hangs() {
 #[test]
 fn a_commit_that_cannot_be_read_is_blocked_and_notified_once() {
     let log = std::cell::OnceCell::new();
-    let desk = Desk::configured(SECRET, |treekeeper| {
+    let fixture = Fixture::builder().files(APP_FILES).webhook(SECRET).configuration_with(|treekeeper| {
         let log = log.get_or_init(|| treekeeper.file("notified", ""));
         format!(
             "[[notify]]\nevents = ['refused']\ncommand = ['sh', '-c', 'echo refused >> \"$0\"', {log:?}]\n"
         )
-    });
-    let (_daemon, address) = desk.serve(&["--poll", "1s"]);
+    }).build();
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     wait("the first look", || state(&address)["state"] == "in-sync");
-    let bad = desk
+    let bad = fixture
         .repository
         .commit(&[("app.zk", "/app\n"), ("treekeeper.toml", "nonsense = 1\n")]);
     wait("the blocker", || state(&address)["state"] == "blocked");
@@ -85,7 +89,7 @@ fn a_commit_that_cannot_be_read_is_blocked_and_notified_once() {
         std::fs::read_to_string(log.get().expect("a file")).expect("a file"),
         "refused\n"
     );
-    desk.wait_for(&desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]));
+    fixture.wait_for_commit(&fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]));
     wait("the end of the blocker", || {
         state(&address)["blockers"][0].is_null()
     });
@@ -93,34 +97,36 @@ fn a_commit_that_cannot_be_read_is_blocked_and_notified_once() {
 
 #[test]
 fn a_blocker_of_a_manual_daemon_goes_with_its_cause() {
-    let desk = Desk::new();
-    desk.treekeeper.run(&["sync"]).expect(0);
-    desk.session.create("/hosts/web-1", br#"{"version":"older"}"#);
-    desk.treekeeper.run(&["stop"]).expect(0);
-    desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--sync", "manual"]);
+    let fixture = Fixture::for_daemon();
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture
+        .session()
+        .create("/hosts/web-1", br#"{"version":"older"}"#);
+    fixture.treekeeper.run(&["stop"]).expect(0);
+    fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--sync", "manual"]);
     let codes = || state(&address)["codes"].to_string();
     wait("the stop", || codes().contains("TK1001"));
-    desk.treekeeper.run(&["resume"]).expect(0);
+    fixture.treekeeper.run(&["resume"]).expect(0);
     wait("the host alone", || codes() == r#"["TK1002"]"#);
-    desk.session.delete("/hosts/web-1");
+    fixture.session().delete("/hosts/web-1");
     wait("no blocker", || codes() == "[]");
 }
 
 #[test]
 fn a_znode_that_may_not_be_written_stops_no_other_heal() {
-    let desk = Desk::new();
-    desk.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
-    desk.treekeeper.run(&["sync"]).expect(0);
-    desk.session.set("/app/a", b"edited");
-    desk.session.set("/app/b", b"edited");
+    let fixture = Fixture::for_daemon();
+    fixture.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.session().set("/app/a", b"edited");
+    fixture.session().set("/app/b", b"edited");
     let read_only = [Acl {
         permissions: Permissions::READ,
         ..Acl::open().remove(0)
     }];
-    other_client::wait(desk.session.client().set_acl("/app/a", &read_only, -1)).expect("the ACL is set");
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--drift", "heal"]);
-    wait("the other heal", || desk.session.get("/app/b") != b"edited");
+    other_client::wait(fixture.session().client().set_acl("/app/a", &read_only, -1)).expect("the ACL is set");
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--drift", "heal"]);
+    wait("the other heal", || fixture.session().get("/app/b") != b"edited");
     wait("the reason", || {
         state(&address)["problems"]
             .to_string()
@@ -130,38 +136,43 @@ fn a_znode_that_may_not_be_written_stops_no_other_heal() {
 
 #[test]
 fn an_edit_below_a_root_that_only_an_overlay_defines_is_seen() {
-    let desk = Desk::new();
-    desk.repository
+    let fixture = Fixture::for_daemon();
+    fixture
+        .repository
         .commit(&[("app.zk", "/app\n"), ("site.zkx", "/site\n  n = 1\n")]);
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY]);
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY]);
     wait("the first look", || state(&address)["state"] == "in-sync");
-    desk.session.set("/site", br#"{"n":7}"#);
+    fixture.session().set("/site", br#"{"n":7}"#);
     wait("the drift", || state(&address)["state"] == "drifted");
 }
 
 #[test]
 fn plans_and_drift_are_read_while_a_fetch_hangs() {
-    let mut desk = Desk::new();
-    let (hang, hangs) = (desk.repository.place("hang"), desk.repository.place("hangs"));
+    let mut fixture = Fixture::for_daemon();
+    let (hang, hangs) = (
+        fixture.repository.place("hang"),
+        fixture.repository.place("hangs"),
+    );
     let script = format!(
         "case \"$*\" in *' fetch '*) for _ in $(seq 1200); do [ -e {hang:?} ] || break; touch {hangs:?}; sleep 0.1; done;; esac"
     );
-    desk.treekeeper = desk
+    fixture.treekeeper = fixture
         .treekeeper
-        .with_environment("PATH", &desk.repository.path_with_git(&script));
-    let (_daemon, address) = desk.serve(&["--poll", "1s", "--rescan", RARELY]);
+        .with_environment("PATH", &fixture.repository.path_with_git(&script));
+    let (_daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", RARELY]);
     wait("the first look", || state(&address)["state"] == "in-sync");
     std::fs::write(&hang, "").expect("a file");
-    desk.repository.commit(&[("new.zk", "/new\n")]);
+    fixture.repository.commit(&[("new.zk", "/new\n")]);
     wait("the fetch to hang", || hangs.exists());
     let server = format!("http://{address}");
     for command in [&["diff"][..], &["history", "show", "1"], &["status"]] {
-        desk.treekeeper.run(command).expect(0);
-        desk.treekeeper
+        fixture.treekeeper.run(command).expect(0);
+        fixture
+            .treekeeper
             .run(&[command, &["--server", &server]].concat())
             .expect(0);
     }
-    let plan = desk.treekeeper.run(&["plan", "--server", &server]).expect(0);
+    let plan = fixture.treekeeper.run(&["plan", "--server", &server]).expect(0);
     assert!(
         plan.stderr.contains("the branch may have commits after"),
         "{}",

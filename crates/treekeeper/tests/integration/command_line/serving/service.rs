@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use treekeeper_testkit::waiting::{WAIT_MAX, wait};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 
@@ -29,13 +29,13 @@ fn reported(socket: &UnixDatagram, last: &str) -> Vec<String> {
 
 #[test]
 fn systemd_hears_when_it_is_ready_how_the_cluster_is_and_that_it_lives() {
-    let scene = Scene::new();
-    let commit = scene.commit("first", &[("a.zk", "/a\n")]);
-    let path = scene.treekeeper.home().join("notify");
+    let fixture = Fixture::new();
+    let commit = fixture.commit("first", &[("a.zk", "/a\n")]);
+    let path = fixture.treekeeper.home().join("notify");
     let socket = UnixDatagram::bind(&path).unwrap();
     socket.set_read_timeout(Some(Duration::from_secs(60))).unwrap();
-    let config = scene.treekeeper.file("serve.toml", "[serve]\nsync = 'auto'\n");
-    let treekeeper = Treekeeper::new(&scene.connect, scene.repository.path())
+    let config = fixture.treekeeper.file("serve.toml", "[serve]\nsync = 'auto'\n");
+    let treekeeper = Treekeeper::new(fixture.connect(), fixture.repository.path())
         .with(&["--config", &config.display().to_string()])
         .with_environment("NOTIFY_SOCKET", &path.display().to_string());
     let mut daemon = Foreground::start_with_messages(&treekeeper, &SERVE);
@@ -53,10 +53,10 @@ fn systemd_hears_when_it_is_ready_how_the_cluster_is_and_that_it_lives() {
     daemon.signal("-HUP");
     daemon.line_with("sometimes");
     daemon.line_with("the previous one remains in effect");
-    let commit = scene.commit("second", &[("a.zk", "/a\n  x = 1\n")]);
+    let commit = fixture.commit("second", &[("a.zk", "/a\n  x = 1\n")]);
     std::fs::write(&config, "[serve]\nsync = 'auto'\n").unwrap();
     daemon.signal("-HUP");
-    wait("the sync", || scene.session.text("/hosts").contains(&commit));
+    wait("the sync", || fixture.session().text("/hosts").contains(&commit));
     daemon.signal("-TERM");
     reported(&socket, "STOPPING=1");
     assert_eq!(daemon.finish().0, 0);
@@ -64,11 +64,11 @@ fn systemd_hears_when_it_is_ready_how_the_cluster_is_and_that_it_lives() {
 
 #[test]
 fn a_service_manager_that_reads_nothing_holds_up_nothing() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", "/a\n")]);
-    let path = scene.treekeeper.home().join("notify");
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", "/a\n")]);
+    let path = fixture.treekeeper.home().join("notify");
     let _unread = UnixDatagram::bind(&path).unwrap();
-    let treekeeper = scene
+    let treekeeper = fixture
         .treekeeper
         .with_environment("NOTIFY_SOCKET", &path.display().to_string());
     let mut daemon = Foreground::start_with_messages(&treekeeper, &SERVE);
@@ -84,23 +84,23 @@ fn a_service_manager_that_reads_nothing_holds_up_nothing() {
 
 #[test]
 fn another_replica_takes_over_when_one_is_killed() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", "/a\n")]);
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", "/a\n")]);
     let start = |name: &str| {
-        let mirror = scene.treekeeper.home().join(name).display().to_string();
+        let mirror = fixture.treekeeper.home().join(name).display().to_string();
         let all = [
             &SERVE[..],
             &["--session-timeout", "2s", "--tree-directory", &mirror],
         ]
         .concat();
-        Foreground::start_with_messages(&scene.treekeeper, &all)
+        Foreground::start_with_messages(&fixture.treekeeper, &all)
     };
     let mut first = start("one");
     first.line_with("Synced to");
     let mut second = start("two");
     second.line_with("Another replica is the leader");
-    let commit = scene.commit("second", &[("a.zk", "/a\n  x = 1\n")]);
+    let commit = fixture.commit("second", &[("a.zk", "/a\n  x = 1\n")]);
     first.signal("-KILL");
     second.line_with("This replica is the leader");
-    wait("the sync", || scene.session.text("/hosts").contains(&commit));
+    wait("the sync", || fixture.session().text("/hosts").contains(&commit));
 }

@@ -6,20 +6,21 @@ use serde_json::{Value, json};
 use treekeeper_testkit::waiting::wait;
 
 use super::receiver::{Received, Receiver, Reply};
-use crate::support::commands::desk::{Desk, SECRET};
+use crate::support::fixture::{APP_FILES, Fixture, SECRET};
+use crate::support::requests::request;
 
 const TOKEN: &str = "canary-of-a-token";
 
-/// Returns a desk whose commits have statuses at this forge.
-fn desk(forge: &str, server: &Receiver) -> Desk {
-    Desk::configured(SECRET, |treekeeper| {
+/// Returns a fixture whose commits have statuses at this forge.
+fn fixture(forge: &str, server: &Receiver) -> Fixture {
+    Fixture::builder().files(APP_FILES).webhook(SECRET).configuration_with(|treekeeper| {
         let token = treekeeper.file("token", TOKEN).display().to_string();
         format!(
             "cluster = 'production'\n[commit_status]\nforge = {forge:?}\nurl = {:?}\nrepository = 'acme/trees'\n\
              token = {{ file = {token:?} }}\n",
             server.url
         )
-    })
+    }).build()
 }
 
 /// Returns the state and the description of a status.
@@ -32,10 +33,10 @@ fn state(request: &Received) -> (Value, Value) {
 fn every_forge_gets_a_status_in_its_way() {
     let said = |forge: &str, expected: Value, path: &str, header: (&str, String)| {
         let server = Receiver::start(&[Reply::Status(201)]);
-        let desk = desk(forge, &server);
-        let (mut daemon, _) = desk.serve(&["--poll", "1s"]);
+        let fixture = fixture(forge, &server);
+        let (mut daemon, _) = fixture.serve(&["--poll", "1s"]);
         let request = server.wait_for(1).remove(0);
-        let commit = desk.version();
+        let commit = fixture.hosts_text();
         let commit = commit.split('"').nth(3).expect("a version");
         let text = request.text.replace(commit, "COMMIT");
         assert_eq!(serde_json::from_str::<Value>(&text).unwrap(), expected, "{forge}");
@@ -83,18 +84,22 @@ fn a_commit_is_a_success_when_hosts_have_it_and_a_failure_for_a_reason() {
     // One is refused for good, and one is taken later.
     let replies = [Reply::Status(400), Reply::Status(500), Reply::Status(201)];
     let server = Receiver::start(&replies);
-    let desk = desk("github", &server);
-    let (_daemon, _) = desk.serve(&["--poll", "1s", "--rescan", "1s"]);
+    let fixture = fixture("github", &server);
+    let (_daemon, _) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
     server.wait_for(1);
-    desk.session.create("/hosts/one", desk.version().as_bytes());
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
-    desk.wait_for(&commit);
+    fixture
+        .session()
+        .create("/hosts/one", fixture.hosts_text().as_bytes());
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    fixture.wait_for_commit(&commit);
     let pending = (json!("pending"), json!("Deployed; hosts are converging."));
     let last = |count: usize| state(&server.wait_for(count)[count - 1]);
     assert_eq!(last(3), pending);
-    desk.session.set("/hosts/one", desk.version().as_bytes());
+    fixture
+        .session()
+        .set("/hosts/one", fixture.hosts_text().as_bytes());
     assert_eq!(last(4), (json!("success"), json!("Deployed to all hosts.")));
-    desk.repository.commit(&[("app.zk", "/app\n  n = (\n")]);
+    fixture.repository.commit(&[("app.zk", "/app\n  n = (\n")]);
     let (state, why) = last(5);
     assert_eq!(state, "failure");
     assert!(why.as_str().is_some_and(|why| why.contains("app.zk:2")), "{why}");
@@ -107,11 +112,11 @@ fn a_rate_limit_is_waited_out() {
         "403 x\r\nx-ratelimit-remaining: 0\r\nx-ratelimit-reset: 2",
     ] {
         let server = Receiver::start(&[Reply::Full(head, "API rate limit exceeded"), Reply::Status(201)]);
-        let desk = desk("github", &server);
+        let fixture = fixture("github", &server);
         // A slow sync would report a pending status first, which the next status replaces.
-        desk.treekeeper.run(&["sync"]).expect(0);
+        fixture.treekeeper.run(&["sync"]).expect(0);
         let began = Instant::now();
-        let (_daemon, _) = desk.serve(&["--poll", "1s"]);
+        let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
         let received = server.wait_for(2);
         assert!(began.elapsed() >= Duration::from_secs(2), "{head}");
         assert_eq!(received[0].text, received[1].text);
@@ -121,10 +126,10 @@ fn a_rate_limit_is_waited_out() {
 #[test]
 fn a_refused_token_is_replaced_without_a_reload() {
     let server = Receiver::start(&[Reply::Status(401)]);
-    let desk = desk("github", &server);
-    let (_daemon, _) = desk.serve(&["--poll", "1s"]);
+    let fixture = fixture("github", &server);
+    let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
     server.wait_for(1);
-    desk.treekeeper.file("token", "renewed\n");
+    fixture.treekeeper.file("token", "renewed\n");
     let is_renewed = |request: &Received| request.header("authorization") == "Bearer renewed";
     wait("the new token", || server.received().iter().any(is_renewed));
 }
@@ -132,10 +137,10 @@ fn a_refused_token_is_replaced_without_a_reload() {
 #[test]
 fn a_commit_that_the_forge_does_not_know_holds_up_no_other() {
     let server = Receiver::start(&[Reply::Status(404)]);
-    let desk = desk("gitea", &server);
-    let (_daemon, _) = desk.serve(&["--poll", "1s"]);
+    let fixture = fixture("gitea", &server);
+    let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
     server.wait_for(1);
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     let is_next = |request: &Received| request.line.contains(&commit);
     wait("the next status", || server.received().iter().any(is_next));
 }
@@ -143,12 +148,12 @@ fn a_commit_that_the_forge_does_not_know_holds_up_no_other() {
 #[test]
 fn gitlab_gets_only_the_transitions_that_it_allows() {
     let server = Receiver::start(&[Reply::Status(201)]);
-    let desk = desk("gitlab", &server);
-    let (_daemon, _) = desk.serve(&["--poll", "1s", "--rescan", "1s"]);
+    let fixture = fixture("gitlab", &server);
+    let (_daemon, _) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
     server.wait_for(1);
-    let first = desk.version();
-    desk.session.create("/hosts/one", br#"{"version":"older"}"#);
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let first = fixture.hosts_text();
+    fixture.session().create("/hosts/one", br#"{"version":"older"}"#);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     let states = || -> Vec<Value> {
         let of_commit = server
             .received()
@@ -157,9 +162,11 @@ fn gitlab_gets_only_the_transitions_that_it_allows() {
         of_commit.map(|request| state(&request).0).collect()
     };
     wait("the blocked commit", || states().len() == 1);
-    desk.session.set("/hosts/one", first.as_bytes());
+    fixture.session().set("/hosts/one", first.as_bytes());
     wait("the deployed commit", || states().len() == 2);
-    desk.session.set("/hosts/one", desk.version().as_bytes());
+    fixture
+        .session()
+        .set("/hosts/one", fixture.hosts_text().as_bytes());
     wait("the converged commit", || states().len() == 3);
     assert_eq!(states(), ["pending", "running", "success"]);
 }
@@ -167,20 +174,18 @@ fn gitlab_gets_only_the_transitions_that_it_allows() {
 #[test]
 fn an_empty_token_file_is_not_taken_and_holds_up_no_other_file() {
     let server = Receiver::start(&[Reply::Status(201)]);
-    let desk = desk("github", &server);
-    let (mut daemon, address) = desk.serve(&["--poll", "1s"]);
+    let fixture = fixture("github", &server);
+    let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);
     server.wait_for(1);
-    desk.treekeeper.file("token", "");
+    fixture.treekeeper.file("token", "");
     daemon.line_with("has a token that is empty");
-    desk.treekeeper
+    fixture
+        .treekeeper
         .file("hook-secret", "another secret of some length");
     let head = "POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: another secret of some length";
     daemon.line_with("has a token that is empty");
-    assert_eq!(
-        crate::support::commands::desk::request(&address, head, "{}").0,
-        202
-    );
-    desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    assert_eq!(request(&address, head, "{}").0, 202);
+    fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     assert_eq!(
         server.wait_for(2)[1].header("authorization"),
         format!("Bearer {TOKEN}")

@@ -6,7 +6,8 @@ use hmac::{Hmac, Mac};
 use sha2::Sha256;
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::{Desk, RARELY, SECRET, get, request, state};
+use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
+use crate::support::requests::{get, request, state};
 
 const GITHUB: &str = include_str!("../../../../../treekeeper-daemon/src/server/hook/payloads/github.json");
 const GITLAB: &str = include_str!("../../../../../treekeeper-daemon/src/server/hook/payloads/gitlab.json");
@@ -50,8 +51,8 @@ fn counted(address: &str, forge: &str, verdict: &str) -> String {
 
 #[test]
 fn every_forge_is_believed_and_counted() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY, "--branch", "main"]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--branch", "main"]);
     let header = |name: &str, value: &str| format!("{name}: {value}");
     let event = |header: &str, event: &str, id: &str, name: &str| {
         vec![format!("{header}: {event}"), format!("{id}: {name}-1")]
@@ -95,8 +96,11 @@ fn every_forge_is_believed_and_counted() {
 #[test]
 fn gitlabs_signature_is_for_its_time() {
     let key = [7; 32];
-    let desk = Desk::with_secret(&format!("whsec_{}\n", STANDARD.encode(key)));
-    let (_daemon, address) = desk.serve(&["--poll", RARELY]);
+    let fixture = Fixture::builder()
+        .files(APP_FILES)
+        .webhook(&format!("whsec_{}\n", STANDARD.encode(key)))
+        .build();
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY]);
     let now = std::time::UNIX_EPOCH
         .elapsed()
         .expect("a time after 1970")
@@ -116,8 +120,8 @@ fn gitlabs_signature_is_for_its_time() {
 
 #[test]
 fn a_push_to_another_branch_makes_no_look() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--rescan", RARELY, "--branch", "main"]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--branch", "main"]);
     let looks = |count: usize| {
         let metrics = get(&address, "/metrics").1;
         metrics.contains(&format!(
@@ -131,24 +135,24 @@ fn a_push_to_another_branch_makes_no_look() {
     let other = GITLAB.replace("refs/heads/main", "refs/heads/next");
     let answer = (202, "ignored: another branch\n".to_owned());
     assert_eq!(deliver(&address, &token, &other), answer);
-    let commit = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     assert_eq!(deliver(&address, &token, GITLAB).0, 202);
-    desk.wait_for(&commit);
+    fixture.wait_for_commit(&commit);
     wait("the second look", || looks(2));
 }
 
 #[test]
 fn a_branch_and_its_full_ref_are_the_same() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--poll", RARELY, "--branch", "refs/heads/main"]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--branch", "refs/heads/main"]);
     let token = [format!("X-Gitlab-Token: {SECRET}")];
     assert_eq!(deliver(&address, &token, GITLAB), (202, "looking\n".to_owned()));
 }
 
 #[test]
 fn a_push_of_25_megabytes_is_verified_to_its_end() {
-    let desk = Desk::new();
-    let (_daemon, address) = desk.serve(&["--poll", RARELY]);
+    let fixture = Fixture::for_daemon();
+    let (_daemon, address) = fixture.serve(&["--poll", RARELY]);
     let body = format!(
         r#"{{"ref":"refs/heads/main","commits":"{}"}}"#,
         "x".repeat(25_000_000)
@@ -163,8 +167,8 @@ fn a_push_of_25_megabytes_is_verified_to_its_end() {
 
 #[test]
 fn the_first_refusal_of_each_cause_is_logged() {
-    let desk = Desk::new();
-    let (mut daemon, address) = desk.serve(&["--poll", RARELY]);
+    let fixture = Fixture::for_daemon();
+    let (mut daemon, address) = fixture.serve(&["--poll", RARELY]);
     for header in [
         "X-Gitlab-Token: wrong",
         "X-Gitlab-Token: wrong",
@@ -188,9 +192,10 @@ fn the_first_refusal_of_each_cause_is_logged() {
 
 #[test]
 fn a_new_secret_counts_without_a_reload() {
-    let desk = Desk::new();
-    let (mut daemon, address) = desk.serve(&["--poll", RARELY]);
-    desk.treekeeper
+    let fixture = Fixture::for_daemon();
+    let (mut daemon, address) = fixture.serve(&["--poll", RARELY]);
+    fixture
+        .treekeeper
         .file("hook-secret", "another secret of some length");
     daemon.line_with("Reloaded the changed");
     let sent = |secret: &str| deliver(&address, &[format!("X-Gitlab-Token: {secret}")], "{}").0;

@@ -2,13 +2,13 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 #[test]
 fn status_says_how_far_the_branch_is_ahead() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let branch = |arguments: &[&str]| {
-        let text = scene.printed(&[&["status"], arguments].concat());
+        let text = fixture.printed(&[&["status"], arguments].concat());
         let line = text
             .lines()
             .find(|line| line.starts_with("branch"))
@@ -16,12 +16,12 @@ fn status_says_how_far_the_branch_is_ahead() {
         line.split(" (fetched ").next().unwrap_or_default().to_owned()
     };
     assert_snapshot!(branch(&[]), @"branch    up to date");
-    scene.commit("second", &[("a.zk", "/a\n  n = 1\n")]);
-    scene.commit("third", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 1\n")]);
+    fixture.commit("third", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(branch(&[]), @"branch    up to date");
     assert_snapshot!(branch(&["--fetch"]), @r#"branch    2 commits ahead, at <third short> "Edit""#);
     assert_snapshot!(branch(&[]), @r#"branch    2 commits ahead, at <third short> "Edit""#);
-    scene.treekeeper.run(&["status", "--exit-code"]).expect(2);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.treekeeper.run(&["status", "--exit-code"]).expect(0);
+    fixture.treekeeper.run(&["status", "--exit-code"]).expect(2);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["status", "--exit-code"]).expect(0);
 }

@@ -4,29 +4,29 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const GOOD: &str = "/a\n  n = 1\n";
 
 /// Refuses a commit of these files twice: on an empty cluster, and on one that is synced.
 fn refused(files: &[(&str, &str)]) -> String {
-    let empty = Scene::new();
+    let empty = Fixture::new();
     empty.commit("bad", files);
     let first = empty.refusal(&["sync"], 1);
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("bad", files);
-    let later = scene.refusal(&["sync"], 1);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("bad", files);
+    let later = fixture.refusal(&["sync"], 1);
     assert_eq!(later, first.replace("initial", "<first>"));
     first
 }
 
 /// Refuses a commit that was made by hand.
-fn refused_after(make: impl FnOnce(&Scene)) -> String {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    make(&scene);
-    let id = scene.repository.git(&["rev-parse", "HEAD"]);
-    scene.name("bad", id.trim());
-    scene.refusal(&["sync"], 1)
+fn refused_after(make: impl FnOnce(&Fixture)) -> String {
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    make(&fixture);
+    let id = fixture.repository.git(&["rev-parse", "HEAD"]);
+    fixture.name("bad", id.trim());
+    fixture.refusal(&["sync"], 1)
 }
 
 #[test]
@@ -136,14 +136,14 @@ fn reserved_roots() {
         "agent-locks",
     ];
     for name in names {
-        let scene = Scene::synced(&[("a.zk", GOOD)]);
-        scene.commit("bad", &[("a.zk", GOOD), ("r.zk", &format!("/{name}\n  /x\n"))]);
-        let said = scene.refusal(&["sync"], 1);
+        let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+        fixture.commit("bad", &[("a.zk", GOOD), ("r.zk", &format!("/{name}\n  /x\n"))]);
+        let said = fixture.refusal(&["sync"], 1);
         assert!(said.contains(&format!("/{name}")), "{said}");
         assert!(said.contains("r.zk:1:1"), "{said}");
-        scene.commit("worse", &[("a.zk", GOOD), ("r.zkx", &format!("/{name}\n  /x\n"))]);
+        fixture.commit("worse", &[("a.zk", GOOD), ("r.zkx", &format!("/{name}\n  /x\n"))]);
         assert!(
-            scene.refusal(&["sync", "--force"], 1).contains("r.zkx:1:1"),
+            fixture.refusal(&["sync", "--force"], 1).contains("r.zkx:1:1"),
             "{name}"
         );
     }
@@ -163,11 +163,13 @@ fn reserved_roots() {
 
 #[test]
 fn a_symbolic_link_named_like_a_tree_file_is_never_opened() {
-    let said = refused_after(|scene| {
-        let secret = scene.treekeeper.file("secret", "canary-of-the-target");
-        std::os::unix::fs::symlink(secret, scene.repository.path().join("b.zk")).unwrap();
-        scene.repository.git(&["add", "b.zk"]);
-        scene.repository.git(&["commit", "--quiet", "--message", "link"]);
+    let said = refused_after(|fixture| {
+        let secret = fixture.treekeeper.file("secret", "canary-of-the-target");
+        std::os::unix::fs::symlink(secret, fixture.repository.path().join("b.zk")).unwrap();
+        fixture.repository.git(&["add", "b.zk"]);
+        fixture
+            .repository
+            .git(&["commit", "--quiet", "--message", "link"]);
     });
     assert!(!said.contains("canary"), "{said}");
     assert_snapshot!(said, @"
@@ -180,13 +182,13 @@ fn a_symbolic_link_named_like_a_tree_file_is_never_opened() {
 
 #[test]
 fn a_submodule_named_like_a_tree_file() {
-    let said = refused_after(|scene| {
-        let head = scene.repository.git(&["rev-parse", "HEAD"]);
+    let said = refused_after(|fixture| {
+        let head = fixture.repository.git(&["rev-parse", "HEAD"]);
         let entry = format!("160000,{},b.zk", head.trim());
-        scene
+        fixture
             .repository
             .git(&["update-index", "--add", "--cacheinfo", &entry]);
-        scene
+        fixture
             .repository
             .git(&["commit", "--quiet", "--message", "submodule"]);
     });
@@ -210,14 +212,16 @@ fn a_directory_named_like_a_tree_file() {
 
 #[test]
 fn a_file_that_is_not_utf8() {
-    let said = refused_after(|scene| {
+    let said = refused_after(|fixture| {
         fs::write(
-            scene.repository.path().join("b.zk"),
+            fixture.repository.path().join("b.zk"),
             b"/b\n  n = 1\n  # caf\xe9\n",
         )
         .unwrap();
-        scene.repository.git(&["add", "b.zk"]);
-        scene.repository.git(&["commit", "--quiet", "--message", "latin"]);
+        fixture.repository.git(&["add", "b.zk"]);
+        fixture
+            .repository
+            .git(&["commit", "--quiet", "--message", "latin"]);
     });
     assert_snapshot!(said, @r"
     INFO VCS Version: <bad>
@@ -310,14 +314,14 @@ fn a_line_over_the_limit() {
 
 #[test]
 fn code_in_a_value_is_never_run() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let written = scene.treekeeper.home().join("touched");
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let written = fixture.treekeeper.home().join("touched");
     let code = format!(
         "/a\n  n = __import__('os').system('touch {}')\n",
         written.display()
     );
-    scene.commit("bad", &[("a.zk", &code)]);
-    assert_snapshot!(scene.refusal(&["sync"], 1), @r"
+    fixture.commit("bad", &[("a.zk", &code)]);
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK0203]: function calls are not supported
@@ -375,9 +379,9 @@ fn overlays_that_contradict_each_other() {
 
 #[test]
 fn force_does_not_lift_a_wrong_file() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("bad", &[("a.zk", "what is this\n")]);
-    assert_snapshot!(scene.refusal(&["sync", "--force", "--repair"], 1), @r"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("bad", &[("a.zk", "what is this\n")]);
+    assert_snapshot!(fixture.refusal(&["sync", "--force", "--repair"], 1), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK0101]: expected a znode, a property or a link
@@ -389,8 +393,8 @@ fn force_does_not_lift_a_wrong_file() {
 
     error: found 1 error in the files; nothing was written
     ");
-    let planned = scene.treekeeper.run(&["plan"]).expect(1);
-    assert_snapshot!(scene.both(&planned), @r"
+    let planned = fixture.treekeeper.run(&["plan"]).expect(1);
+    assert_snapshot!(fixture.both(&planned), @r"
     error[TK0101]: expected a znode, a property or a link
      --> a.zk:1:1
       |
@@ -400,8 +404,8 @@ fn force_does_not_lift_a_wrong_file() {
 
     error: found 1 error in the files; nothing was written
     ");
-    let dry = scene.treekeeper.run(&["sync", "--dry-run"]).expect(1);
-    assert_snapshot!(scene.both(&dry), @r"
+    let dry = fixture.treekeeper.run(&["sync", "--dry-run"]).expect(1);
+    assert_snapshot!(fixture.both(&dry), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
     error[TK0101]: expected a znode, a property or a link

@@ -2,51 +2,49 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::desk::{Desk, state};
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
+use crate::support::requests::state;
 use crate::support::treekeeper::Treekeeper;
 use treekeeper_testkit::waiting::wait;
 
-fn commit(scene: &Scene, value: &str) {
-    scene.commit(value, &[("app.zk", &format!("/app\n  v = '{value}'\n"))]);
+fn runs(fixture: &Fixture, value: &str) -> bool {
+    fixture.session().text("/app").contains(value)
 }
 
-fn runs(scene: &Scene, value: &str) -> bool {
-    scene.session.text("/app").contains(value)
-}
-
-/// Lets the scene sync from a bare repository, which is its `origin`.
-fn hosted() -> Scene {
-    let mut scene = Scene::new();
-    commit(&scene, "first");
-    scene.repository.git(&["clone", "--bare", ".", "../host.git"]);
-    scene.repository.git(&["remote", "add", "origin", "../host.git"]);
-    scene.treekeeper = Treekeeper::new(&scene.connect, scene.repository.place("host.git"));
-    scene.said(&["sync"]);
-    scene
+/// Lets the fixture sync from a bare repository, which is its `origin`.
+fn hosted() -> Fixture {
+    let mut fixture = Fixture::new();
+    fixture.commit_value("first");
+    fixture.repository.git(&["clone", "--bare", ".", "../host.git"]);
+    fixture
+        .repository
+        .git(&["remote", "add", "origin", "../host.git"]);
+    fixture.treekeeper = Treekeeper::new(fixture.connect(), fixture.repository.place("host.git"));
+    fixture.said(&["sync"]);
+    fixture
 }
 
 #[test]
 fn a_clone_follows_the_recorded_branch_whatever_is_checked_out() {
-    let mut scene = Scene::synced(&[("app.zk", "/app\n")]);
-    commit(&scene, "reviewed");
-    scene.repository.git(&["checkout", "-b", "experiment"]);
-    commit(&scene, "unfinished");
+    let mut fixture = Fixture::synced(&[("app.zk", "/app\n")]);
+    fixture.commit_value("reviewed");
+    fixture.repository.git(&["checkout", "-b", "experiment"]);
+    fixture.commit_value("unfinished");
     assert!(
-        scene
+        fixture
             .said(&["plan"])
             .contains("<reviewed short> \"Edit\" (branch main)")
     );
 
     // Another machine has only the cluster's record.
-    scene.treekeeper = Treekeeper::new(&scene.connect, scene.repository.path());
-    assert!(scene.said(&["sync"]).contains("(branch main,"));
-    assert!(runs(&scene, "reviewed"));
+    fixture.treekeeper = Treekeeper::new(fixture.connect(), fixture.repository.path());
+    assert!(fixture.said(&["sync"]).contains("(branch main,"));
+    assert!(runs(&fixture, "reviewed"));
 
-    scene.said(&["sync", "--branch", "experiment"]);
-    scene.repository.git(&["checkout", "main"]);
+    fixture.said(&["sync", "--branch", "experiment"]);
+    fixture.repository.git(&["checkout", "main"]);
     assert!(
-        scene
+        fixture
             .said(&["sync"])
             .contains("Already at <unfinished short> (branch experiment)")
     );
@@ -54,17 +52,17 @@ fn a_clone_follows_the_recorded_branch_whatever_is_checked_out() {
 
 #[test]
 fn the_daemon_ignores_a_checkout() {
-    let desk = Desk::new();
-    desk.treekeeper.run(&["sync"]).expect(0);
-    let reviewed = desk.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
-    desk.repository.git(&["checkout", "-b", "experiment"]);
-    let merged = desk.repository.commit(&[("app.zk", "/app\n  n = 3\n")]);
-    let unmerged = desk.repository.commit(&[("app.zk", "/app\n  n = 4\n")]);
+    let fixture = Fixture::for_daemon();
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let reviewed = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    fixture.repository.git(&["checkout", "-b", "experiment"]);
+    let merged = fixture.repository.commit(&[("app.zk", "/app\n  n = 3\n")]);
+    let unmerged = fixture.repository.commit(&[("app.zk", "/app\n  n = 4\n")]);
 
-    let (_daemon, address) = desk.serve(&["--poll", "1s"]);
-    desk.wait_for(&reviewed);
-    desk.repository.git(&["branch", "--force", "main", &merged]);
-    desk.wait_for(&merged);
+    let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
+    fixture.wait_for_commit(&reviewed);
+    fixture.repository.git(&["branch", "--force", "main", &merged]);
+    fixture.wait_for_commit(&merged);
     wait("the status", || state(&address).to_string().contains(&merged));
     assert!(!state(&address).to_string().contains(&unmerged));
 }
@@ -72,26 +70,26 @@ fn the_daemon_ignores_a_checkout() {
 #[test]
 fn a_forgotten_branch_is_refused_alone_and_in_a_stage() {
     for is_staged in [false, true] {
-        let scene = hosted();
+        let fixture = hosted();
         if is_staged {
-            scene.configure("[[stage]]\nname = 'prod'\n[clusters.one]\nstage = 'prod'\n");
+            fixture.configure("[[stage]]\nname = 'prod'\n[clusters.one]\nstage = 'prod'\n");
         }
-        scene.repository.git(&["push", "origin", "main:prod"]);
+        fixture.repository.git(&["push", "origin", "main:prod"]);
         assert!(
-            scene
+            fixture
                 .said(&["sync", "--branch", "prod"])
                 .contains("Already at <first short> (branch prod)")
         );
-        commit(&scene, "second");
-        scene.repository.git(&["push", "origin", "main"]);
+        fixture.commit_value("second");
+        fixture.repository.git(&["push", "origin", "main"]);
 
-        assert!(scene.said(&["plan"]).contains("TK1032"));
+        assert!(fixture.said(&["plan"]).contains("TK1032"));
         assert!(
-            scene
+            fixture
                 .refusal(&["plan", "--out", "plan.json"], 3)
                 .contains("no plan was saved")
         );
-        let refusal = scene
+        let refusal = fixture
             .treekeeper
             .run(&["sync", "--quiet", "--force"])
             .expect(3)
@@ -101,29 +99,29 @@ fn a_forgotten_branch_is_refused_alone_and_in_a_stage() {
                 && refusal.contains("--branch prod"),
             "{refusal}"
         );
-        assert!(runs(&scene, "first"));
-        scene.said(&["sync", "--branch", "main"]);
-        assert!(runs(&scene, "second"));
+        assert!(runs(&fixture, "first"));
+        fixture.said(&["sync", "--branch", "main"]);
+        assert!(runs(&fixture, "second"));
     }
 }
 
 #[test]
 fn a_renamed_branch_is_followed_only_with_the_deployed_commit() {
-    let scene = hosted();
-    scene
+    let fixture = hosted();
+    fixture
         .repository
         .git(&["-C", "../host.git", "branch", "--move", "trunk"]);
-    commit(&scene, "second");
-    scene.repository.git(&["push", "origin", "main:trunk"]);
-    assert!(scene.said(&["sync"]).contains("(branch trunk,"));
+    fixture.commit_value("second");
+    fixture.repository.git(&["push", "origin", "main:trunk"]);
+    assert!(fixture.said(&["sync"]).contains("(branch trunk,"));
 
-    scene
+    fixture
         .repository
         .git(&["-C", "../host.git", "branch", "--move", "older"]);
-    scene
+    fixture
         .repository
         .git(&["push", "--force", "origin", "main~:refs/heads/older"]);
-    assert_snapshot!(scene.refusal(&["sync", "--quiet"], 3), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--quiet"], 3), @"
     refused[TK1032]: this cluster follows branch trunk, but the repository's HEAD is branch older
     hint: the cluster's branch is gone; restore it, or add `--branch older` to follow that branch from now on
     ");
@@ -131,10 +129,10 @@ fn a_renamed_branch_is_followed_only_with_the_deployed_commit() {
 
 #[test]
 fn a_clone_of_one_branch_is_no_rename() {
-    let scene = hosted();
-    commit(&scene, "unfinished");
-    scene.repository.git(&["push", "origin", "main:wip"]);
-    scene.repository.git(&[
+    let fixture = hosted();
+    fixture.commit_value("unfinished");
+    fixture.repository.git(&["push", "origin", "main:wip"]);
+    fixture.repository.git(&[
         "clone",
         "--single-branch",
         "--branch",
@@ -142,7 +140,7 @@ fn a_clone_of_one_branch_is_no_rename() {
         "../host.git",
         "../job",
     ]);
-    let job = Treekeeper::new(&scene.connect, scene.repository.place("job"));
+    let job = Treekeeper::new(fixture.connect(), fixture.repository.place("job"));
     assert!(job.run(&["sync"]).expect(3).stderr.contains("TK1032"));
 
     assert!(
@@ -151,26 +149,26 @@ fn a_clone_of_one_branch_is_no_rename() {
             .stderr
             .contains("`git fetch origin main:main`")
     );
-    scene
+    fixture
         .repository
         .git(&["-C", "../job", "fetch", "origin", "main:main"]);
     job.run(&["sync", "--branch", "main"]).expect(0);
-    assert!(runs(&scene, "first"));
+    assert!(runs(&fixture, "first"));
 }
 
 #[test]
 fn clones_that_are_both_named_by_a_dot_share_no_mirror() {
     let machine = Treekeeper::offline();
-    let scenes = [Scene::new(), Scene::new()];
-    for scene in &scenes {
-        commit(scene, "first");
+    let fixtures = [Fixture::new(), Fixture::new()];
+    for fixture in &fixtures {
+        fixture.commit_value("first");
     }
     for command in [&["sync"][..], &["status", "--exit-code"]] {
-        for scene in &scenes {
+        for fixture in &fixtures {
             machine
                 .run_in(
-                    &scene.repository.path(),
-                    &[command, &["--zookeeper", &scene.connect, "--url", "."]].concat(),
+                    &fixture.repository.path(),
+                    &[command, &["--zookeeper", fixture.connect(), "--url", "."]].concat(),
                 )
                 .expect(0);
         }
@@ -180,24 +178,24 @@ fn clones_that_are_both_named_by_a_dot_share_no_mirror() {
 #[test]
 fn the_mirror_that_0_4_0_kept_for_a_dot_is_taken_over_with_its_records() {
     let machine = Treekeeper::offline();
-    let run = |scene: &Scene, command: &[&str]| {
-        let target = ["--zookeeper", &scene.connect, "--url", "."];
-        machine.run_in(&scene.repository.path(), &[command, &target].concat())
+    let run = |fixture: &Fixture, command: &[&str]| {
+        let target = ["--zookeeper", fixture.connect(), "--url", "."];
+        machine.run_in(&fixture.repository.path(), &[command, &target].concat())
     };
     let mirrors = machine.home().join(".local/state/treekeeper/mirrors");
     let old = mirrors.join("-b7b5a760.git");
-    let scenes = [Scene::new(), Scene::new()];
+    let fixtures = [Fixture::new(), Fixture::new()];
     machine.configure(&format!("git.mirror = {old:?}"));
-    for scene in &scenes {
-        commit(scene, "first");
-        run(scene, &["sync"]).expect(0);
+    for fixture in &fixtures {
+        fixture.commit_value("first");
+        run(fixture, &["sync"]).expect(0);
     }
     machine.configure("");
-    let seen = serde_json::json!({&scenes[0].connect: 9, &scenes[1].connect: 9});
+    let seen = serde_json::json!({fixtures[0].connect(): 9, fixtures[1].connect(): 9});
     std::fs::write(old.with_extension("git.seen"), seen.to_string()).unwrap();
 
-    for (earlier, scene) in scenes.iter().enumerate() {
-        let warnings = run(scene, &["sync"]).expect(0).stderr;
+    for (earlier, fixture) in fixtures.iter().enumerate() {
+        let warnings = run(fixture, &["sync"]).expect(0).stderr;
         assert!(warnings.contains("was at generation 9"), "{warnings}");
         let entries = std::fs::read_dir(&mirrors).unwrap().flatten();
         assert_eq!(

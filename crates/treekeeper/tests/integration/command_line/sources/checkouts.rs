@@ -5,61 +5,61 @@ use std::path::PathBuf;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::Treekeeper;
 
 /// Returns an adopted cluster with drift, and with a commit that is not deployed yet.
-fn adopted() -> Scene {
-    let scene = Scene::new();
+fn adopted() -> Fixture {
+    let fixture = Fixture::new();
     for (path, data) in [
         ("/config", ""),
         ("/config/shop", ""),
         ("/config/shop/port", "8080"),
     ] {
-        scene.session.create(path, data.as_bytes());
+        fixture.session().create(path, data.as_bytes());
     }
-    scene.said(&["init", "--yes", &scene.repository.url()]);
-    scene.name("first", &scene.repository.commit_index("Adopt"));
-    scene.said(&["sync"]);
-    scene.session.create("/config/shop/manual", b"1");
+    fixture.said(&["init", "--yes", &fixture.repository.url()]);
+    fixture.name("first", &fixture.repository.commit_index("Adopt"));
+    fixture.said(&["sync"]);
+    fixture.session().create("/config/shop/manual", b"1");
 
-    fs::write(scene.repository.path().join("spring/shop.yaml"), "port: 9090\n").unwrap();
-    scene
+    fs::write(fixture.repository.path().join("spring/shop.yaml"), "port: 9090\n").unwrap();
+    fixture
         .repository
         .git(&["commit", "--all", "--message", "Another port"]);
-    scene
+    fixture
         .repository
         .git(&["config", "uploadpack.allowFilter", "true"]);
-    scene
+    fixture
 }
 
 /// Checks the newest commit out without a local branch.
-fn checkout(scene: &Scene, name: &str, option: &str) -> PathBuf {
-    let job = scene.repository.place(name);
+fn checkout(fixture: &Fixture, name: &str, option: &str) -> PathBuf {
+    let job = fixture.repository.place(name);
     let directory = job.to_str().unwrap();
-    scene.repository.git(&[
+    fixture.repository.git(&[
         "clone",
         option,
-        &format!("file://{}", scene.repository.url()),
+        &format!("file://{}", fixture.repository.url()),
         directory,
     ]);
-    scene.repository.git(&["-C", directory, "checkout", "--detach"]);
-    scene.repository.git(&["-C", directory, "branch", "-D", "main"]);
+    fixture.repository.git(&["-C", directory, "checkout", "--detach"]);
+    fixture.repository.git(&["-C", directory, "branch", "-D", "main"]);
     job
 }
 
 #[test]
 fn the_working_tree_is_planned_without_its_history() {
-    let scene = adopted();
+    let fixture = adopted();
     for (name, option) in [
         ("shallow", "--depth=1"),
         ("blobless", "--filter=blob:none"),
         ("treeless", "--filter=tree:0"),
         ("whole", "--quiet"),
     ] {
-        let job = checkout(&scene, name, option);
-        scene.treekeeper.run_in(&job, &["validate"]).expect(0);
-        let output = scene.both(&scene.treekeeper.run_in(&job, &["plan", "--worktree"]).expect(0));
+        let job = checkout(&fixture, name, option);
+        fixture.treekeeper.run_in(&job, &["validate"]).expect(0);
+        let output = fixture.both(&fixture.treekeeper.run_in(&job, &["plan", "--worktree"]).expect(0));
         assert!(
             output.contains("9090") && !output.contains("refused") && !output.contains("--adopt"),
             "{output}"
@@ -70,25 +70,33 @@ fn the_working_tree_is_planned_without_its_history() {
 
 #[test]
 fn a_detached_clone_is_synced_by_revision() {
-    let mut scene = adopted();
-    let shallow = Treekeeper::new(&scene.connect, checkout(&scene, "shallow", "--depth=1"));
+    let mut fixture = adopted();
+    let shallow = Treekeeper::new(fixture.connect(), checkout(&fixture, "shallow", "--depth=1"));
     let refusal = shallow.run(&["sync", "--revision", "HEAD"]).expect(1).stderr;
     assert!(refusal.contains("fetch-depth: 0"), "{refusal}");
 
-    let job = checkout(&scene, "repository-job", "--quiet");
-    scene.treekeeper = Treekeeper::new(&scene.connect, job);
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    let job = checkout(&fixture, "repository-job", "--quiet");
+    fixture.treekeeper = Treekeeper::new(fixture.connect(), job);
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1205]: the remote HEAD of REPOSITORY-job is detached
     hint: give `plan` or `sync` the option `--revision HEAD` for the commit that is checked out, or choose a branch with `--branch`
     ");
-    assert!(scene.said(&["sync", "--revision", "HEAD"]).contains("1 changed"));
-    assert!(scene.said(&["sync", "--revision", "HEAD"]).contains("Already at"));
+    assert!(
+        fixture
+            .said(&["sync", "--revision", "HEAD"])
+            .contains("1 changed")
+    );
+    assert!(
+        fixture
+            .said(&["sync", "--revision", "HEAD"])
+            .contains("Already at")
+    );
 }
 
 #[test]
 fn the_commands_of_the_example_workflow_pass() {
-    let scene = adopted();
-    let snapshot = scene.repository.place("snapshot.json");
+    let fixture = adopted();
+    let snapshot = fixture.repository.place("snapshot.json");
     let mut outputs = Vec::new();
     for (number, job) in include_str!("../../../../../../docs/deploy/pull-requests.md")
         .split("uses: actions/checkout")
@@ -100,8 +108,8 @@ fn the_commands_of_the_example_workflow_pass() {
         } else {
             "--depth=1"
         };
-        let clone = checkout(&scene, &format!("job-{number}"), depth);
-        let treekeeper = Treekeeper::new(&scene.connect, ".");
+        let clone = checkout(&fixture, &format!("job-{number}"), depth);
+        let treekeeper = Treekeeper::new(fixture.connect(), ".");
         for command in job
             .lines()
             .filter_map(|line| line.trim().strip_prefix("- run: treekeeper "))

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 pub const SETTINGS: &str = "[[mount]]\nat = '/m'\nfrom = 'm'\nlayout = 'files'\n\
                             [[encrypted]]\nfiles = ['*.age']\nwith = 'age'\nsuffix = '.age'\n";
@@ -10,13 +10,13 @@ const MOUNT: &str = "[[mount]]\nat = '/m'\nfrom = 'm'\nlayout = 'files'\n";
 const ARMOR: &str = "-----BEGIN AGE ENCRYPTED FILE-----\n";
 const SOPS: &str = "a: ENC[AES256_GCM,data:eA==,type:str]\nb: ENC[AES256_GCM,data:eQ==,type:str]\n";
 
-/// Returns a scene whose decrypter only removes age's first line.
-pub fn decrypting() -> Scene {
-    let scene = Scene::new();
-    scene.configure(
+/// Returns a fixture whose decrypter only removes age's first line.
+pub fn decrypting() -> Fixture {
+    let fixture = Fixture::new();
+    fixture.configure(
         "[decrypt.age]\nrun = ['sed', '/BEGIN AGE/d']\npaths = ['/m/**']\nallow_world_readable = true\n",
     );
-    scene
+    fixture
 }
 
 fn first_lines(said: &str) -> String {
@@ -26,7 +26,7 @@ fn first_lines(said: &str) -> String {
 
 #[test]
 fn a_file_of_git_crypt_is_refused_wherever_it_is_read() {
-    let scene = Scene::synced(&[("treekeeper.toml", MOUNT), ("m/a", "1")]);
+    let fixture = Fixture::synced(&[("treekeeper.toml", MOUNT), ("m/a", "1")]);
     let (crypt, leaves) = (
         "\0GITCRYPT\0abc",
         "[[mount]]\nat = '/m'\nfrom = 'a.yaml'\nlayout = 'leaves'\n",
@@ -38,34 +38,34 @@ fn a_file_of_git_crypt_is_refused_wherever_it_is_read() {
         &[("a.zk", crypt)],
     ];
     for files in commits {
-        scene.commit("encrypted", files);
-        let said = scene.refusal(&["sync"], 1);
+        fixture.commit("encrypted", files);
+        let said = fixture.refusal(&["sync"], 1);
         assert!(said.contains("error[TK0118]"), "{said}");
     }
 }
 
 #[test]
 fn ciphertext_does_not_replace_decrypted_data_after_a_rename() {
-    let (scene, file) = (decrypting(), format!("{ARMOR}Pl4nt3d"));
-    scene.commit("first", &[("treekeeper.toml", SETTINGS), ("m/db.age", &file)]);
-    assert_eq!(first_lines(&scene.said(&["sync"])), "");
+    let (fixture, file) = (decrypting(), format!("{ARMOR}Pl4nt3d"));
+    fixture.commit("first", &[("treekeeper.toml", SETTINGS), ("m/db.age", &file)]);
+    assert_eq!(first_lines(&fixture.said(&["sync"])), "");
     for (settings, name) in [(SETTINGS, "m/db"), (SETTINGS, "m/db.enc"), (MOUNT, "m/db.age")] {
-        scene.commit("renamed", &[("treekeeper.toml", settings), (name, &file)]);
+        fixture.commit("renamed", &[("treekeeper.toml", settings), (name, &file)]);
         for command in ["plan", "sync"] {
-            let said = scene.both(&scene.treekeeper.run(&[command]).expect(1));
+            let said = fixture.both(&fixture.treekeeper.run(&[command]).expect(1));
             assert!(
                 said.contains("error[TK1142]") && !said.contains("Pl4nt3d"),
                 "{said}"
             );
         }
-        assert_eq!(scene.session.text("/m/db"), "Pl4nt3d");
+        assert_eq!(fixture.session().text("/m/db"), "Pl4nt3d");
     }
 }
 
 #[test]
 fn other_ciphertext_and_conflicts_get_a_warning_that_a_mount_can_turn_off() {
     let settings = format!("{MOUNT}[[mount]]\nat = '/keys'\nfrom = 'a.yaml'\nlayout = 'leaves'\n");
-    let commit = |scene: &Scene, settings: &str| {
+    let commit = |fixture: &Fixture, settings: &str| {
         let files = [
             ("treekeeper.toml", settings),
             ("a.yaml", SOPS),
@@ -77,14 +77,14 @@ fn other_ciphertext_and_conflicts_get_a_warning_that_a_mount_can_turn_off() {
                 "tv\r\n<<<<<<< HEAD\r\na\r\n=======\r\nb\r\n>>>>>>> topic\r\n",
             ),
         ];
-        scene.commit("first", &files);
-        let validated = scene
+        fixture.commit("first", &files);
+        let validated = fixture
             .treekeeper
-            .run_in(&scene.repository.path(), &["validate"])
+            .run_in(&fixture.repository.path(), &["validate"])
             .expect(0);
-        first_lines(&(validated.stderr + &scene.said(&["sync"])))
+        first_lines(&(validated.stderr + &fixture.said(&["sync"])))
     };
-    assert_snapshot!(commit(&Scene::new(), &settings), @"
+    assert_snapshot!(commit(&Fixture::new(), &settings), @"
     warning[TK0583]: /keys/a is encrypted with sops, and no [[encrypted]] rule matches its file
     warning[TK0583]: /m/age is encrypted with age, and no [[encrypted]] rule matches its file
     warning[TK0583]: /m/vault is encrypted with Ansible Vault, and no [[encrypted]] rule matches its file
@@ -95,12 +95,12 @@ fn other_ciphertext_and_conflicts_get_a_warning_that_a_mount_can_turn_off() {
     warning: /m/words contains both sides of a merge conflict (line 2); resolve the conflict; if the markers are intended, set `content_warnings = false` in the [[mount]] [TK0584]
     ");
     let quiet = settings.replace("layout", "content_warnings = false\nlayout");
-    assert_eq!(commit(&Scene::new(), &quiet), "");
+    assert_eq!(commit(&Fixture::new(), &quiet), "");
 }
 
 #[test]
 fn the_format_of_a_rule_applies_to_decrypted_data_and_its_schema_does_not() {
-    let scene = decrypting();
+    let fixture = decrypting();
     let settings =
         format!("{SETTINGS}[[validate]]\npaths = ['/m/*.json']\nformat = 'json'\nschema = 's.json'\n");
     let commit = |text| {
@@ -109,17 +109,17 @@ fn the_format_of_a_rule_applies_to_decrypted_data_and_its_schema_does_not() {
             ("s.json", r#"{"required":["b"]}"#),
             ("m/a.json.age", text),
         ];
-        scene.commit("next", &files);
+        fixture.commit("next", &files);
     };
     commit(r#"{"a":"Pl4nt3d"}"#);
-    assert_eq!(first_lines(&scene.said(&["sync"])), "");
+    assert_eq!(first_lines(&fixture.said(&["sync"])), "");
     for text in ["", r#"{"a":Pl4nt3d}"#] {
         commit(text);
-        let validated = scene
+        let validated = fixture
             .treekeeper
-            .run_in(&scene.repository.path(), &["validate"])
+            .run_in(&fixture.repository.path(), &["validate"])
             .expect(1);
-        for said in [scene.refusal(&["sync"], 1), validated.stderr] {
+        for said in [fixture.refusal(&["sync"], 1), validated.stderr] {
             assert!(
                 said.contains("/m/a.json is not valid JSON: decrypt ") && !said.contains("Pl4nt3d"),
                 "{said}"
@@ -130,7 +130,7 @@ fn the_format_of_a_rule_applies_to_decrypted_data_and_its_schema_does_not() {
 
 #[test]
 fn an_encrypted_file_that_cannot_be_meant_is_refused() {
-    let scene = decrypting();
+    let fixture = decrypting();
     let leaves = SETTINGS.replace("'m'\nlayout = 'files'", "'m/a.yaml.age'\nlayout = 'leaves'");
     for (text, cause) in [
         ("\n", "is empty"),
@@ -140,12 +140,12 @@ fn an_encrypted_file_that_cannot_be_meant_is_refused() {
             "LFS pointer",
         ),
     ] {
-        scene.commit("next", &[("treekeeper.toml", &leaves), ("m/a.yaml.age", text)]);
-        let validated = scene
+        fixture.commit("next", &[("treekeeper.toml", &leaves), ("m/a.yaml.age", text)]);
+        let validated = fixture
             .treekeeper
-            .run_in(&scene.repository.path(), &["validate"])
+            .run_in(&fixture.repository.path(), &["validate"])
             .expect(1);
-        for said in [scene.first_refusal(&["sync"], 1), validated.stderr] {
+        for said in [fixture.first_refusal(&["sync"], 1), validated.stderr] {
             assert!(said.contains(cause), "{said}");
         }
     }

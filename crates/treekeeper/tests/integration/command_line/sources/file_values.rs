@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const TREE: &str = "/shop\n  schema = @\"solr/schema.xml\"\n  'max rows' = 10\n  /banner\n    string_value = @'banner.txt'\n";
 
@@ -16,19 +16,19 @@ fn files(schema: &str) -> Vec<(&str, &str)> {
 
 #[test]
 fn a_value_is_the_file_that_it_names() {
-    let scene = Scene::new();
-    scene.commit("first", &files("<schema>\n  <a/>\n</schema>\n"));
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let text = |path: &str| String::from_utf8(scene.session.get(path)).expect("it is text");
+    let fixture = Fixture::new();
+    fixture.commit("first", &files("<schema>\n  <a/>\n</schema>\n"));
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let text = |path: &str| String::from_utf8(fixture.session().get(path)).expect("it is text");
     assert_eq!(
         text("/shop"),
         r#"{"max rows":10,"schema":"<schema>\n  <a/>\n</schema>\n"}"#
     );
     assert_eq!(text("/shop/banner"), "Welcome!\n");
-    assert!(scene.printed(&["plan"]).starts_with("Nothing to change"));
+    assert!(fixture.printed(&["plan"]).starts_with("Nothing to change"));
     // Only the file changes, and not the tree file.
-    scene.commit("second", &files("<schema>\n  <b/>\n</schema>\n"));
-    assert_snapshot!(scene.printed(&["plan"]), @"
+    fixture.commit("second", &files("<schema>\n  <b/>\n</schema>\n"));
+    assert_snapshot!(fixture.printed(&["plan"]), @"
     ~ /shop
         ~ schema: 1 of 3 lines changed
               1  <schema>
@@ -38,8 +38,8 @@ fn a_value_is_the_file_that_it_names() {
           (1 unchanged)
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
     ");
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_snapshot!(scene.printed(&["blame", "/shop", "schema"]), @r"
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_snapshot!(fixture.printed(&["blame", "/shop", "schema"]), @r"
     /shop  schema = '<schema>\n  <b/>\n</schema>\n'
     file    solr/schema.xml:1
     over    shop.zk:2
@@ -48,7 +48,7 @@ fn a_value_is_the_file_that_it_names() {
     synced  <second> by MACHINE at TIME
     live    matches the files
     ");
-    assert_snapshot!(scene.printed(&["blame", "/shop", "max rows"]), @"
+    assert_snapshot!(fixture.printed(&["blame", "/shop", "max rows"]), @"
     /shop  max rows = 10
     file    shop.zk:3
     commit  <first>  TIME  Ada <ada@example.com>
@@ -56,21 +56,21 @@ fn a_value_is_the_file_that_it_names() {
     synced  <first> by MACHINE at TIME
     live    matches the files
     ");
-    let directory = scene.repository.path().display().to_string();
-    assert_snapshot!(scene.printed(&["validate", &directory]), @"Valid: 1 file, 2 znodes.");
-    assert_snapshot!(scene.printed(&["fmt", "--check", &directory]), @"");
+    let directory = fixture.repository.path().display().to_string();
+    assert_snapshot!(fixture.printed(&["validate", &directory]), @"Valid: 1 file, 2 znodes.");
+    assert_snapshot!(fixture.printed(&["fmt", "--check", &directory]), @"");
 }
 
 #[test]
 fn a_value_is_no_other_file() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let refused = |value: &str| {
         let tree = format!("/shop\n  schema = {value}\n");
-        scene.commit("bad", &[("shop.zk", &tree), ("a/b.txt", "b"), ("lfs", POINTER)]);
-        let said = scene.treekeeper.run(&["sync"]).expect(1).stderr;
+        fixture.commit("bad", &[("shop.zk", &tree), ("a/b.txt", "b"), ("lfs", POINTER)]);
+        let said = fixture.treekeeper.run(&["sync"]).expect(1).stderr;
         let from = said.find("error[").unwrap_or_default();
         let first = said[from..].split("\n\n").next().unwrap_or_default();
-        scene.words(first)
+        fixture.words(first)
     };
     assert_snapshot!([
         refused("@\"../secret\""),
@@ -124,14 +124,14 @@ fn a_value_is_no_other_file() {
       |            ^^^^^^^^^^^^^^^^
       = help: write `name = @"directory/file"`
     "#);
-    assert!(scene.session.children("/").is_empty());
+    assert!(fixture.session().children("/").is_empty());
 }
 
 const POINTER: &str = "version https://git-lfs.github.com/spec/v1\noid sha256:00\nsize 1\n";
 
 #[test]
 fn every_json_object_can_be_exported_and_committed() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let objects = [
         (
             "/a",
@@ -143,9 +143,9 @@ fn every_json_object_can_be_exported_and_committed() {
         ("/a/text", "plain"),
     ];
     for (path, data) in objects {
-        scene.session.create(path, data.as_bytes());
+        fixture.session().create(path, data.as_bytes());
     }
-    let tree = scene.printed(&["export", "/a"]);
+    let tree = fixture.printed(&["export", "/a"]);
     assert_snapshot!(tree, @r#"
     /a
       '' '' = 1
@@ -164,27 +164,27 @@ fn every_json_object_can_be_exported_and_committed() {
       /text
         string_value = 'plain'
     "#);
-    scene.commit("adopted", &[("a.zk", &(tree + "\n"))]);
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 5 znodes are in sync.");
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit("adopted", &[("a.zk", &(tree + "\n"))]);
+    assert_snapshot!(fixture.printed(&["plan"]), @"Nothing to change: 5 znodes are in sync.");
+    fixture.treekeeper.run(&["sync"]).expect(0);
     for (path, data) in objects {
-        assert_eq!(scene.session.get(path), data.as_bytes(), "{path}");
+        assert_eq!(fixture.session().get(path), data.as_bytes(), "{path}");
     }
 }
 
 #[test]
 fn an_export_puts_long_texts_into_files() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let long = "line\n".repeat(20);
     let object = serde_json::json!({"schema": long, "n": 1}).to_string();
-    scene.session.create("/a", object.as_bytes());
-    scene.session.create("/a/raw", b"\xff\xfe");
-    scene.session.create("/a/short", b"text");
-    let place = |name: &str| scene.repository.path().join(name).display().to_string();
-    scene.commit("first", &[("b.zk", "/b\n")]);
+    fixture.session().create("/a", object.as_bytes());
+    fixture.session().create("/a/raw", b"\xff\xfe");
+    fixture.session().create("/a/short", b"text");
+    let place = |name: &str| fixture.repository.path().join(name).display().to_string();
+    fixture.commit("first", &[("b.zk", "/b\n")]);
     let (file, values) = (place("trees/a.zk"), place("trees/values"));
     std::fs::create_dir(place("trees")).expect("the work tree is ours");
-    scene
+    fixture
         .treekeeper
         .run(&["export", "/a", "--output", &file, "--values", &values])
         .expect(0);
@@ -197,18 +197,18 @@ fn an_export_puts_long_texts_into_files() {
       /short
         string_value = 'text'
     "#);
-    scene.repository.git(&["add", "--all"]);
-    scene.repository.commit_index("adopted");
-    scene.configure("[git]\npath = 'trees'\n");
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 3 znodes are in sync.");
+    fixture.repository.git(&["add", "--all"]);
+    fixture.repository.commit_index("adopted");
+    fixture.configure("[git]\npath = 'trees'\n");
+    assert_snapshot!(fixture.printed(&["plan"]), @"Nothing to change: 3 znodes are in sync.");
 }
 
 #[test]
 fn the_copies_of_a_file_that_many_values_name_are_limited() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let tree: String = (0..3_000).map(|it| format!("/n{it}\n  v = @'large'\n")).collect();
-    scene.commit("first", &[("a.zk", &tree), ("large", &"x".repeat(900_000))]);
-    let said = scene.treekeeper.run(&["plan"]).expect(1).stderr;
+    fixture.commit("first", &[("a.zk", &tree), ("large", &"x".repeat(900_000))]);
+    let said = fixture.treekeeper.run(&["plan"]).expect(1).stderr;
     let cause = "large is named 3000 times, and the copies of all such files have 2700000000 bytes";
     assert!(said.contains(cause) && said.contains("limits.repeated_file_bytes"));
 }

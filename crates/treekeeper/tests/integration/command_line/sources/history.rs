@@ -4,7 +4,7 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::repository::Repository;
 
 const GOOD: &str = "/a\n  n = 1\n";
@@ -17,10 +17,10 @@ fn tree(children: usize) -> String {
 
 #[test]
 fn a_repository_that_is_not_there() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.configure("[git]\nretry_pause = '10ms'\n");
-    fs::remove_dir_all(scene.repository.path().join(".git")).unwrap();
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.configure("[git]\nretry_pause = '10ms'\n");
+    fs::remove_dir_all(fixture.repository.path().join(".git")).unwrap();
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1204]: cannot fetch REPOSITORY after 1 attempt: fatal: 'REPOSITORY' does not appear to be a git repository; fatal: Could not read from remote repository
     hint: check that git can reach it as this user: git ls-remote REPOSITORY
     ");
@@ -28,21 +28,21 @@ fn a_repository_that_is_not_there() {
 
 #[test]
 fn a_url_that_is_not_used() {
-    let scene = Scene::new();
-    let run = |url: &str| scene.words(&scene.treekeeper.run(&["sync", "--url", url]).expect(1).stderr);
+    let fixture = Fixture::new();
+    let run = |url: &str| fixture.words(&fixture.treekeeper.run(&["sync", "--url", url]).expect(1).stderr);
     assert_snapshot!(run("git://example.com/trees.git"), @r#"error[TK1201]: refused the git URL "git://example.com/trees.git": git:// lets anyone on the network change the tree; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#);
     assert_snapshot!(run("ext::sh -c touch% /tmp/x"), @r#"error[TK1201]: refused the git URL "ext:***": remote helpers (NAME::ADDRESS) could run any program; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#);
-    scene.configure("[git]\nretry_pause = '1ms'\n");
+    fixture.configure("[git]\nretry_pause = '1ms'\n");
     let said = run("https://user:pa55word@127.0.0.1:1/trees.git");
     // Curl's wording differs from release to release.
     assert_snapshot!(said.split("127.0.0.1 port").next().unwrap(), @"warning: cannot reach https://***@127.0.0.1:1/trees.git: fatal: unable to access 'https://127.0.0.1:1/trees.git/': Failed to connect to");
-    assert!(scene.freeze_tree().len() == 1);
+    assert!(fixture.freeze_tree().len() == 1);
 }
 
 #[test]
 fn no_repository_at_all() {
-    let scene = Scene::new();
-    let treekeeper = crate::support::treekeeper::Treekeeper::without_repository(&scene.connect);
+    let fixture = Fixture::new();
+    let treekeeper = crate::support::treekeeper::Treekeeper::without_repository(fixture.connect());
     let output = treekeeper.run(&["sync"]).expect(64);
     assert_snapshot!(output.stderr, @"
     error[TK1110]: no repository is configured
@@ -52,21 +52,21 @@ fn no_repository_at_all() {
 
 #[test]
 fn a_branch_that_is_missing() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(scene.refusal(&["sync", "--branch", "live"], 1), @"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    assert_snapshot!(fixture.refusal(&["sync", "--branch", "live"], 1), @"
     error[TK1205]: branch live is not in the repository; available: main
     hint: correct `--branch`; a local clone gets the branch with `git fetch origin live:live`
     ");
-    scene
+    fixture
         .repository
         .git(&["branch", "--quiet", "--move", "main", "other"]);
-    assert_snapshot!(scene.refusal(&["sync", "--branch", "main"], 1), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--branch", "main"], 1), @"
     error[TK1205]: branch main is not in the repository; available: other
     hint: correct `--branch`; a local clone gets the branch with `git fetch origin main:main`
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--branch=--upload-pack=x"], 1), @r#"error[TK1201]: "--upload-pack=x" is not a branch, tag or commit id"#);
-    assert_snapshot!(scene.refusal(&["sync", "--revision", "v1.0"], 1), @r"
+    assert_snapshot!(fixture.refusal(&["sync", "--branch=--upload-pack=x"], 1), @r#"error[TK1201]: "--upload-pack=x" is not a branch, tag or commit id"#);
+    assert_snapshot!(fixture.refusal(&["sync", "--revision", "v1.0"], 1), @r"
     error[TK1205]: v1.0 is not a branch, tag or commit of the repository
     hint: list the branches and tags: git ls-remote URL
     ");
@@ -74,8 +74,8 @@ fn a_branch_that_is_missing() {
 
 #[test]
 fn an_empty_repository() {
-    let scene = Scene::new();
-    assert_snapshot!(scene.refusal(&["sync"], 1), @r"
+    let fixture = Fixture::new();
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @r"
     error[TK1205]: the repository REPOSITORY is empty: it has no branches
     hint: commit the files, and push them if this is a remote repository
     ");
@@ -83,51 +83,55 @@ fn an_empty_repository() {
 
 #[test]
 fn a_directory_that_is_missing_or_emptied_never_means_delete_all() {
-    let scene = Scene::new();
-    scene.commit("first", &[("trees/a.zk", GOOD)]);
-    scene.treekeeper.run(&["sync", "--path", "trees"]).expect(0);
-    scene.commit("second", &[("readme", "nothing here")]);
-    assert_snapshot!(scene.refusal(&["sync", "--path", "trees"], 1), @r"
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("trees/a.zk", GOOD)]);
+    fixture.treekeeper.run(&["sync", "--path", "trees"]).expect(0);
+    fixture.commit("second", &[("readme", "nothing here")]);
+    assert_snapshot!(fixture.refusal(&["sync", "--path", "trees"], 1), @r"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     error[TK1206]: directory trees is not in commit <second>
     hint: set the directory of the tree files with --path
     ");
-    scene.commit("third", &[("trees", "a file")]);
-    assert_snapshot!(scene.refusal(&["sync", "--path", "trees"], 1), @r"
+    fixture.commit("third", &[("trees", "a file")]);
+    assert_snapshot!(fixture.refusal(&["sync", "--path", "trees"], 1), @r"
     INFO VCS Version: <third>
     INFO ZK Version: <first>
     error[TK1206]: trees is a file in commit <third>, not a directory
     hint: set the directory of the tree files with --path
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--path", "../elsewhere"], 1), @r#"error[TK1201]: the directory in the repository "../elsewhere" is not a relative path without `..`"#);
-    scene.commit("fourth", &[("trees/readme", "no tree file")]);
-    assert!(scene.refusal(&["sync", "--path", "trees"], 3).contains("TK1013"));
+    assert_snapshot!(fixture.refusal(&["sync", "--path", "../elsewhere"], 1), @r#"error[TK1201]: the directory in the repository "../elsewhere" is not a relative path without `..`"#);
+    fixture.commit("fourth", &[("trees/readme", "no tree file")]);
+    assert!(
+        fixture
+            .refusal(&["sync", "--path", "trees"], 3)
+            .contains("TK1013")
+    );
 }
 
 #[test]
 fn a_history_that_was_rewritten() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let first = scene.repository.git(&["rev-parse", "HEAD"]);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.repository.point_at(first.trim());
-    scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
-    assert_snapshot!(scene.refusal(&["sync"], 3), @"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let first = fixture.repository.git(&["rev-parse", "HEAD"]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.repository.point_at(first.trim());
+    fixture.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
+    assert_snapshot!(fixture.refusal(&["sync"], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
     hint: check the branch; `treekeeper history` lists the deployed commits
     hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind`
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--force"], 3), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--force"], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
     hint: check the branch; `treekeeper history` lists the deployed commits
     hint: to drop the deployed commits that this one lacks, run `treekeeper sync --force --allow-rewind`
     ");
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r#"
+    assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
         ~ n = 2 -> 3
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
@@ -138,7 +142,7 @@ fn a_history_that_was_rewritten() {
     hint: check the branch; `treekeeper history` lists the deployed commits
     hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind`
     "#);
-    assert_snapshot!(scene.said(&["sync", "--allow-rewind"]), @r#"
+    assert_snapshot!(fixture.said(&["sync", "--allow-rewind"]), @r#"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
@@ -151,18 +155,18 @@ fn a_history_that_was_rewritten() {
 
 #[test]
 fn a_deployed_commit_that_is_gone_from_the_repository() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let first = scene.repository.git(&["rev-parse", "HEAD"]);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.repository.point_at(first.trim());
-    scene.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
-    scene
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let first = fixture.repository.git(&["rev-parse", "HEAD"]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.repository.point_at(first.trim());
+    fixture.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
+    fixture
         .repository
         .git(&["reflog", "expire", "--expire=now", "--all"]);
-    scene.repository.git(&["gc", "--quiet", "--prune=now"]);
-    let mirror = scene.treekeeper.home().join("fresh");
-    assert_snapshot!(scene.refusal(&["sync", "--tree-directory", mirror.to_str().unwrap()], 3), @"
+    fixture.repository.git(&["gc", "--quiet", "--prune=now"]);
+    let mirror = fixture.treekeeper.home().join("fresh");
+    assert_snapshot!(fixture.refusal(&["sync", "--tree-directory", mirror.to_str().unwrap()], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: the deployed commit <second short> is not in the repository: history was rewritten
@@ -173,27 +177,27 @@ fn a_deployed_commit_that_is_gone_from_the_repository() {
 
 #[test]
 fn an_older_commit() {
-    let scene = Scene::new();
-    let first = scene.commit("first", &[("a.zk", GOOD)]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_snapshot!(scene.refusal(&["sync", "--revision", &first], 3), @"
+    let fixture = Fixture::new();
+    let first = fixture.commit("first", &[("a.zk", GOOD)]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_snapshot!(fixture.refusal(&["sync", "--revision", &first], 3), @"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     refused[TK1003]: <first short> is older than the deployed commit <second short>
     hint: check the branch; `treekeeper history` lists the deployed commits
     hint: to drop the deployed commits that this one lacks, run `treekeeper sync --revision <first> --allow-rewind`
     ");
-    scene.repository.point_at(&first);
-    assert_snapshot!(scene.refusal(&["sync"], 3), @"
+    fixture.repository.point_at(&first);
+    assert_snapshot!(fixture.refusal(&["sync"], 3), @"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     refused[TK1003]: <first short> is older than the deployed commit <second short>
     hint: check the branch; `treekeeper history` lists the deployed commits
     hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind`
     ");
-    assert_snapshot!(scene.said(&["sync", "--revision", &first, "--allow-rewind"]), @r#"
+    assert_snapshot!(fixture.said(&["sync", "--revision", &first, "--allow-rewind"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
@@ -201,26 +205,26 @@ fn an_older_commit() {
     ~ /a
     Synced to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction ("Edit").
     "#);
-    assert_eq!(scene.session.text("/a"), r#"{"n":1}"#);
+    assert_eq!(fixture.session().text("/a"), r#"{"n":1}"#);
 }
 
 #[test]
 fn another_repository() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let other = Repository::new();
     let id = other.commit(&[("a.zk", "/a\n  n = 5\n")]);
-    scene.name("other", &id);
+    fixture.name("other", &id);
     let url = other.path().display().to_string();
     let said = |arguments: &[&str], status| {
-        let before = scene.freeze();
-        let output = scene
+        let before = fixture.freeze();
+        let output = fixture
             .treekeeper
             .run(&[arguments, &["--url", &url]].concat())
             .expect(status);
         if status != 0 {
-            assert_eq!(scene.freeze(), before);
+            assert_eq!(fixture.freeze(), before);
         }
-        scene.words(&output.stderr.replace(&url, "OTHER"))
+        fixture.words(&output.stderr.replace(&url, "OTHER"))
     };
     assert_snapshot!(said(&["sync"], 3), @"
     INFO VCS Version: <other>
@@ -245,21 +249,21 @@ fn another_repository() {
     ~ /a
     Synced to <other short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.session.text("/a"), r#"{"n":5}"#);
+    assert_eq!(fixture.session().text("/a"), r#"{"n":5}"#);
 }
 
 #[test]
 fn another_lock_style() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    assert_snapshot!(scene.refusal(&["sync", "--lock", "kazoo"], 3), @"
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    assert_snapshot!(fixture.refusal(&["sync", "--lock", "kazoo"], 3), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     refused[TK1005]: earlier syncs of this tree took the zktools lock, but this one would take the kazoo lock
     hint: use the repository and the settings of the earlier syncs
     hint: to take over the cluster, run `treekeeper sync --adopt --lock kazoo`
     ");
-    assert_snapshot!(scene.said(&["sync", "--lock", "kazoo", "--adopt"]), @r#"
+    assert_snapshot!(fixture.said(&["sync", "--lock", "kazoo", "--adopt"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -267,15 +271,15 @@ fn another_lock_style() {
     ~ /a
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert!(scene.session.exists("/hosts-lock"));
+    assert!(fixture.session().exists("/hosts-lock"));
 }
 
 #[test]
 fn deletes_over_the_budget() {
     // 70 managed znodes: 30 % of them is 21.
-    let scene = Scene::synced(&[("a.zk", &tree(69))]);
-    scene.commit("gone", &[("a.zk", &tree(47))]);
-    assert_snapshot!(scene.refusal(&["sync"], 3), @"
+    let fixture = Fixture::synced(&[("a.zk", &tree(69))]);
+    fixture.commit("gone", &[("a.zk", &tree(47))]);
+    assert_snapshot!(fixture.refusal(&["sync"], 3), @"
     INFO VCS Version: <gone>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -284,7 +288,7 @@ fn deletes_over_the_budget() {
     hint: review the deletions; `--dry-run` shows the whole plan
     hint: to allow the deletions once, run `treekeeper sync --allow-delete 22`
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--force"], 3), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--force"], 3), @"
     INFO VCS Version: <gone>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -293,7 +297,7 @@ fn deletes_over_the_budget() {
     hint: review the deletions; `--dry-run` shows the whole plan
     hint: to allow the deletions once, run `treekeeper sync --force --allow-delete 22`
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--allow-delete", "21"], 3), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--allow-delete", "21"], 3), @"
     INFO VCS Version: <gone>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -302,7 +306,7 @@ fn deletes_over_the_budget() {
     hint: review the deletions; `--dry-run` shows the whole plan
     hint: to allow the deletions once, run `treekeeper sync --allow-delete 22`
     ");
-    assert_snapshot!(scene.said(&["sync", "--allow-delete", "22"]), @r#"
+    assert_snapshot!(fixture.said(&["sync", "--allow-delete", "22"]), @r#"
     INFO VCS Version: <gone>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -324,21 +328,21 @@ fn deletes_over_the_budget() {
 
 #[test]
 fn deletes_under_the_budget_pass() {
-    let scene = Scene::synced(&[("a.zk", &tree(69))]);
-    scene.commit("less", &[("a.zk", &tree(48))]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let small = Scene::synced(&[("a.zk", &tree(20))]);
+    let fixture = Fixture::synced(&[("a.zk", &tree(69))]);
+    fixture.commit("less", &[("a.zk", &tree(48))]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let small = Fixture::synced(&[("a.zk", &tree(20))]);
     small.commit("none", &[("a.zk", "/a\n")]);
     small.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(small.session.children("/a").len(), 0);
+    assert_eq!(small.session().children("/a").len(), 0);
 }
 
 #[test]
 fn an_emptied_file_is_refused_or_leaves_an_orphan() {
-    let scene = Scene::synced(&[("a.zk", &tree(30)), ("b.zk", "/b\n")]);
-    scene.commit("emptied", &[("a.zk", "# nothing\n"), ("b.zk", "/b\n")]);
-    let before = scene.freeze_tree();
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    let fixture = Fixture::synced(&[("a.zk", &tree(30)), ("b.zk", "/b\n")]);
+    fixture.commit("emptied", &[("a.zk", "# nothing\n"), ("b.zk", "/b\n")]);
+    let before = fixture.freeze_tree();
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <emptied>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -347,8 +351,8 @@ fn an_emptied_file_is_refused_or_leaves_an_orphan() {
     note: /a is no longer in the files, but is kept; `treekeeper plan --prune-roots` shows how to delete it
     Synced to <emptied short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.freeze_tree(), before);
-    assert_snapshot!(scene.refusal(&["sync", "--repair", "--prune-roots"], 3), @"
+    assert_eq!(fixture.freeze_tree(), before);
+    assert_snapshot!(fixture.refusal(&["sync", "--repair", "--prune-roots"], 3), @"
     INFO VCS Version: <emptied>
     INFO ZK Version: <emptied>
     INFO Importing a.zk

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::Treekeeper;
 
 const MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n";
@@ -30,12 +30,12 @@ fn files() -> Vec<(&'static str, &'static str)> {
 
 #[test]
 fn later_directories_are_layers_over_earlier_ones() {
-    let scene = Scene::new();
-    scene.commit("first", &files());
+    let fixture = Fixture::new();
+    fixture.commit("first", &files());
     let prod = ["--path", "base", "--path", "envs/prod"];
-    let run = |command: &[&str]| scene.treekeeper.run(&[&prod, command].concat()).expect(0);
+    let run = |command: &[&str]| fixture.treekeeper.run(&[&prod, command].concat()).expect(0);
     run(&["sync"]);
-    let text = |path: &str| String::from_utf8(scene.session.get(path)).expect("it is text");
+    let text = |path: &str| String::from_utf8(fixture.session().get(path)).expect("it is text");
     assert_eq!(text("/crm"), r#"{"host":"db.example.com","threads":3}"#);
     assert_eq!(text("/configs/shop/schema.xml"), "<schema name='prod'/>");
     assert_eq!(text("/configs/shop/stop.txt"), "the");
@@ -45,21 +45,21 @@ fn later_directories_are_layers_over_earlier_ones() {
     let blamed = run(&["blame", "/crm", "host"]).stdout;
     assert!(blamed.contains("envs/prod/crm.zk:2"), "{blamed}");
     // How the files were read is remembered: another environment is refused.
-    let refused = scene.refusal(&["--path", "base:envs/dev", "sync"], 3);
+    let refused = fixture.refusal(&["--path", "base:envs/dev", "sync"], 3);
     assert!(refused.contains("refused[TK1014]"), "{refused}");
-    scene.configure("[git]\npath = ['base', 'envs/prod']\n");
-    scene.session.create("/only/extra", b"");
-    let plan = scene.printed(&["plan"]);
+    fixture.configure("[git]\npath = ['base', 'envs/prod']\n");
+    fixture.session().create("/only/extra", b"");
+    let plan = fixture.printed(&["plan"]);
     assert!(plan.contains("\n- /only/extra\n"), "{plan}");
 }
 
 #[test]
 fn directories_are_validated_as_layers() {
-    let scene = Scene::new();
-    scene.commit("first", &files());
-    let at = |name: &str| scene.repository.path().join(name).display().to_string();
-    assert_snapshot!(scene.printed(&["validate", &at("base"), &at("envs/prod")]), @"Valid: 2 files, 4 mounts, 12 znodes.");
-    scene.commit(
+    let fixture = Fixture::new();
+    fixture.commit("first", &files());
+    let at = |name: &str| fixture.repository.path().join(name).display().to_string();
+    assert_snapshot!(fixture.printed(&["validate", &at("base"), &at("envs/prod")]), @"Valid: 2 files, 4 mounts, 12 znodes.");
+    fixture.commit(
         "bad",
         &[
             ("base/a.zk", "/a\n"),
@@ -67,11 +67,11 @@ fn directories_are_validated_as_layers() {
             ("envs/prod/b.zk", "/a\n  x = 2\n"),
         ],
     );
-    let refused = scene
+    let refused = fixture
         .treekeeper
         .run(&["validate", &at("base"), &at("envs/prod")])
         .expect(1);
-    assert_snapshot!(scene.words(&refused.stderr), @"
+    assert_snapshot!(fixture.words(&refused.stderr), @"
     error[TK0303]: two overlays set x of /a to different values
      --> REPOSITORY/envs/prod/b.zk:2:3
       |
@@ -85,7 +85,7 @@ fn directories_are_validated_as_layers() {
 
     error: found 1 error in the files
     ");
-    let missing = scene.refusal(&["--path", "base:envs/none", "sync"], 1);
+    let missing = fixture.refusal(&["--path", "base:envs/none", "sync"], 1);
     assert_snapshot!(missing, @"
     INFO VCS Version: <bad>
     INFO ZK Version: initial

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 fn mount(from: &str, more: &str) -> String {
     format!("[[mount]]\nat = '/c'\nfrom = '{from}'\nlayout = 'leaves'\n{more}")
@@ -10,9 +10,9 @@ fn mount(from: &str, more: &str) -> String {
 
 #[test]
 fn the_prod_layer_replaces_lists_and_selects_its_documents() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let prod = "admins[0]=root\nlog.sql=DEBUG\nlog=WARN\n#---\nspring.profiles=dev\nauth=off\n";
-    scene.commit(
+    fixture.commit(
         "first",
         &[
             ("base/treekeeper.toml", &mount("a.yaml", "")),
@@ -27,24 +27,24 @@ fn the_prod_layer_replaces_lists_and_selects_its_documents() {
             ("prod/a.properties", prod),
         ],
     );
-    scene.configure("[git]\npath = ['base', 'prod']\n");
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(scene.session.children("/c"), ["admins[0]", "auth", "log"]);
+    fixture.configure("[git]\npath = ['base', 'prod']\n");
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(fixture.session().children("/c"), ["admins[0]", "auth", "log"]);
     for (path, text) in [
         ("admins[0]", "root"),
         ("auth", "on"),
         ("log", "WARN"),
         ("log/sql", "DEBUG"),
     ] {
-        assert_eq!(scene.session.get(&format!("/c/{path}")), text.as_bytes());
+        assert_eq!(fixture.session().get(&format!("/c/{path}")), text.as_bytes());
     }
-    let blamed = scene.printed(&["blame", "/c/log"]);
+    let blamed = fixture.printed(&["blame", "/c/log"]);
     assert!(blamed.contains("prod/a.properties:3"), "{blamed}");
 }
 
 #[test]
 fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let files = "[[mount]]\nat = '/s'\nfrom = 'solr'\nlayout = 'files'\nignore = ['*.md'%]\n";
     let commit = |name: &str, ignored: &str, properties: &str| {
         let settings = mount("a.properties", &files.replace('%', ignored));
@@ -56,15 +56,15 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
             ("solr/.DS_Store", "x"),
             ("solr/lang/.gitkeep", ""),
         ];
-        scene.commit(name, &files);
+        fixture.commit(name, &files);
     };
     let warnings = |command: &str| {
-        let said = scene.said(&[command]);
+        let said = fixture.said(&[command]);
         let warnings = said.lines().filter(|line| line.starts_with("warning"));
         warnings.collect::<Vec<_>>().join("\n")
     };
     commit("first", "", "db.password=hunter2\ndb.password=hunter3\n");
-    assert_snapshot!(scene.said(&["validate", scene.repository.path().to_str().unwrap()]), @r#"
+    assert_snapshot!(fixture.said(&["validate", fixture.repository.path().to_str().unwrap()]), @r#"
     warning[TK1360]: the key db.password is repeated, and its last value is used
      --> a.properties:2:1
       |
@@ -93,7 +93,7 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
     warning: /s/._schema.xml is not well-formed XML: unexpected text or markup; a document must have exactly one root element (line 1) [TK0580]
     "#);
     assert_eq!(warnings("sync"), planned);
-    assert_eq!(scene.session.get("/c/db/password"), b"hunter3");
+    assert_eq!(fixture.session().get("/c/db/password"), b"hunter3");
     commit(
         "second",
         r#", ".DS_Store", "._*", ".gitkeep""#,
@@ -104,13 +104,13 @@ fn repeated_keys_and_stray_files_are_warnings_of_validate_plan_and_sync() {
 
 #[test]
 fn a_default_server_takes_a_file_of_the_default_limit() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let bytes = treekeeper_core::layer::LayerLimits::default().node_data_bytes;
     assert!(bytes >= 1_000_000);
     let settings = "[[mount]]\nat = '/s'\nfrom = 'solr'\nlayout = 'files'\n";
     for letter in ["x", "y"] {
         let text = letter.repeat(bytes);
-        scene.commit(
+        fixture.commit(
             letter,
             &[
                 ("treekeeper.toml", settings),
@@ -118,7 +118,7 @@ fn a_default_server_takes_a_file_of_the_default_limit() {
                 ("solr/b", &text),
             ],
         );
-        scene.treekeeper.run(&["sync"]).expect(0);
-        assert!(scene.printed(&["plan"]).starts_with("Nothing to change"));
+        fixture.treekeeper.run(&["sync"]).expect(0);
+        assert!(fixture.printed(&["plan"]).starts_with("Nothing to change"));
     }
 }

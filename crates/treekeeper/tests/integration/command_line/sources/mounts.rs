@@ -4,7 +4,7 @@ use std::os::unix::fs::symlink;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const SETTINGS: &str = "[[mount]]
 at = \"/configs/shop\"
@@ -28,18 +28,18 @@ fn files(schema: &str) -> Vec<(&str, &str)> {
 }
 
 /// A cluster with a configset of others, on which the files are synced.
-fn synced() -> Scene {
-    let scene = Scene::new();
-    scene.session.create("/configs", b"");
-    scene.session.create("/configs/other", b"of others");
-    scene.commit("first", &files(SCHEMA));
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene
+fn synced() -> Fixture {
+    let fixture = Fixture::new();
+    fixture.session().create("/configs", b"");
+    fixture.session().create("/configs/other", b"of others");
+    fixture.commit("first", &files(SCHEMA));
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture
 }
 
-fn data(scene: &Scene, path: &str) -> String {
-    let (data, _) = scene
-        .session
+fn data(fixture: &Fixture, path: &str) -> String {
+    let (data, _) = fixture
+        .session()
         .try_get(path)
         .unwrap_or_else(|| panic!("{path} is absent"));
     String::from_utf8(data).expect("it is text")
@@ -47,32 +47,32 @@ fn data(scene: &Scene, path: &str) -> String {
 
 #[test]
 fn every_file_is_a_znode_with_its_bytes() {
-    let scene = synced();
-    assert_eq!(data(&scene, "/configs/shop/schema.xml"), SCHEMA);
-    assert_eq!(data(&scene, "/configs/shop/lang/stop.txt"), "the\r\nand\r\n");
+    let fixture = synced();
+    assert_eq!(data(&fixture, "/configs/shop/schema.xml"), SCHEMA);
+    assert_eq!(data(&fixture, "/configs/shop/lang/stop.txt"), "the\r\nand\r\n");
     assert_eq!(
-        data(&scene, "/configs/shop/params.json"),
+        data(&fixture, "/configs/shop/params.json"),
         "{ \"b\": 1,\n  \"a\": 2 }\n"
     );
-    assert_eq!(data(&scene, "/configs/shop/empty"), "");
-    assert_eq!(data(&scene, "/configs/shop"), "");
+    assert_eq!(data(&fixture, "/configs/shop/empty"), "");
+    assert_eq!(data(&fixture, "/configs/shop"), "");
     assert_eq!(
-        scene.session.children("/configs/shop"),
+        fixture.session().children("/configs/shop"),
         ["empty", "lang", "params.json", "schema.xml"]
     );
-    assert_eq!(data(&scene, "/configs/other"), "of others");
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 7 znodes are in sync.");
-    let before = scene.freeze();
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(scene.freeze(), before, "a second sync writes nothing");
+    assert_eq!(data(&fixture, "/configs/other"), "of others");
+    assert_snapshot!(fixture.printed(&["plan"]), @"Nothing to change: 7 znodes are in sync.");
+    let before = fixture.freeze();
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(fixture.freeze(), before, "a second sync writes nothing");
 }
 
 #[test]
 fn plans_diffs_and_histories_show_texts_line_by_line() {
-    let scene = synced();
+    let fixture = synced();
     let changed = SCHEMA.replace("pint", "plong");
-    scene.commit("second", &files(&changed));
-    assert_snapshot!(scene.printed(&["plan"]), @r#"
+    fixture.commit("second", &files(&changed));
+    assert_snapshot!(fixture.printed(&["plan"]), @r#"
     ~ /configs/shop/schema.xml
         ~ text: 1 of 5 lines changed
               1  <schema name="shop" version="1.6">
@@ -83,8 +83,8 @@ fn plans_diffs_and_histories_show_texts_line_by_line() {
               5  </schema>
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
     "#);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let shown = scene.printed(&["history", "show", "2"]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let shown = fixture.printed(&["history", "show", "2"]);
     // The last line says how long it took.
     let (shown, _) = shown.trim_end().rsplit_once('\n').expect("several lines");
     assert_snapshot!(shown, @r#"
@@ -98,12 +98,14 @@ fn plans_diffs_and_histories_show_texts_line_by_line() {
               4    <uniqueKey>id</uniqueKey>
               5  </schema>
     "#);
-    scene.session.set("/configs/shop/schema.xml", SCHEMA.as_bytes());
-    scene.session.create("/configs/shop/extra", b"x");
-    scene
-        .session
+    fixture
+        .session()
+        .set("/configs/shop/schema.xml", SCHEMA.as_bytes());
+    fixture.session().create("/configs/shop/extra", b"x");
+    fixture
+        .session()
         .set("/configs/shop/params.json", b"{\"b\":1,\"a\":2}");
-    let drift = scene.printed(&["diff"]);
+    let drift = fixture.printed(&["diff"]);
     let without_times = |line: &str| line.split("  (written").next().unwrap_or_default().to_owned() + "\n";
     assert_snapshot!(drift.lines().map(without_times).collect::<String>(), @r#"
     Drift since the last sync:
@@ -120,17 +122,17 @@ fn plans_diffs_and_histories_show_texts_line_by_line() {
     - /configs/shop/extra
     Plan: 0 to create, 2 to change, 1 to delete (1 transaction, N bytes).
     "#);
-    scene.treekeeper.run(&["sync", "--repair"]).expect(0);
-    assert_eq!(data(&scene, "/configs/shop/schema.xml"), changed);
-    assert_eq!(scene.session.try_get("/configs/shop/extra"), None);
-    scene.treekeeper.run(&["rollback", "1"]).expect(0);
-    assert_eq!(data(&scene, "/configs/shop/schema.xml"), SCHEMA);
+    fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
+    assert_eq!(data(&fixture, "/configs/shop/schema.xml"), changed);
+    assert_eq!(fixture.session().try_get("/configs/shop/extra"), None);
+    fixture.treekeeper.run(&["rollback", "1"]).expect(0);
+    assert_eq!(data(&fixture, "/configs/shop/schema.xml"), SCHEMA);
 }
 
 #[test]
 fn blame_names_the_file() {
-    let scene = synced();
-    assert_snapshot!(scene.printed(&["blame", "/configs/shop/schema.xml"]), @"
+    let fixture = synced();
+    assert_snapshot!(fixture.printed(&["blame", "/configs/shop/schema.xml"]), @"
     /configs/shop/schema.xml
     file    solr/shop/schema.xml:1
     commit  <first>  TIME  Ada <ada@example.com>
@@ -138,19 +140,19 @@ fn blame_names_the_file() {
     synced  <first> by MACHINE at TIME
     live    matches the files
     ");
-    assert_snapshot!(scene.printed(&["blame", "/configs/other"]), @"No file in <first short> defines /configs/other: it is not managed, so treekeeper never writes it.");
+    assert_snapshot!(fixture.printed(&["blame", "/configs/other"]), @"No file in <first short> defines /configs/other: it is not managed, so treekeeper never writes it.");
 }
 
 #[test]
 fn a_plan_without_zookeeper_is_the_live_one() {
-    let scene = synced();
-    let snapshot = scene.treekeeper.home().join("tree.json").display().to_string();
-    scene
+    let fixture = synced();
+    let snapshot = fixture.treekeeper.home().join("tree.json").display().to_string();
+    fixture
         .treekeeper
         .run(&["export", "--snapshot", &snapshot])
         .expect(0);
-    scene.commit("second", &files("<schema/>\n"));
-    let plan = |arguments: &[&str]| scene.printed(&[&["plan"], arguments].concat());
+    fixture.commit("second", &files("<schema/>\n"));
+    let plan = |arguments: &[&str]| fixture.printed(&[&["plan"], arguments].concat());
     let offline = plan(&["--against", &snapshot]);
     assert!(offline.contains("~ /configs/shop/schema.xml"), "{offline}");
     let paths = |plan: &str| plan.lines().filter(|line| line.contains(" /")).count();
@@ -159,12 +161,12 @@ fn a_plan_without_zookeeper_is_the_live_one() {
 
 #[test]
 fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
-    let scene = Scene::new();
-    scene.session.create("/configs", b"");
-    scene.session.create("/configs/shop", b"");
-    scene.session.create("/configs/shop/stale.txt", b"x");
-    scene.commit("first", &files(SCHEMA));
-    assert_snapshot!(scene.first_refusal(&["sync"], 3), @"
+    let fixture = Fixture::new();
+    fixture.session().create("/configs", b"");
+    fixture.session().create("/configs/shop", b"");
+    fixture.session().create("/configs/shop/stale.txt", b"x");
+    fixture.commit("first", &files(SCHEMA));
+    assert_snapshot!(fixture.first_refusal(&["sync"], 3), @"
     INFO VCS Version: <first>
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
@@ -175,15 +177,15 @@ fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
     hint: add the znodes to keep to git, or list them in `protect` of [delete]
     hint: to delete the data that is not in git, run `treekeeper sync --take-over /configs/shop`
     ");
-    scene
+    fixture
         .treekeeper
         .run(&["sync", "--take-over", "/configs/shop"])
         .expect(0);
-    assert_eq!(scene.session.try_get("/configs/shop/stale.txt"), None);
+    assert_eq!(fixture.session().try_get("/configs/shop/stale.txt"), None);
     // Given up, it stays until that is asked for, and what is beside it always.
-    scene.session.create("/configs/other", b"");
-    scene.commit("without", &[("a.zk", "/a\n")]);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    fixture.session().create("/configs/other", b"");
+    fixture.commit("without", &[("a.zk", "/a\n")]);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <without>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -192,23 +194,23 @@ fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
     note: /configs/shop is no longer in the files, but is kept; `treekeeper plan --prune-roots` shows how to delete it
     Synced to <without short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    scene
+    fixture
         .treekeeper
         .run(&["sync", "--repair", "--prune-roots"])
         .expect(0);
-    assert_eq!(scene.session.children("/configs"), ["other"]);
+    assert_eq!(fixture.session().children("/configs"), ["other"]);
 }
 
 #[test]
 fn the_configuration_mounts_too_and_whoever_has_another_one_is_refused() {
-    let scene = Scene::new();
-    scene.configure("[[mount]]\nat = '/dubbo/config'\nfrom = 'dubbo'\nlayout = 'files'\n");
-    scene.commit("first", &[("dubbo/shop.yaml", "timeout: 3000\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(data(&scene, "/dubbo/config/shop.yaml"), "timeout: 3000\n");
-    scene.configure("");
-    scene.commit("second", &[("a.zk", "/a\n"), ("dubbo/shop.yaml", "timeout: 1\n")]);
-    assert_snapshot!(scene.refusal(&["sync"], 3), @"
+    let fixture = Fixture::new();
+    fixture.configure("[[mount]]\nat = '/dubbo/config'\nfrom = 'dubbo'\nlayout = 'files'\n");
+    fixture.commit("first", &[("dubbo/shop.yaml", "timeout: 3000\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(data(&fixture, "/dubbo/config/shop.yaml"), "timeout: 3000\n");
+    fixture.configure("");
+    fixture.commit("second", &[("a.zk", "/a\n"), ("dubbo/shop.yaml", "timeout: 1\n")]);
+    assert_snapshot!(fixture.refusal(&["sync"], 3), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     refused[TK1014]: earlier syncs of this tree read [[mount]] at /dubbo/config, but this one would read no configured mounts
@@ -218,10 +220,10 @@ fn the_configuration_mounts_too_and_whoever_has_another_one_is_refused() {
 }
 
 /// Commits what `make` leaves in the work tree beside a mount of `solr`, and returns how a sync and `validate` refuse it.
-fn refused(at: &str, from: &str, make: impl FnOnce(&Scene)) -> String {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
+fn refused(at: &str, from: &str, make: impl FnOnce(&Fixture)) -> String {
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let settings = format!("[[mount]]\nat = \"{at}\"\nfrom = \"{from}\"\nlayout = \"files\"\n");
-    scene.commit(
+    fixture.commit(
         "bad",
         &[
             ("a.zk", "/a\n  n = 1\n"),
@@ -229,10 +231,10 @@ fn refused(at: &str, from: &str, make: impl FnOnce(&Scene)) -> String {
             ("solr/good", "x"),
         ],
     );
-    make(&scene);
-    scene.repository.git(&["add", "--all", "--force", "."]);
-    scene.name("worse", scene.repository.commit_index("worse").trim());
-    let said = scene.refusal(&["sync"], 1);
+    make(&fixture);
+    fixture.repository.git(&["add", "--all", "--force", "."]);
+    fixture.name("worse", fixture.repository.commit_index("worse").trim());
+    let said = fixture.refusal(&["sync"], 1);
     let diagnostics = said.lines().skip_while(|line| !line.starts_with("error["));
     let lines = diagnostics.take_while(|line| !line.is_empty());
     lines.map(|line| format!("{line}\n")).collect()
@@ -240,14 +242,14 @@ fn refused(at: &str, from: &str, make: impl FnOnce(&Scene)) -> String {
 
 #[test]
 fn what_can_not_be_mounted_is_refused_with_its_place_and_nothing_is_written() {
-    let nothing = |_: &Scene| {};
+    let nothing = |_: &Fixture| {};
     let with = |name: &'static str, text: &'static str| {
-        move |scene: &Scene| {
-            std::fs::write(scene.repository.path().join(name), text).expect("the work tree is ours");
+        move |fixture: &Fixture| {
+            std::fs::write(fixture.repository.path().join(name), text).expect("the work tree is ours");
         }
     };
-    let link = |scene: &Scene| {
-        symlink("/etc/passwd", scene.repository.path().join("solr/link")).expect("the work tree is ours");
+    let link = |fixture: &Fixture| {
+        symlink("/etc/passwd", fixture.repository.path().join("solr/link")).expect("the work tree is ours");
     };
     assert_snapshot!([
         refused("/configs", "slor", nothing),
@@ -319,13 +321,13 @@ fn what_can_not_be_mounted_is_refused_with_its_place_and_nothing_is_written() {
 
 #[test]
 fn a_directory_is_validated_with_its_mounts() {
-    let scene = Scene::new();
-    scene.commit("first", &files(SCHEMA));
-    let directory = scene.repository.path().display().to_string();
-    assert_snapshot!(scene.printed(&["validate", &directory]), @"Valid: 1 file, 1 mount, 8 znodes.");
-    std::fs::remove_dir_all(scene.repository.path().join("solr")).expect("the work tree is ours");
-    let refused = scene.treekeeper.run(&["validate", &directory]).expect(1);
-    assert_snapshot!(scene.words(&refused.stderr), @r#"
+    let fixture = Fixture::new();
+    fixture.commit("first", &files(SCHEMA));
+    let directory = fixture.repository.path().display().to_string();
+    assert_snapshot!(fixture.printed(&["validate", &directory]), @"Valid: 1 file, 1 mount, 8 znodes.");
+    std::fs::remove_dir_all(fixture.repository.path().join("solr")).expect("the work tree is ours");
+    let refused = fixture.treekeeper.run(&["validate", &directory]).expect(1);
+    assert_snapshot!(fixture.words(&refused.stderr), @r#"
     error[TK1302]: solr/shop does not exist, or is an empty directory
      --> REPOSITORY/treekeeper.toml:3:1
       |
@@ -339,30 +341,30 @@ fn a_directory_is_validated_with_its_mounts() {
 
 #[test]
 fn each_key_of_a_file_is_a_znode_with_its_text() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let settings =
         "[[mount]]\nat = '/config/application'\nfrom = 'spring/application.yaml'\nlayout = 'leaves'\n";
     let commit = |name: &str, yaml: &str| {
-        scene.commit(
+        fixture.commit(
             name,
             &[("treekeeper.toml", settings), ("spring/application.yaml", yaml)],
         );
     };
     commit("first", "server:\n  port: 8080\n  ratio: 1.50\nhosts: [a, b]\n");
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(data(&scene, "/config/application/server/port"), "8080");
-    assert_eq!(data(&scene, "/config/application/server/ratio"), "1.50");
-    assert_eq!(data(&scene, "/config/application/hosts[1]"), "b");
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(data(&fixture, "/config/application/server/port"), "8080");
+    assert_eq!(data(&fixture, "/config/application/server/ratio"), "1.50");
+    assert_eq!(data(&fixture, "/config/application/hosts[1]"), "b");
     commit("second", "server:\n  port: 9090\n");
-    assert_snapshot!(scene.printed(&["plan"]), @"
+    assert_snapshot!(fixture.printed(&["plan"]), @"
     ~ /config/application/server/port: 8080 -> 9090
     - /config/application/hosts[0]
     - /config/application/hosts[1]
     - /config/application/server/ratio
     Plan: 0 to create, 1 to change, 3 to delete (1 transaction, N bytes).
     ");
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_snapshot!(scene.printed(&["blame", "/config/application/server/port"]), @"
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_snapshot!(fixture.printed(&["blame", "/config/application/server/port"]), @"
     /config/application/server/port
     file    spring/application.yaml:2
     commit  <second>  TIME  Ada <ada@example.com>
@@ -371,7 +373,7 @@ fn each_key_of_a_file_is_a_znode_with_its_text() {
     live    matches the files
     ");
     commit("bad", "server:\n  port: 1\n  port: 2\n");
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     INFO VCS Version: <bad>
     INFO ZK Version: <second>
     error[TK1308]: duplicate key port
@@ -387,75 +389,75 @@ fn each_key_of_a_file_is_a_znode_with_its_text() {
 
 #[test]
 fn a_command_runs_after_a_sync_that_changed_what_it_is_about() {
-    let scene = synced();
-    let out = scene.treekeeper.home().join("reloaded");
+    let fixture = synced();
+    let out = fixture.treekeeper.home().join("reloaded");
     let shown = out.display();
-    scene.configure(&format!(
+    fixture.configure(&format!(
         "[secrets]\nnames = ['pin']\n[[after_sync]]\npaths = ['/configs/**']\n\
          run = ['sh', '-c', 'cat >> {shown}; echo no Solr, pin=canary >&2; exit 3']\n"
     ));
     let mut others = files(SCHEMA);
     others[0].1 = "/a\n  n = 2\n";
-    scene.commit("other", &others);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit("other", &others);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     assert!(!out.exists(), "nothing below /configs has changed");
-    scene.commit("second", &files("<schema/>\n"));
-    let said = scene.said(&["sync"]);
+    fixture.commit("second", &files("<schema/>\n"));
+    let said = fixture.said(&["sync"]);
     assert!(said.contains("no Solr, pin=•••"), "{said}");
     assert_eq!(
         std::fs::read_to_string(&out).expect("it was run"),
         "/configs/shop/schema.xml\n"
     );
     assert_eq!(
-        data(&scene, "/configs/shop/schema.xml"),
+        data(&fixture, "/configs/shop/schema.xml"),
         "<schema/>\n",
         "nothing is undone"
     );
-    scene.configure("[[after_sync]]\npaths = ['/configs/**']\nrun = []\n");
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"error[TK1110]: the machine configuration: [[after_sync]]: it requires `paths`, and `run` with a program");
+    fixture.configure("[[after_sync]]\npaths = ['/configs/**']\nrun = []\n");
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"error[TK1110]: the machine configuration: [[after_sync]]: it requires `paths`, and `run` with a program");
 }
 
 #[test]
 fn no_tree_file_takes_over_what_a_running_system_keeps() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.commit("solr", &[("a.zk", "/a\n/collections\n  /shop\n")]);
-    assert_snapshot!(scene.refusal(&["sync"], 1), @r#"
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.commit("solr", &[("a.zk", "/a\n/collections\n  /shop\n")]);
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @r#"
     INFO VCS Version: <solr>
     INFO ZK Version: <first>
     error[TK1303]: a tree file defines /collections: a sync would delete the runtime state in /collections
     hint: rename the znode; if this is intended, add it to [roots] in the machine configuration: allow = ["/collections"]
     "#);
-    scene.configure("[roots]\nallow = ['/collections']\n");
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.configure("");
-    scene.commit("again", &[("a.zk", "/a\n/collections\n  /shop\n  /next\n")]);
-    let said = scene.said(&["sync"]);
+    fixture.configure("[roots]\nallow = ['/collections']\n");
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.configure("");
+    fixture.commit("again", &[("a.zk", "/a\n/collections\n  /shop\n  /next\n")]);
+    let said = fixture.said(&["sync"]);
     assert!(said.contains("a tree file owns /collections"), "{said}");
 }
 
 #[test]
 fn overlays_and_mounts_are_read_together() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let with_overlay = [files(SCHEMA), vec![("b.zkx", "/a\n  m = 2\n")]].concat();
-    scene.commit("first", &with_overlay);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(data(&scene, "/a"), r#"{"m":2,"n":1}"#);
-    assert_eq!(data(&scene, "/configs/shop/schema.xml"), SCHEMA);
+    fixture.commit("first", &with_overlay);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(data(&fixture, "/a"), r#"{"m":2,"n":1}"#);
+    assert_eq!(data(&fixture, "/configs/shop/schema.xml"), SCHEMA);
 }
 
 #[test]
 fn nested_orphans_are_pruned_once() {
     let mount = |at: &str| format!("[[mount]]\nat = '/{at}'\nfrom = '{at}'\nlayout = 'files'\n");
-    let commit = |scene: &Scene, mounts: &str| {
-        scene.commit(
+    let commit = |fixture: &Fixture, mounts: &str| {
+        fixture.commit(
             "any",
             &[("a.zk", "/app\n"), ("c/shop/f", "x"), ("treekeeper.toml", mounts)],
         );
     };
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     for mounts in [mount("c"), mount("c/shop"), String::new()] {
-        commit(&scene, &mounts);
-        scene.said(&["sync", "--prune-roots"]);
+        commit(&fixture, &mounts);
+        fixture.said(&["sync", "--prune-roots"]);
     }
-    assert!(!scene.session.exists("/c"));
+    assert!(!fixture.session().exists("/c"));
 }

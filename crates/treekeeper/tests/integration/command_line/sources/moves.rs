@@ -3,15 +3,15 @@
 use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::get;
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
+use crate::support::requests::get;
 
 const SETTINGS: &str =
     "on_drift = 'never-overwrite'\n[[mount]]\nat = '/app'\nfrom = 'app'\nlayout = 'files'\n";
 
-fn commit(scene: &Scene, directory: &str, mode: &str) -> String {
-    scene.commit(
+fn commit_in_directory(fixture: &Fixture, directory: &str, mode: &str) -> String {
+    fixture.commit(
         mode,
         &[
             (&format!("{directory}/treekeeper.toml"), SETTINGS),
@@ -20,8 +20,8 @@ fn commit(scene: &Scene, directory: &str, mode: &str) -> String {
     )
 }
 
-fn mode(scene: &Scene) -> Vec<u8> {
-    scene.session.get("/app/mode")
+fn mode(fixture: &Fixture) -> Vec<u8> {
+    fixture.session().get("/app/mode")
 }
 
 #[test]
@@ -31,51 +31,51 @@ fn a_move_is_refused_then_adopted_and_can_be_rolled_back() {
         ("config", "zookeeper", 1),
         ("config", ".", 1),
     ] {
-        let scene = Scene::new();
-        commit(&scene, old, "old");
-        scene.said(&["sync", "--path", old]);
-        commit(&scene, new, "new");
-        let refusal = scene.refusal(&["sync", "--path", old], status);
+        let fixture = Fixture::new();
+        commit_in_directory(&fixture, old, "old");
+        fixture.said(&["sync", "--path", old]);
+        commit_in_directory(&fixture, new, "new");
+        let refusal = fixture.refusal(&["sync", "--path", old], status);
         assert!(refusal.contains(&format!("`--path {new} --adopt`")), "{refusal}");
 
         // With drift, only git can tell what was deployed.
-        scene.said(&["set", "/app", "manual=1"]);
-        scene.said(&["sync", "--path", new, "--adopt"]);
-        assert_eq!(mode(&scene), b"new");
+        fixture.said(&["set", "/app", "manual=1"]);
+        fixture.said(&["sync", "--path", new, "--adopt"]);
+        assert_eq!(mode(&fixture), b"new");
 
-        scene.configure(&format!("git.path = '{new}'"));
-        scene.said(&["rollback", "1"]);
-        assert_eq!(mode(&scene), b"old");
-        assert!(!scene.printed(&["diff"]).contains("/app/mode"));
+        fixture.configure(&format!("git.path = '{new}'"));
+        fixture.said(&["rollback", "1"]);
+        assert_eq!(mode(&fixture), b"old");
+        assert!(!fixture.printed(&["diff"]).contains("/app/mode"));
 
-        let blamed = scene.printed(&["blame", "/app/mode"]);
+        let blamed = fixture.printed(&["blame", "/app/mode"]);
         assert!(blamed.contains("commit  <old>"), "{blamed}");
         for number in ["3", "4"] {
             assert!(
-                scene
+                fixture
                     .printed(&["history", "show", number])
                     .contains("~ /app/mode")
             );
         }
 
-        scene.said(&["unpin"]);
-        scene.said(&["sync"]);
-        assert_eq!(mode(&scene), b"new");
-        scene.refusal(&["sync", "--path", old], status);
+        fixture.said(&["unpin"]);
+        fixture.said(&["sync"]);
+        assert_eq!(mode(&fixture), b"new");
+        fixture.refusal(&["sync", "--path", old], status);
     }
 }
 
 #[test]
 fn an_empty_tree_file_defines_nothing_on_purpose() {
-    let scene = Scene::synced(&[("treekeeper.toml", SETTINGS), ("app/mode", "old")]);
-    scene.commit("lost", &[("treekeeper.toml", "")]);
-    assert_snapshot!(scene.refusal(&["sync", "--quiet"], 3), @"
+    let fixture = Fixture::synced(&[("treekeeper.toml", SETTINGS), ("app/mode", "old")]);
+    fixture.commit("lost", &[("treekeeper.toml", "")]);
+    assert_snapshot!(fixture.refusal(&["sync", "--quiet"], 3), @"
     refused[TK1013]: the commit has no tree files and no mounts, but earlier commits defined 1 subtree
     hint: to follow a move, add `--path NEW --adopt` and set `git.path`; to define nothing on purpose, commit an empty `.zk` file
     ");
-    scene.commit("empty", &[("empty.zk", "")]);
-    scene.said(&["sync"]);
-    assert_eq!(mode(&scene), b"old");
+    fixture.commit("empty", &[("empty.zk", "")]);
+    fixture.said(&["sync"]);
+    assert_eq!(mode(&fixture), b"old");
 }
 
 #[test]
@@ -87,7 +87,7 @@ fn files_beside_mounted_ones_are_named() {
         ("spring/shop.yaml", "a: 1"),
         ("solr/a/conf/solrconfig.xml", "<config/>"),
     ];
-    let scene = Scene::synced(&files);
+    let fixture = Fixture::synced(&files);
     files.extend(
         [
             "spring/orders.yml",
@@ -97,60 +97,60 @@ fn files_beside_mounted_ones_are_named() {
         ]
         .map(|name| (name, "")),
     );
-    scene.commit("second", &files);
+    fixture.commit("second", &files);
 
     let warning = "no mount covers solr/b/conf, spring/orders.yml;";
-    assert!(scene.said(&["plan"]).contains(warning));
+    assert!(fixture.said(&["plan"]).contains(warning));
     assert!(
-        scene
-            .said(&["validate", &scene.repository.url()])
+        fixture
+            .said(&["validate", &fixture.repository.url()])
             .contains(warning)
     );
-    scene.said(&["sync"]);
-    scene.commit("third", &files);
-    assert!(!scene.said(&["plan"]).contains("no mount"));
+    fixture.said(&["sync"]);
+    fixture.commit("third", &files);
+    assert!(!fixture.said(&["plan"]).contains("no mount"));
 }
 
 #[test]
 fn a_rollback_without_changes_names_the_last_real_change() {
-    let scene = Scene::new();
-    let good = commit(&scene, ".", "good");
-    scene.said(&["sync"]);
-    commit(&scene, ".", "broken");
-    scene.said(&["sync"]);
+    let fixture = Fixture::new();
+    let good = commit_in_directory(&fixture, ".", "good");
+    fixture.said(&["sync"]);
+    commit_in_directory(&fixture, ".", "broken");
+    fixture.said(&["sync"]);
     for subject in ["Add notes", "Fix a typo"] {
-        scene.name(subject, &scene.repository.commit_index(subject));
-        scene.said(&["sync"]);
+        fixture.name(subject, &fixture.repository.commit_index(subject));
+        fixture.said(&["sync"]);
     }
 
-    assert_snapshot!(scene.said(&["rollback", "1", "--dry-run"]), @r#"
+    assert_snapshot!(fixture.said(&["rollback", "1", "--dry-run"]), @r#"
     Plan for a rollback to <Add notes short> "Add notes":
     warning: a rollback to <Add notes short> changes no znode; `treekeeper rollback <good short>` undoes the last change, which <broken short> made
     "#);
     assert!(
-        scene
+        fixture
             .said(&["rollback", "1"])
             .contains("`treekeeper rollback <good short>`")
     );
     assert!(
-        !scene
+        !fixture
             .said(&["rollback", &good[..12]])
             .contains("changes no znode")
     );
-    assert_eq!(mode(&scene), b"good");
+    assert_eq!(mode(&fixture), b"good");
 }
 
 #[test]
 fn the_page_of_a_commit_compares_across_a_move() {
-    let scene = Scene::new();
-    commit(&scene, ".", "old");
-    scene.said(&["sync"]);
-    let moved = commit(&scene, "zookeeper", "new");
-    scene.said(&["sync", "--path", "zookeeper", "--adopt"]);
-    scene.configure("git.path = 'zookeeper'\n[[stage]]\nname = 'prod'\n[clusters.one]\nstage = 'prod'\n");
+    let fixture = Fixture::new();
+    commit_in_directory(&fixture, ".", "old");
+    fixture.said(&["sync"]);
+    let moved = commit_in_directory(&fixture, "zookeeper", "new");
+    fixture.said(&["sync", "--path", "zookeeper", "--adopt"]);
+    fixture.configure("git.path = 'zookeeper'\n[[stage]]\nname = 'prod'\n[clusters.one]\nstage = 'prod'\n");
 
     let mut daemon =
-        Foreground::start_with_messages(&scene.treekeeper, &["serve", "--listen", "127.0.0.1:0"]);
+        Foreground::start_with_messages(&fixture.treekeeper, &["serve", "--listen", "127.0.0.1:0"]);
     let line = daemon.line_with("treekeeper serves http://");
     let address = line.rsplit('/').next().unwrap();
     wait("the update, not a creation", || {

@@ -4,13 +4,13 @@ use std::fs;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n";
 const CONFIG: (&str, &str) = ("solr/shop/solrconfig.xml", "<config/>");
 
-fn tree(scene: &Scene) -> String {
-    let znodes = scene
+fn tree(fixture: &Fixture) -> String {
+    let znodes = fixture
         .freeze_tree()
         .into_iter()
         .filter(|(path, _)| path.starts_with("/configs/"));
@@ -19,57 +19,57 @@ fn tree(scene: &Scene) -> String {
         .collect()
 }
 
-fn deploy(scene: &Scene, settings: &str, files: &[(&str, &str)]) -> String {
-    scene.commit("commit", &[files, &[("treekeeper.toml", settings)]].concat());
-    scene.said(&["sync", "--quiet", "--allow-delete", "10"])
+fn deploy(fixture: &Fixture, settings: &str, files: &[(&str, &str)]) -> String {
+    fixture.commit("commit", &[files, &[("treekeeper.toml", settings)]].concat());
+    fixture.said(&["sync", "--quiet", "--allow-delete", "10"])
 }
 
 #[test]
 fn conf_directories_and_directory_files_need_their_keys_and_can_be_captured() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let files = [
         ("solr/shop/conf/solrconfig.xml", "<config/>"),
         ("solr/shop/conf/zknode.data", "{}"),
         ("solr/shop/conf/lang/.gitkeep", ""),
         ("solr/shop/core.properties", ""),
     ];
-    assert_snapshot!(deploy(&scene, MOUNT, &files), @r#"
+    assert_snapshot!(deploy(&fixture, MOUNT, &files), @r#"
     warning: treekeeper.toml:3: solr/shop/conf/zknode.data holds the data of its directory's znode, but would become a znode; set `directory_files = true` in the [[mount]]
     warning: treekeeper.toml:3: solr/shop/conf/lang/.gitkeep is a git or desktop metadata file, and would become a znode; set `directory_files = true` in the [[mount]] to create only the directory, or `ignore = [".gitkeep"]`
     warning: /configs/shop/conf/solrconfig.xml is not at the top of its configset, so Solr does not read it: mount the directory that holds it, or set `subdirectory = "conf"` in the mount of all configsets
     "#);
     assert!(
-        scene
-            .said(&["validate", &scene.repository.url()])
+        fixture
+            .said(&["validate", &fixture.repository.url()])
             .contains("TK0587")
     );
 
     let settings = format!("{MOUNT}subdirectory = 'conf'\ndirectory_files = true\n");
-    assert_eq!(deploy(&scene, &settings, &files), "");
+    assert_eq!(deploy(&fixture, &settings, &files), "");
     assert_eq!(
-        tree(&scene),
+        tree(&fixture),
         "/configs/shop={}\n/configs/shop/lang=\n/configs/shop/solrconfig.xml=<config/>\n"
     );
     assert!(
-        scene
+        fixture
             .printed(&["blame", "/configs/shop"])
             .contains("solr/shop/conf/zknode.data")
     );
 
-    scene.session.set("/configs/shop", b"{\"trusted\":true}");
-    scene.session.create("/configs/shop/stopwords.txt", b"the");
-    scene.session.delete("/configs/shop/lang");
-    scene
+    fixture.session().set("/configs/shop", b"{\"trusted\":true}");
+    fixture.session().create("/configs/shop/stopwords.txt", b"the");
+    fixture.session().delete("/configs/shop/lang");
+    fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &["capture"])
+        .run_in(&fixture.repository.path(), &["capture"])
         .expect(0);
-    assert_snapshot!(scene.repository.git(&["status", "--porcelain"]), @"
+    assert_snapshot!(fixture.repository.git(&["status", "--porcelain"]), @"
      D solr/shop/conf/lang/.gitkeep
      M solr/shop/conf/zknode.data
     ?? solr/shop/conf/stopwords.txt
     ");
 
-    scene.commit(
+    fixture.commit(
         "mixed",
         &[
             files[0],
@@ -78,7 +78,7 @@ fn conf_directories_and_directory_files_need_their_keys_and_can_be_captured() {
         ],
     );
     assert!(
-        scene
+        fixture
             .refusal(&["sync"], 1)
             .contains("solr/flat/solrconfig.xml is outside")
     );
@@ -87,72 +87,72 @@ fn conf_directories_and_directory_files_need_their_keys_and_can_be_captured() {
 #[test]
 fn an_ignored_gitkeep_goes_with_its_directory() {
     for mode in ["overwrite", "keep", "refuse", "never-overwrite"] {
-        let scene = Scene::new();
+        let fixture = Fixture::new();
         let settings = format!("on_drift = '{mode}'\n{MOUNT}");
         let files = [
             CONFIG,
             ("solr/shop/lang/.gitkeep", ""),
             ("solr/shop/lang/en.txt", ""),
         ];
-        deploy(&scene, &settings, &files);
+        deploy(&fixture, &settings, &files);
         let ignoring = settings + "ignore = ['.gitkeep']\n";
-        deploy(&scene, &ignoring, &files);
-        deploy(&scene, &ignoring, &[CONFIG]);
-        assert!(!tree(&scene).contains("lang"), "{mode}");
+        deploy(&fixture, &ignoring, &files);
+        deploy(&fixture, &ignoring, &[CONFIG]);
+        assert!(!tree(&fixture).contains("lang"), "{mode}");
     }
 }
 
 #[test]
 fn files_of_solrs_apis_are_kept_unless_the_repository_defines_them() {
-    let scene = Scene::new();
-    deploy(&scene, MOUNT, &[CONFIG, ("solr/shop/params.json", "{}")]);
+    let fixture = Fixture::new();
+    deploy(&fixture, MOUNT, &[CONFIG, ("solr/shop/params.json", "{}")]);
     for name in [
         "_schema_analysis_synonyms_en.json",
         "configoverlay.json",
         "other.json",
     ] {
-        scene.session.create(&format!("/configs/shop/{name}"), b"{}");
+        fixture.session().create(&format!("/configs/shop/{name}"), b"{}");
     }
-    deploy(&scene, MOUNT, &[CONFIG]);
-    assert_snapshot!(tree(&scene), @"
+    deploy(&fixture, MOUNT, &[CONFIG]);
+    assert_snapshot!(tree(&fixture), @"
     /configs/shop=
     /configs/shop/_schema_analysis_synonyms_en.json={}
     /configs/shop/configoverlay.json={}
     /configs/shop/solrconfig.xml=<config/>
     ");
-    scene.said(&["diff", "--exit-code"]);
+    fixture.said(&["diff", "--exit-code"]);
 
-    deploy(&scene, MOUNT, &[("solr/next/solrconfig.xml", "<config/>")]);
-    assert!(!tree(&scene).contains("shop"));
+    deploy(&fixture, MOUNT, &[("solr/next/solrconfig.xml", "<config/>")]);
+    assert!(!tree(&fixture).contains("shop"));
 }
 
-fn with_configsets(configsets: &[(&str, &str)]) -> Scene {
-    let scene = Scene::new();
-    scene.session.create("/configs", b"");
+fn with_configsets(configsets: &[(&str, &str)]) -> Fixture {
+    let fixture = Fixture::new();
+    fixture.session().create("/configs", b"");
     for (name, config) in configsets {
-        scene
-            .session
+        fixture
+            .session()
             .create(&format!("/configs/{name}"), b"{\"trusted\":true}");
-        scene
-            .session
+        fixture
+            .session()
             .create(&format!("/configs/{name}/solrconfig.xml"), config.as_bytes());
-        scene
-            .session
+        fixture
+            .session()
             .create(&format!("/configs/{name}/stopwords.txt"), b"the");
     }
-    scene
+    fixture
 }
 
 #[test]
 fn init_mounts_the_directory_that_holds_a_live_configset() {
     for directory in ["solr/conf", "solr", "solr/configs/shop", "sets/shop/conf"] {
-        let scene = with_configsets(&[
+        let fixture = with_configsets(&[
             ("shop", "<config/>"),
             ("_default", "<config/>"),
             ("logs", "<config></config>"),
         ]);
         let stopwords = format!("{directory}/stopwords.txt");
-        scene.commit(
+        fixture.commit(
             "own",
             &[
                 (&format!("{directory}/solrconfig.xml"), "<config/>"),
@@ -161,30 +161,36 @@ fn init_mounts_the_directory_that_holds_a_live_configset() {
                 ("logs/solrconfig.xml", "<config/>"),
             ],
         );
-        let warnings = scene.said(&["init", "--yes", &scene.repository.url()]);
+        let warnings = fixture.said(&["init", "--yes", &fixture.repository.url()]);
         assert!(
             warnings.contains("/configs/logs was copied, because logs differs"),
             "{warnings}"
         );
-        scene.repository.commit_index("Adopt");
+        fixture.repository.commit_index("Adopt");
         assert!(
-            scene.said(&["sync"]).contains("0 created, 0 changed, 0 deleted"),
+            fixture
+                .said(&["sync"])
+                .contains("0 created, 0 changed, 0 deleted"),
             "{directory}"
         );
 
-        fs::write(scene.repository.path().join(stopwords), "an").unwrap();
-        scene.repository.git(&["commit", "--all", "--message", "Edit"]);
-        assert!(scene.said(&["sync"]).contains("0 created, 1 changed, 0 deleted"));
-        assert!(tree(&scene).contains("/configs/shop/stopwords.txt=an"));
+        fs::write(fixture.repository.path().join(stopwords), "an").unwrap();
+        fixture.repository.git(&["commit", "--all", "--message", "Edit"]);
+        assert!(
+            fixture
+                .said(&["sync"])
+                .contains("0 created, 1 changed, 0 deleted")
+        );
+        assert!(tree(&fixture).contains("/configs/shop/stopwords.txt=an"));
     }
 }
 
 #[test]
 fn init_warns_of_an_excluded_solrconfig_and_both_overrides_work() {
-    let scene = with_configsets(&[("shop", "<config><!-- Basic dXNlcjpwYXNz --></config>")]);
-    let output = scene
+    let fixture = with_configsets(&[("shop", "<config><!-- Basic dXNlcjpwYXNz --></config>")]);
+    let output = fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &["init", "--yes"])
+        .run_in(&fixture.repository.path(), &["init", "--yes"])
         .expect(0);
     assert!(
         output
@@ -204,7 +210,7 @@ fn init_warns_of_an_excluded_solrconfig_and_both_overrides_work() {
         .into_iter()
         .chain(options.split(' '))
         .collect();
-    let settings = scene.repository.path().join("treekeeper.toml");
+    let settings = fixture.repository.path().join("treekeeper.toml");
     fs::write(
         &settings,
         fs::read_to_string(&settings)
@@ -212,21 +218,21 @@ fn init_warns_of_an_excluded_solrconfig_and_both_overrides_work() {
             .replace("\"/configs/shop/solrconfig.xml\",", ""),
     )
     .unwrap();
-    scene
+    fixture
         .treekeeper
-        .run_in(&scene.repository.path(), &export)
+        .run_in(&fixture.repository.path(), &export)
         .expect(0);
-    scene.repository.git(&["add", "--all"]);
-    scene.repository.commit_index("Adopt");
-    scene.said(&["sync"]);
+    fixture.repository.git(&["add", "--all"]);
+    fixture.repository.commit_index("Adopt");
+    fixture.said(&["sync"]);
     assert!(
-        scene
+        fixture
             .printed(&["blame", "/configs/shop/solrconfig.xml"])
             .contains("adopted/")
     );
 
-    scene.configure("[secrets]\nnot_secret = ['/configs/shop/solrconfig.xml']");
-    let again = scene.repository.place("again");
-    scene.said(&["init", "--yes", again.to_str().unwrap()]);
+    fixture.configure("[secrets]\nnot_secret = ['/configs/shop/solrconfig.xml']");
+    let again = fixture.repository.place("again");
+    fixture.said(&["init", "--yes", again.to_str().unwrap()]);
     assert!(again.join("solr/configs/shop/solrconfig.xml").exists());
 }

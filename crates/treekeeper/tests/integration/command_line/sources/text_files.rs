@@ -1,6 +1,6 @@
 //! Byte order marks, line endings and a missing final newline in the text files that commands parse.
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 /// Returns a text as a Windows editor and as classic Mac OS save it, without the final newline.
 fn variants(text: &str) -> [String; 2] {
@@ -13,11 +13,11 @@ fn tree_files_and_settings_mean_the_same_and_mounted_files_keep_their_bytes() {
     let settings = variants("# Solr\n[[mount]]\nat = '/s'\nfrom = 's'\nlayout = 'files'\n");
     for (tree, settings) in tree.iter().zip(&settings) {
         let raw = "\u{feff}a\rb\r\n";
-        let scene = Scene::synced(&[("a.zk", tree), ("treekeeper.toml", settings), ("s/raw", raw)]);
-        assert_eq!(scene.session.get("/crm"), br#"{"text":"a\nb"}"#);
-        assert_eq!(scene.session.get("/crm/raw"), raw.as_bytes());
-        assert_eq!(scene.session.get("/s/raw"), raw.as_bytes());
-        let blamed = scene.printed(&["blame", "/crm", "text"]);
+        let fixture = Fixture::synced(&[("a.zk", tree), ("treekeeper.toml", settings), ("s/raw", raw)]);
+        assert_eq!(fixture.session().get("/crm"), br#"{"text":"a\nb"}"#);
+        assert_eq!(fixture.session().get("/crm/raw"), raw.as_bytes());
+        assert_eq!(fixture.session().get("/s/raw"), raw.as_bytes());
+        let blamed = fixture.printed(&["blame", "/crm", "text"]);
         assert!(blamed.contains("a.zk:3"), "{blamed}");
     }
 }

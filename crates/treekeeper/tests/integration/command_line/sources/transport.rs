@@ -6,7 +6,7 @@ use std::path::PathBuf;
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n";
@@ -30,23 +30,23 @@ fn ssh_log(treekeeper: &Treekeeper) -> String {
 
 #[test]
 fn a_local_path_and_a_bare_clone_of_it() {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    let bare = scene.treekeeper.home().join("bare.git");
-    scene
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    let bare = fixture.treekeeper.home().join("bare.git");
+    fixture
         .repository
         .git(&["clone", "--quiet", "--bare", ".", bare.to_str().unwrap()]);
-    assert_snapshot!(scene.said(&["sync", "--url", bare.to_str().unwrap()]), @"
+    assert_snapshot!(fixture.said(&["sync", "--url", bare.to_str().unwrap()]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url HOME/bare.git` does that, and `--repair` reverts drift.
     ");
-    assert_snapshot!(scene.said(&["sync", "--url", "bare.git"]), @"
+    assert_snapshot!(fixture.said(&["sync", "--url", "bare.git"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url bare.git` does that, and `--repair` reverts drift.
     ");
     let url = format!("file://{}", bare.display());
-    assert_snapshot!(scene.said(&["sync", "--url", &url]), @"
+    assert_snapshot!(fixture.said(&["sync", "--url", &url]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url file://HOME/bare.git` does that, and `--repair` reverts drift.
@@ -55,14 +55,14 @@ fn a_local_path_and_a_bare_clone_of_it() {
 
 #[test]
 fn ssh_by_git_ssh_command() {
-    let scene = Scene::new();
-    let treekeeper = Treekeeper::without_repository(&scene.connect);
+    let fixture = Fixture::new();
+    let treekeeper = Treekeeper::without_repository(fixture.connect());
     let ssh = fake_ssh(&treekeeper);
     let treekeeper = treekeeper.with_environment("GIT_SSH_COMMAND", ssh.to_str().unwrap());
-    scene.commit("first", &[("a.zk", GOOD)]);
-    let url = format!("ssh://git@git.example.com{}", scene.repository.path().display());
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let url = format!("ssh://git@git.example.com{}", fixture.repository.path().display());
     let output = treekeeper.run(&["sync", "--url", &url]).expect(0);
-    assert_snapshot!(scene.words(&output.stderr), @r#"
+    assert_snapshot!(fixture.words(&output.stderr), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
@@ -75,38 +75,38 @@ fn ssh_by_git_ssh_command() {
         log.contains("git@git.example.com") && log.contains("git-upload-pack"),
         "{log}"
     );
-    let url = format!("git@git.example.com:{}", scene.repository.path().display());
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let url = format!("git@git.example.com:{}", fixture.repository.path().display());
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     treekeeper.run(&["sync", "--url", &url]).expect(0);
-    assert_eq!(scene.session.text("/a"), r#"{"n":2}"#);
+    assert_eq!(fixture.session().text("/a"), r#"{"n":2}"#);
 }
 
 #[test]
 fn ssh_by_core_ssh_command() {
-    let scene = Scene::new();
-    let ssh = fake_ssh(&scene.treekeeper);
-    scene.treekeeper.file(
+    let fixture = Fixture::new();
+    let ssh = fake_ssh(&fixture.treekeeper);
+    fixture.treekeeper.file(
         ".gitconfig",
         format!("[core]\n\tsshCommand = {}\n", ssh.display()),
     );
-    scene.commit("first", &[("a.zk", GOOD)]);
-    let url = format!("ssh://git@git.example.com{}", scene.repository.path().display());
-    scene.treekeeper.run(&["sync", "--url", &url]).expect(0);
-    assert!(ssh_log(&scene.treekeeper).contains("git-upload-pack"));
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let url = format!("ssh://git@git.example.com{}", fixture.repository.path().display());
+    fixture.treekeeper.run(&["sync", "--url", &url]).expect(0);
+    assert!(ssh_log(&fixture.treekeeper).contains("git-upload-pack"));
 }
 
 #[test]
 fn ssh_that_fails_says_what_ssh_said() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let script = "#!/bin/sh\necho 'Host key verification failed.' >&2\nexit 255\n";
-    let path = scene.treekeeper.file("ssh", script);
+    let path = fixture.treekeeper.file("ssh", script);
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
-    scene.treekeeper.file(
+    fixture.treekeeper.file(
         ".gitconfig",
         format!("[core]\n\tsshCommand = {}\n", path.display()),
     );
-    scene.configure("[git]\nretry_pause = '1ms'\n");
-    assert_snapshot!(scene.refusal(&["sync", "--url", "git@git.example.com:trees"], 1), @r"
+    fixture.configure("[git]\nretry_pause = '1ms'\n");
+    assert_snapshot!(fixture.refusal(&["sync", "--url", "git@git.example.com:trees"], 1), @r"
     error[TK1204]: cannot fetch git@git.example.com:trees after 1 attempt: Host key verification failed; fatal: Could not read from remote repository
     hint: connect once with ssh as this user, and verify the host key before you accept it
     ");
@@ -114,24 +114,24 @@ fn ssh_that_fails_says_what_ssh_said() {
 
 #[test]
 fn a_fetch_is_tried_four_times() {
-    let scene = Scene::new();
-    let log = scene.treekeeper.home().join("ssh.log");
+    let fixture = Fixture::new();
+    let log = fixture.treekeeper.home().join("ssh.log");
     // The third retry succeeds.
     let script = format!(
         "#!/bin/sh\necho x >>'{0}'\nif [ $(wc -l <'{0}') -lt 4 ]; then exit 255; fi\nfor c; do :; done\nexec sh -c \"$c\"\n",
         log.display()
     );
-    let path = scene.treekeeper.file("ssh", script);
+    let path = fixture.treekeeper.file("ssh", script);
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
-    scene.treekeeper.file(
+    fixture.treekeeper.file(
         ".gitconfig",
         format!("[core]\n\tsshCommand = {}\n", path.display()),
     );
-    scene.configure("[git]\nretry_pause = '20ms'\n");
-    scene.commit("first", &[("a.zk", GOOD)]);
-    let url = format!("ssh://git@git.example.com{}", scene.repository.path().display());
-    scene.treekeeper.run(&["sync", "--url", &url]).expect(0);
-    let calls = ssh_log(&scene.treekeeper).lines().count();
+    fixture.configure("[git]\nretry_pause = '20ms'\n");
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let url = format!("ssh://git@git.example.com{}", fixture.repository.path().display());
+    fixture.treekeeper.run(&["sync", "--url", &url]).expect(0);
+    let calls = ssh_log(&fixture.treekeeper).lines().count();
     assert!(calls >= 4, "{calls}");
 
     std::fs::write(
@@ -140,60 +140,60 @@ fn a_fetch_is_tried_four_times() {
     )
     .unwrap();
     std::fs::remove_file(&log).unwrap();
-    scene.refusal(&["sync", "--url", &url], 1);
+    fixture.refusal(&["sync", "--url", &url], 1);
     assert_eq!(
-        ssh_log(&scene.treekeeper).lines().count(),
+        ssh_log(&fixture.treekeeper).lines().count(),
         4,
         "one attempt and three retries"
     );
-    scene.configure("[git]\nretries = 0\n");
+    fixture.configure("[git]\nretries = 0\n");
     std::fs::remove_file(&log).unwrap();
-    assert_snapshot!(scene.refusal(&["sync", "--url", &url], 1), @r"
+    assert_snapshot!(fixture.refusal(&["sync", "--url", &url], 1), @r"
     error[TK1204]: cannot fetch ssh://git@git.example.comREPOSITORY after 1 attempt: fatal: Could not read from remote repository
     hint: check that git can reach it as this user: git ls-remote ssh://git@git.example.comREPOSITORY
     ");
-    assert_eq!(ssh_log(&scene.treekeeper).lines().count(), 1);
+    assert_eq!(ssh_log(&fixture.treekeeper).lines().count(), 1);
 }
 
 #[test]
 fn the_mirror_is_where_it_is_reported() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    let place = scene.treekeeper.home().join("tree");
-    scene.said(&["sync", "-t", place.to_str().unwrap()]);
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let place = fixture.treekeeper.home().join("tree");
+    fixture.said(&["sync", "-t", place.to_str().unwrap()]);
     assert!(place.join("HEAD").is_file());
     // The work tree of the original is left alone.
-    let old = scene.treekeeper.home().join("old");
+    let old = fixture.treekeeper.home().join("old");
     std::fs::create_dir(&old).unwrap();
     std::fs::write(old.join("a.zk"), "old").unwrap();
-    scene.said(&["sync", "-t", old.to_str().unwrap()]);
+    fixture.said(&["sync", "-t", old.to_str().unwrap()]);
     assert_eq!(std::fs::read_to_string(old.join("a.zk")).unwrap(), "old");
     assert!(old.join("treekeeper.git/HEAD").is_file());
 }
 
 #[test]
 fn hooks_and_aliases_of_the_repository_are_never_run() {
-    let scene = Scene::new();
-    let written = scene.treekeeper.home().join("touched");
+    let fixture = Fixture::new();
+    let written = fixture.treekeeper.home().join("touched");
     for hook in [
         "post-checkout",
         "reference-transaction",
         "post-update",
         "fsmonitor",
     ] {
-        let path = scene.repository.path().join(".git/hooks").join(hook);
+        let path = fixture.repository.path().join(".git/hooks").join(hook);
         std::fs::create_dir_all(path.parent().unwrap()).unwrap();
         std::fs::write(&path, format!("#!/bin/sh\ntouch {}\n", written.display())).unwrap();
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
     }
-    let hooks = scene.treekeeper.home().join("hooks");
-    std::fs::rename(scene.repository.path().join(".git/hooks"), &hooks).unwrap();
-    scene.treekeeper.file(
+    let hooks = fixture.treekeeper.home().join("hooks");
+    std::fs::rename(fixture.repository.path().join(".git/hooks"), &hooks).unwrap();
+    fixture.treekeeper.file(
         ".gitconfig",
         format!("[core]\n\thooksPath = {}\n", hooks.display()),
     );
-    scene.commit("first", &[("a.zk", GOOD)]);
-    scene.said(&["sync"]);
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    fixture.said(&["sync"]);
     assert!(!written.exists());
 }
 
@@ -201,28 +201,28 @@ fn hooks_and_aliases_of_the_repository_are_never_run() {
 fn a_fetch_that_is_cut_anywhere_deletes_nothing() {
     const STEP: usize = 37;
     const TRIES_MAX: usize = 200;
-    let scene = Scene::new();
-    let cut = scene.treekeeper.file("cut", "1000000");
+    let fixture = Fixture::new();
+    let cut = fixture.treekeeper.file("cut", "1000000");
     // Only `dd` holds the connection's return direction, so that its end is the end of the connection.
     let script = format!(
         "#!/bin/sh\ntest \"$1\" = -G && exit 1\nfor command; do :; done\npipe='{home}'/pipe.$$\nmkfifo \"$pipe\"\nexec 4<&0\n\
          sh -c \"$command\" <&4 >\"$pipe\" 2>/dev/null 4<&- &\n\
          exec dd bs=1 count=\"$(cat '{home}/cut')\" <\"$pipe\" 2>/dev/null 4<&-\n",
-        home = scene.treekeeper.home().display()
+        home = fixture.treekeeper.home().display()
     );
-    let ssh = scene.treekeeper.file("cut-ssh", script);
+    let ssh = fixture.treekeeper.file("cut-ssh", script);
     std::fs::set_permissions(&ssh, std::fs::Permissions::from_mode(0o755)).expect("a file of ours");
-    scene.configure(&format!(
+    fixture.configure(&format!(
         "[git]\nretries = 0\nurl = 'ssh://git@git.example.com{}'\n",
-        scene.repository.path().display()
+        fixture.repository.path().display()
     ));
-    let treekeeper = Treekeeper::without_repository(&scene.connect)
+    let treekeeper = Treekeeper::without_repository(fixture.connect())
         .with_environment("GIT_SSH_COMMAND", &ssh.display().to_string())
-        .with_environment("HOME", &scene.treekeeper.home().display().to_string());
-    let first = scene.commit("first", &[("a.zk", "/a\n  /b\n"), ("c.zk", "/c\n  n = 1\n")]);
+        .with_environment("HOME", &fixture.treekeeper.home().display().to_string());
+    let first = fixture.commit("first", &[("a.zk", "/a\n  /b\n"), ("c.zk", "/c\n  n = 1\n")]);
     treekeeper.run(&["sync"]).expect(0);
-    let second = scene.commit("second", &[("a.zk", "/a\n  /new\n"), ("c.zk", "/c\n  n = 2\n")]);
-    let before = scene.freeze();
+    let second = fixture.commit("second", &[("a.zk", "/a\n  /new\n"), ("c.zk", "/c\n  n = 2\n")]);
+    let before = fixture.freeze();
     let mut failures = Vec::new();
     for bytes in (0..TRIES_MAX).map(|number| number * STEP) {
         std::fs::write(&cut, bytes.to_string()).expect("a file of ours");
@@ -232,7 +232,7 @@ fn a_fetch_that_is_cut_anywhere_deletes_nothing() {
         }
         assert_eq!(output.status, 1, "cut after {bytes} bytes: {}", output.stderr);
         assert_eq!(
-            scene.freeze(),
+            fixture.freeze(),
             before,
             "cut after {bytes} bytes: {}",
             output.stderr
@@ -249,27 +249,27 @@ fn a_fetch_that_is_cut_anywhere_deletes_nothing() {
     }
     assert!(failures.len() > 10 && failures.len() < TRIES_MAX, "{failures:?}");
     assert_eq!(
-        scene.session.json("/hosts")["version"],
+        fixture.session().json("/hosts")["version"],
         second,
         "after {first} it goes on"
     );
-    assert_eq!(scene.session.children("/a"), ["new"]);
+    assert_eq!(fixture.session().children("/a"), ["new"]);
 }
 
 #[test]
 fn what_lasts_is_reported_at_once_and_what_may_pass_is_tried_again_aloud() {
-    let scene = Scene::new();
-    scene.configure("[git]\nretries = 1\nretry_pause = '1ms'\n");
+    let fixture = Fixture::new();
+    fixture.configure("[git]\nretries = 1\nretry_pause = '1ms'\n");
     let said_by_ssh = |text: &str| {
-        let path = scene
+        let path = fixture
             .treekeeper
             .file("ssh", format!("#!/bin/sh\necho '{text}' >&2\nexit 255\n"));
         std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
-        scene.treekeeper.file(
+        fixture.treekeeper.file(
             ".gitconfig",
             format!("[core]\n\tsshCommand = {}\n", path.display()),
         );
-        scene.refusal(&["sync", "--url", "git@git.example.com:trees"], 1)
+        fixture.refusal(&["sync", "--url", "git@git.example.com:trees"], 1)
     };
     assert_snapshot!(said_by_ssh("ssh: connect to host git.example.com port 22: Connection refused"), @"
     warning: cannot reach git@git.example.com:trees: ssh: connect to host git.example.com port 22: Connection refused; fatal: Could not read from remote repository; retrying in 1ms (attempt 2 of 2)
@@ -280,11 +280,11 @@ fn what_lasts_is_reported_at_once_and_what_may_pass_is_tried_again_aloud() {
     error[TK1204]: cannot fetch git@git.example.com:trees after 1 attempt: git@git.example.com: Permission denied (publickey); fatal: Could not read from remote repository
     hint: check that git can reach it as this user: git ls-remote git@git.example.com:trees
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--url", "/srv/no/such.git"], 1), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--url", "/srv/no/such.git"], 1), @"
     error[TK1204]: there is no repository at /srv/no/such.git
     hint: check the path in --url, or url in [git]; a relative path starts at the working directory
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--revision", "v9"], 1), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--revision", "v9"], 1), @"
     error[TK1205]: v9 is not a branch, tag or commit of the repository
     hint: list the branches and tags: git ls-remote URL
     ");
@@ -292,17 +292,17 @@ fn what_lasts_is_reported_at_once_and_what_may_pass_is_tried_again_aloud() {
 
 #[test]
 fn a_silent_remote_is_mentioned_and_given_up() {
-    let scene = Scene::new();
-    let path = scene
+    let fixture = Fixture::new();
+    let path = fixture
         .treekeeper
         .file("ssh", "#!/bin/sh\ntest \"$1\" = -G && exit 1\nexec sleep 60\n");
     std::fs::set_permissions(&path, std::fs::Permissions::from_mode(0o755)).unwrap();
-    scene.treekeeper.file(
+    fixture.treekeeper.file(
         ".gitconfig",
         format!("[core]\n\tsshCommand = {}\n", path.display()),
     );
-    scene.configure("[limits]\ngit_timeout = '3s'\n");
-    let said = scene.refusal(&["sync", "--url", "git@git.example.com:trees"], 1);
+    fixture.configure("[limits]\ngit_timeout = '3s'\n");
+    let said = fixture.refusal(&["sync", "--url", "git@git.example.com:trees"], 1);
     let (first, rest) = said.split_once('\n').unwrap();
     assert_eq!(
         first,
@@ -316,11 +316,11 @@ fn a_silent_remote_is_mentioned_and_given_up() {
 
 #[test]
 fn a_shallow_clone_is_called_that() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
-    let shallow = scene.treekeeper.home().join("shallow");
-    let url = format!("file://{}", scene.repository.path().display());
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let shallow = fixture.treekeeper.home().join("shallow");
+    let url = format!("file://{}", fixture.repository.path().display());
     let clone = [
         "clone",
         "--quiet",
@@ -329,8 +329,8 @@ fn a_shallow_clone_is_called_that() {
         &url,
         shallow.to_str().unwrap(),
     ];
-    scene.repository.git(&clone);
-    assert_snapshot!(scene.refusal(&["sync", "--url", shallow.to_str().unwrap()], 1), @"
+    fixture.repository.git(&clone);
+    assert_snapshot!(fixture.refusal(&["sync", "--url", shallow.to_str().unwrap()], 1), @"
     error[TK1204]: HOME/shallow is a shallow clone, which lacks the history of its commits
     hint: fetch its history with git -C HOME/shallow fetch --unshallow; in CI, set fetch-depth: 0 (actions/checkout) or GIT_DEPTH: 0 (GitLab)
     ");
@@ -339,23 +339,28 @@ fn a_shallow_clone_is_called_that() {
 /// A server that accepts connections and never answers costs time, not the command.
 #[test]
 fn a_server_that_hangs_is_passed_over() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let hung = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let hung = hung.local_addr().expect("it listens");
-    let (servers, chroot) = scene.connect.split_at(scene.connect.find('/').expect("a chroot"));
+    let (servers, chroot) = fixture
+        .connect()
+        .split_at(fixture.connect().find('/').expect("a chroot"));
     let connect = format!("{hung},{servers}{chroot}");
     // Which server is tried first is random.
     for _ in 0..4 {
-        scene.treekeeper.run(&["tree", "-z", &connect]).expect(0);
+        fixture.treekeeper.run(&["tree", "-z", &connect]).expect(0);
     }
-    let alone = scene.treekeeper.run(&["tree", "-z", &hung.to_string()]).expect(1);
+    let alone = fixture
+        .treekeeper
+        .run(&["tree", "-z", &hung.to_string()])
+        .expect(1);
     assert!(alone.has_waited, "{}", alone.stderr);
 }
 
 #[test]
 fn connection_strings_that_reach_no_server_are_refused_at_once() {
-    let scene = Scene::new();
-    let said = |connect: &str| scene.refusal(&["status", "-z", connect], 1);
+    let fixture = Fixture::new();
+    let said = |connect: &str| fixture.refusal(&["status", "-z", connect], 1);
     assert_snapshot!(said("zk1/app,zk2/app"), @r#"error[TK1110]: the connection string "zk1/app,zk2/app" has servers after a chroot: write the chroot once, at the end, as in zk1,zk2/chroot"#);
     assert_snapshot!(said("127.0.0.1:99999"), @r#"error[TK1110]: the connection string "127.0.0.1:99999" has "127.0.0.1:99999": a port must be a number from 1 to 65535"#);
     assert_snapshot!(said("::1:2181"), @r#"error[TK1110]: the connection string "::1:2181" has "::1:2181": write an IPv6 address in brackets, as in [::1]:2181"#);

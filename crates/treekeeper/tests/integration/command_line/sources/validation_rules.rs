@@ -2,18 +2,17 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::desk::Desk;
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const MOUNT: &str = "[[mount]]\nat = '/configs'\nfrom = 'solr'\nlayout = 'files'\n";
 const XML: &str = "[[validate]]\npaths = ['/configs/**']\nformat = 'xml'\n";
 const PORTS: &str = "[[validate]]\npaths = ['/app/*']\nformat = 'json'\nschema = '../schemas/app.json'\n";
 
 /// Runs `validate` in the work tree.
-fn validate(scene: &Scene, arguments: &[&str], status: i32) -> String {
+fn validate(fixture: &Fixture, arguments: &[&str], status: i32) -> String {
     let arguments = [&["validate"], arguments].concat();
-    let output = scene.treekeeper.run_in(&scene.repository.path(), &arguments);
-    scene.both(&output.expect(status))
+    let output = fixture.treekeeper.run_in(&fixture.repository.path(), &arguments);
+    fixture.both(&output.expect(status))
 }
 
 #[test]
@@ -25,12 +24,12 @@ fn a_broken_file_ends_validate_plan_and_sync() {
             ("solr/shop/solrconfig.xml", text),
         ]
     };
-    let scene = Scene::synced(&files("<config/>"));
-    scene.commit(
+    let fixture = Fixture::synced(&files("<config/>"));
+    fixture.commit(
         "broken",
         &files("<config>\n  <password>hunter2</passwd>\n</config>\n"),
     );
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     INFO VCS Version: <broken>
     INFO ZK Version: <first>
     error[TK1380]: /configs/shop/solrconfig.xml is not well-formed XML: expected '•••' tag, not '•••'
@@ -46,24 +45,27 @@ fn a_broken_file_ends_validate_plan_and_sync() {
     error: found 1 error in the files; nothing was written
     ");
     for command in [&["plan"][..], &["sync", "--dry-run"], &["sync", "--force"]] {
-        assert!(scene.refusal(command, 1).contains("error[TK1380]"), "{command:?}");
+        assert!(
+            fixture.refusal(command, 1).contains("error[TK1380]"),
+            "{command:?}"
+        );
     }
-    assert!(validate(&scene, &["."], 1).contains(" --> ./solr/shop/solrconfig.xml:2:"));
+    assert!(validate(&fixture, &["."], 1).contains(" --> ./solr/shop/solrconfig.xml:2:"));
     for (schema, command) in [("validate", &["validate", "."][..]), ("plan", &["plan"])] {
         let arguments = [command, &["--json"]].concat();
-        let output = scene
+        let output = fixture
             .treekeeper
-            .run_in(&scene.repository.path(), &arguments)
+            .run_in(&fixture.repository.path(), &arguments)
             .expect(1);
         crate::command_line::program::json::check(schema, &output.stdout, schema);
         assert!(output.stdout.contains("TK1380") && !output.stdout.contains("hunter2"));
     }
-    assert!(validate(&scene, &["--format", "sarif", "."], 1).contains("solr/shop/solrconfig.xml"));
+    assert!(validate(&fixture, &["--format", "sarif", "."], 1).contains("solr/shop/solrconfig.xml"));
 }
 
 #[test]
 fn rules_judge_the_result_of_the_layers() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let base = format!(
         "{MOUNT}{XML}{PORTS}[[mount]]\nat = '/app/keys'\nfrom = 'keys.yaml'\nlayout = 'leaves'\n\
          [[validate]]\npaths = ['/app/keys/*']\nformat = 'json'\n"
@@ -90,24 +92,24 @@ fn rules_judge_the_result_of_the_layers() {
             ("prod/solr/a.xml", "<a/>"),
             ("prod/app.zk", prod),
         ];
-        scene.commit(name, &files);
+        fixture.commit(name, &files);
     };
-    scene.configure("[git]\npath = ['base', 'prod']\n");
+    fixture.configure("[git]\npath = ['base', 'prod']\n");
     commit(
         "good",
         "/app/web\n  port = 80\n",
         "list: '[1]'\n",
         "{\"port\": 1}",
     );
-    assert_snapshot!(validate(&scene, &["base", "prod"], 0), @"Valid: 2 files, 3 mounts, 7 znodes.");
-    scene.said(&["sync"]);
+    assert_snapshot!(validate(&fixture, &["base", "prod"], 0), @"Valid: 2 files, 3 mounts, 7 znodes.");
+    fixture.said(&["sync"]);
     commit(
         "bad",
         "/app/web\n  port = '80'\n",
         "a: 1\nlist: '[1'\n",
         "{\n  \"port\": null\n}",
     );
-    assert_snapshot!(scene.refusal(&["plan"], 1), @r#"
+    assert_snapshot!(fixture.refusal(&["plan"], 1), @r#"
     error[TK1381]: /app/db does not match its schema at /port: the value is not of type "integer"
       --> base/db.json:2:3
        |
@@ -144,10 +146,10 @@ fn rules_judge_the_result_of_the_layers() {
 
 #[test]
 fn a_schema_may_be_anywhere_in_the_commit_and_a_change_of_it_counts() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let commit = |name, schema| {
         let tree = ("trees/app.zk", "/app\n  /web\n    port = 80\n");
-        scene.commit(
+        fixture.commit(
             name,
             &[
                 ("trees/treekeeper.toml", PORTS),
@@ -156,21 +158,21 @@ fn a_schema_may_be_anywhere_in_the_commit_and_a_change_of_it_counts() {
             ],
         );
     };
-    scene.configure("[git]\npath = 'trees'\n");
+    fixture.configure("[git]\npath = 'trees'\n");
     commit("first", "{}");
-    scene.said(&["sync"]);
-    validate(&scene, &["trees"], 0);
+    fixture.said(&["sync"]);
+    validate(&fixture, &["trees"], 0);
     commit("stricter", r#"{"required": ["host"]}"#);
     assert!(
-        scene
+        fixture
             .refusal(&["sync"], 1)
             .contains("\"host\" is a required property")
     );
-    assert!(validate(&scene, &["trees/app.zk", "trees/treekeeper.toml"], 1).contains("TK1381"));
-    let outside = scene.repository.place("outside.json");
+    assert!(validate(&fixture, &["trees/app.zk", "trees/treekeeper.toml"], 1).contains("TK1381"));
+    let outside = fixture.repository.place("outside.json");
     std::fs::write(&outside, "{}").unwrap();
     commit("outside", r#"{"$ref": "../../outside.json"}"#);
-    assert_snapshot!(scene.refusal(&["plan"], 1), @r#"
+    assert_snapshot!(fixture.refusal(&["plan"], 1), @r#"
     error[TK1382]: the target of $ref is outside the repository
      --> schemas/app.json:1:3
       |
@@ -180,20 +182,20 @@ fn a_schema_may_be_anywhere_in_the_commit_and_a_change_of_it_counts() {
 
     error: found 1 error in the files; nothing was written
     "#);
-    assert!(validate(&scene, &["trees"], 1).contains("TK1382"));
+    assert!(validate(&fixture, &["trees"], 1).contains("TK1382"));
     commit("linked", r#"{"$ref": "link/outside.json"}"#);
-    let link = scene.repository.path().join("schemas/link");
+    let link = fixture.repository.path().join("schemas/link");
     std::os::unix::fs::symlink(outside.parent().unwrap(), link).unwrap();
-    assert!(validate(&scene, &["trees"], 1).contains("is not a regular file"));
+    assert!(validate(&fixture, &["trees"], 1).contains("is not a regular file"));
 }
 
 #[test]
 fn the_definition_of_a_secret_is_shown_without_its_value() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let settings = "[[mount]]\nat = '/secrets/m'\nfrom = 'keys.yaml'\nlayout = 'leaves'\n\
                     [[validate]]\npaths = ['/secrets/m/*', '/pin']\nformat = 'json'\n";
     let keys = ("keys.yaml", "a: hunter2\nb:\n- hunter2\n");
-    scene.commit(
+    fixture.commit(
         "first",
         &[
             ("treekeeper.toml", settings),
@@ -201,17 +203,17 @@ fn the_definition_of_a_secret_is_shown_without_its_value() {
             ("a.zk", "/pin\n  string_value = 'hunter2'\n"),
         ],
     );
-    scene.configure("[secrets]\nnames = ['pin']\n");
-    let said = scene.refusal(&["plan"], 1);
+    fixture.configure("[secrets]\nnames = ['pin']\n");
+    let said = fixture.refusal(&["plan"], 1);
     assert!(said.contains("3 errors") && !said.contains("hunter2"), "{said}");
 }
 
 #[test]
 fn without_a_rule_only_changed_znodes_get_a_warning() {
     let settings = format!("{MOUNT}[[validate]]\npaths = ['solr/*.xml']\nformat = 'xml'\n");
-    let scene = Scene::new();
-    scene.commit("no glob", &[("treekeeper.toml", &settings)]);
-    assert_snapshot!(scene.refusal(&["plan"], 1), @"
+    let fixture = Fixture::new();
+    fixture.commit("no glob", &[("treekeeper.toml", &settings)]);
+    assert_snapshot!(fixture.refusal(&["plan"], 1), @"
     error[TK1110]: treekeeper.toml:6 in commit <no glob short>: in `paths`: a glob must begin with a slash, such as /roles/**
     hint: correct the repository file, and check it with `treekeeper validate`
     ");
@@ -224,8 +226,8 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
             ("solr/dir.json/c.txt", "{"),
         ]
     };
-    scene.commit("first", &files("a: 1"));
-    assert_snapshot!(validate(&scene, &["."], 0), @"
+    fixture.commit("first", &files("a: 1"));
+    assert_snapshot!(validate(&fixture, &["."], 0), @"
     Valid: 1 mount, 5 znodes; 2 warnings.
     warning[TK0580]: /configs/a.xml is not well-formed XML: the text ends inside an element
      --> ./solr/a.xml:1:18
@@ -242,13 +244,13 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
       = help: `paths` are znode paths, not file paths; * matches within one name, and ** matches several levels
     ");
     assert!(
-        scene
+        fixture
             .said(&["sync"])
             .contains("/configs/a.xml is not well-formed XML")
     );
-    assert_eq!(scene.session.text("/configs/a.xml"), "<config><unclosed");
-    scene.commit("second", &files("a: 1\na: 2"));
-    assert_snapshot!(scene.said(&["plan"]), @r#"
+    assert_eq!(fixture.session().text("/configs/a.xml"), "<config><unclosed");
+    fixture.commit("second", &files("a: 1\na: 2"));
+    assert_snapshot!(fixture.said(&["plan"]), @r#"
     Plan for commit <second short> "Edit" (branch main):
     warning: treekeeper.toml:6: this [[validate]] rule matches no znode [TK0581]
     warning: /configs/b.yml is not valid YAML: duplicate key 'a' (line 2) [TK0580]
@@ -257,20 +259,20 @@ fn without_a_rule_only_changed_znodes_get_a_warning() {
 
 #[test]
 fn a_daemon_applies_a_changed_schema() {
-    let desk = Desk::new();
+    let fixture = Fixture::for_daemon();
     let commit = |tree, schema| {
         let settings = "[[validate]]\npaths = ['/app']\nformat = 'json'\nschema = 's.json'\n";
-        desk.repository.commit(&[
+        fixture.repository.commit(&[
             ("treekeeper.toml", settings),
             ("app.zk", tree),
             ("s.json", schema),
         ])
     };
     let first = commit("/app\n  n = 1\n", "{}");
-    let (mut daemon, _) = desk.serve(&["--poll", "1s"]);
-    desk.wait_for(&first);
+    let (mut daemon, _) = fixture.serve(&["--poll", "1s"]);
+    fixture.wait_for_commit(&first);
     commit("/app\n  n = 1\n", r#"{"required": ["m"]}"#);
     daemon.line_with("\"m\" is a required property");
-    assert!(desk.version().contains(&first));
-    desk.wait_for(&commit("/app\n  m = 1\n", r#"{"required": ["m"]}"#));
+    assert!(fixture.hosts_text().contains(&first));
+    fixture.wait_for_commit(&commit("/app\n  m = 1\n", r#"{"required": ["m"]}"#));
 }

@@ -5,79 +5,76 @@ use std::fs;
 use treekeeper_testkit::http;
 use treekeeper_testkit::waiting::wait;
 
-use super::staged::{ONE_BY_ONE, Scene};
-use crate::support::fleet::Fleet;
+use super::staged::{ONE_BY_ONE, live_value, staged, wait_for_event, wait_until_shown};
+use crate::support::fixture::Fixture;
 use crate::support::treekeeper::Treekeeper;
 
 const DEV: &str = "[[stage]]\nname = 'dev'\n";
 
 #[test]
 fn a_failure_survives_a_restart_without_its_cluster() {
-    let mut scene = Scene::new(
+    let mut fixture = staged(
         &["dev-1", "prod-1", "prod-2"],
         "period = '0s'\non_failure = 'rollback'",
         ONE_BY_ONE,
     );
-    let bad = scene.push("bad-prod");
+    let bad = fixture.commit_value("bad-prod");
     wait("the copy", || {
-        scene.fleet.json("prod-2", "/treekeeper/promotion")["rejections"][0]["commit"] == bad
+        fixture.json("prod-2", "/treekeeper/promotion")["rejections"][0]["commit"] == bad
     });
-    drop(scene.daemon);
-    scene.fleet.clusters.get_mut("prod-1").expect("a cluster").0 = "127.0.0.1:1".to_owned();
-    scene
-        .fleet
-        .configure(&format!("limits.connect_timeout = '2s'\n{ONE_BY_ONE}"));
-    let refused = scene.fleet.run("sync --cluster prod-2").expect(3).stderr;
+    fixture.stop_daemon();
+    fixture.clusters.get_mut("prod-1").expect("a cluster").connect = "127.0.0.1:1".to_owned();
+    fixture.configure_clusters(&format!("limits.connect_timeout = '2s'\n{ONE_BY_ONE}"));
+    let refused = fixture.run("sync --cluster prod-2").expect(3).stderr;
     assert!(refused.contains("it failed in prod-1"), "{refused}");
 }
 
 #[test]
 fn a_cluster_without_a_verdict_keeps_its_turn_across_a_restart_without_it() {
-    let mut scene = Scene::new(
+    let mut fixture = staged(
         &["dev-1", "prod-1", "prod-2"],
         "period = '0s'\nfailures = 1000",
         ONE_BY_ONE,
     );
-    scene.push("bad-prod");
-    wait("the deployment", || scene.value("prod-1") == "bad-prod");
-    drop(scene.daemon);
-    scene.fleet.clusters.get_mut("prod-1").expect("a cluster").0 = "127.0.0.1:1".to_owned();
-    scene.fleet.configure(&format!(
+    fixture.commit_value("bad-prod");
+    wait("the deployment", || live_value(&fixture, "prod-1") == "bad-prod");
+    fixture.stop_daemon();
+    fixture.clusters.get_mut("prod-1").expect("a cluster").connect = "127.0.0.1:1".to_owned();
+    fixture.configure_clusters(&format!(
         "limits.connect_timeout = '2s'\n{ONE_BY_ONE}timeout = '1s'\n"
     ));
     wait("the stage's timeout", || {
-        let refused = scene.fleet.run("sync --cluster prod-2").expect(3).stderr;
+        let refused = fixture.run("sync --cluster prod-2").expect(3).stderr;
         refused.contains("deploys to 1 at a time")
     });
-    let fix = scene
-        .fleet
-        .repository
-        .commit(&[("app.zk", "/app\n  v = 'fix'\n")]);
-    scene.fleet.run("sync --wait --cluster dev-1").expect(0);
-    scene.fleet.run("sync --cluster prod-2").expect(0);
-    assert_eq!(scene.fleet.version("prod-2"), fix);
+    let fix = fixture.repository.commit(&[("app.zk", "/app\n  v = 'fix'\n")]);
+    fixture.run("sync --wait --cluster dev-1").expect(0);
+    fixture.run("sync --cluster prod-2").expect(0);
+    assert_eq!(fixture.version_of("prod-2"), fix);
 }
 
 #[test]
 fn a_readme_commit_inherits_the_failure_and_the_status_offers_the_ways_out() {
-    let scene = Scene::new(
+    let fixture = staged(
         &["dev-1", "prod-1", "prod-2"],
         "period = '0s'\non_failure = 'stop'",
         ONE_BY_ONE,
     );
-    let first = scene.fleet.version("prod-1").as_str().expect("a commit")[..12].to_owned();
-    let bad = scene.push("bad-prod");
-    scene.wait_until_shown(
+    let first = fixture.version_of("prod-1").as_str().expect("a commit")[..12].to_owned();
+    let bad = fixture.commit_value("bad-prod");
+    wait_until_shown(
+        &fixture,
         "status --cluster prod-1",
         &format!("`treekeeper rollback {first} --force"),
     );
-    scene.fleet.repository.commit_index("no change to the tree");
-    scene.wait_until_shown(
+    fixture.repository.commit_index("no change to the tree");
+    wait_until_shown(
+        &fixture,
         "status --fetch --cluster prod-2",
         &format!("has the same tree as {bad:.12}, which failed in prod-1"),
     );
-    assert_eq!(scene.value("prod-2"), "first");
-    let warning = scene.fleet.run("resume --cluster prod-1").expect(0).stderr;
+    assert_eq!(live_value(&fixture, "prod-2"), "first");
+    let warning = fixture.run("resume --cluster prod-1").expect(0).stderr;
     assert!(
         warning.contains(&format!("this redeploys {bad:.12}, which failed")),
         "{warning}"
@@ -86,124 +83,134 @@ fn a_readme_commit_inherits_the_failure_and_the_status_offers_the_ways_out() {
         format!("promote prod {bad} --reason test -d"),
         format!("rollback {bad} --cluster dev-1 -d"),
     ] {
-        let warning = scene.fleet.run(&command).stderr;
+        let warning = fixture.run(&command).stderr;
         assert!(
             warning.contains(&format!("{bad:.12} has failed in prod-1")),
             "{command}: {warning}"
         );
     }
-    scene.fleet.wait_for("prod-2", &scene.push("fix"), "passed");
+    fixture.wait_for_verdict("prod-2", &fixture.commit_value("fix"), "passed");
 }
 
 #[test]
 fn a_commit_that_was_fixed_by_hand_does_not_pass_until_the_fix_is_committed() {
     let stages = "[[stage]]\nname = 'dev'\ntimeout = '3s'\n[[stage]]\nname = 'prod'\n";
-    let scene = Scene::new(&["dev-1", "prod-1"], "period = '1s'\nfailures = 1000", stages);
-    let bad = scene.push("bad-dev");
-    wait("the deployment", || scene.value("dev-1") == "bad-dev");
-    scene.fleet.clusters["dev-1"].1.set("/app", br#"{"v":"by hand"}"#);
-    scene.wait_until_shown("status --cluster dev-1", "another client has changed /app");
-    scene.wait_for_event("verdict-overdue", &bad);
-    assert_eq!(scene.value("prod-1"), "first");
-    scene.fleet.wait_for("prod-1", &scene.push("by hand"), "passed");
+    let fixture = staged(&["dev-1", "prod-1"], "period = '1s'\nfailures = 1000", stages);
+    let bad = fixture.commit_value("bad-dev");
+    wait("the deployment", || live_value(&fixture, "dev-1") == "bad-dev");
+    fixture.clusters["dev-1"]
+        .session
+        .set("/app", br#"{"v":"by hand"}"#);
+    wait_until_shown(
+        &fixture,
+        "status --cluster dev-1",
+        "another client has changed /app",
+    );
+    wait_for_event(&fixture, "verdict-overdue", &bad);
+    assert_eq!(live_value(&fixture, "prod-1"), "first");
+    fixture.wait_for_verdict("prod-1", &fixture.commit_value("by hand"), "passed");
 }
 
 #[test]
 fn the_commit_of_a_manual_fix_does_not_wait_for_the_timeout() {
-    let scene = Scene::new(&["dev-1", "prod-1"], "period = '1s'\nfailures = 1000", ONE_BY_ONE);
-    scene.push("bad-dev");
-    wait("the deployment", || scene.value("dev-1") == "bad-dev");
-    scene.fleet.clusters["dev-1"].1.set("/app", br#"{"v":"by hand"}"#);
-    scene.wait_until_shown("status --cluster dev-1", "another client has changed /app");
-    scene.fleet.wait_for("prod-1", &scene.push("by hand"), "passed");
+    let fixture = staged(&["dev-1", "prod-1"], "period = '1s'\nfailures = 1000", ONE_BY_ONE);
+    fixture.commit_value("bad-dev");
+    wait("the deployment", || live_value(&fixture, "dev-1") == "bad-dev");
+    fixture.clusters["dev-1"]
+        .session
+        .set("/app", br#"{"v":"by hand"}"#);
+    wait_until_shown(
+        &fixture,
+        "status --cluster dev-1",
+        "another client has changed /app",
+    );
+    fixture.wait_for_verdict("prod-1", &fixture.commit_value("by hand"), "passed");
 }
 
 #[test]
 fn a_commit_of_several_znodes_deep_below_a_root_passes() {
-    let fleet = Fleet::new(&["dev-1"]);
-    fleet.configure(&format!(
+    let fixture = Fixture::builder().clusters(&["dev-1"]).build();
+    fixture.configure_clusters(&format!(
         "[health]\nrun = ['true']\nevery = '200ms'\nperiod = '1s'\n{DEV}"
     ));
     for value in 1..=2 {
         let tree = format!("/app\n  /deep\n    /a\n      v = {value}\n    /b\n      v = {value}\n");
-        let commit = fleet.repository.commit(&[("app.zk", &tree)]);
-        fleet
+        let commit = fixture.repository.commit(&[("app.zk", &tree)]);
+        fixture
             .run("sync --wait --wait-timeout 60s --cluster dev-1")
             .expect(0);
-        assert_eq!(fleet.version("dev-1"), commit);
+        assert_eq!(fixture.version_of("dev-1"), commit);
     }
 }
 
 #[test]
 fn a_rollback_removes_new_roots_names_the_others_and_is_checked() {
-    let scene = Scene::new(
+    let fixture = staged(
         &["dev-1"],
         "period = '2s'\nfailures = 2\non_failure = 'rollback'",
         DEV,
     );
-    let session = &scene.fleet.clusters["dev-1"].1;
+    let session = &fixture.clusters["dev-1"].session;
     session.create("/older", b"{}");
-    let down = scene.fleet.treekeeper.file("down", "");
-    scene
-        .fleet
+    let down = fixture.treekeeper.file("down", "");
+    fixture
         .repository
         .commit(&[("more.zk", "/new\n  /child\n/older\n")]);
-    scene.wait_until_shown(
+    wait_until_shown(
+        &fixture,
         "status --cluster dev-1",
         ", which left /older: the health check exited with 1; the cluster is still unhealthy",
     );
     assert!(session.try_get("/new").is_none() && session.try_get("/older").is_some());
-    scene.fleet.run("monitor --cluster dev-1").expect(2);
-    scene.wait_for_event("deployment-failed", "still unhealthy after the rollback");
+    fixture.run("monitor --cluster dev-1").expect(2);
+    wait_for_event(
+        &fixture,
+        "deployment-failed",
+        "still unhealthy after the rollback",
+    );
     fs::remove_file(down).expect("it is there");
     wait("the recovery", || {
-        !scene
-            .fleet
-            .run("status --cluster dev-1")
-            .stdout
-            .contains("unhealthy")
+        !fixture.run("status --cluster dev-1").stdout.contains("unhealthy")
     });
 }
 
 #[test]
 fn every_failure_is_notified_although_the_next_commit_waits() {
-    let scene = Scene::new(
+    let fixture = staged(
         &["dev-1"],
         "period = '0s'\nfailures = 10\non_failure = 'rollback'",
         DEV,
     );
     for round in 0..3 {
-        let bad = scene.push(&format!("bad-dev{round}"));
-        wait("the deployment", || !scene.fleet.verdict("dev-1", &bad).is_null());
-        scene
-            .fleet
-            .wait_for("dev-1", &scene.push(&format!("good{round}")), "passed");
-        scene.wait_for_event("deployment-failed", &bad);
+        let bad = fixture.commit_value(&format!("bad-dev{round}"));
+        wait("the deployment", || !fixture.verdict("dev-1", &bad).is_null());
+        fixture.wait_for_verdict("dev-1", &fixture.commit_value(&format!("good{round}")), "passed");
+        wait_for_event(&fixture, "deployment-failed", &bad);
     }
 }
 
 #[test]
 fn a_revert_and_the_fix_of_an_invalid_commit_do_not_wait_for_the_soak() {
-    let scene = Scene::new(&["dev-1", "prod-1"], "period = '0s'\nfailures = 1000", ONE_BY_ONE);
-    let bad = scene.push("bad-dev");
-    wait("the deployment", || scene.value("dev-1") == "bad-dev");
-    scene.fleet.wait_for("prod-1", &scene.push("first"), "passed");
-    assert!(scene.fleet.verdict("prod-1", &bad).is_null());
-    let invalid = scene.fleet.repository.commit(&[("app.zk", "/app\n  v = = 1\n")]);
-    scene.wait_for_event("deployment-failed", &invalid);
-    scene.wait_until_shown("status --cluster dev-1", "\nstate     blocked");
-    scene.fleet.wait_for("prod-1", &scene.push("fix"), "passed");
+    let fixture = staged(&["dev-1", "prod-1"], "period = '0s'\nfailures = 1000", ONE_BY_ONE);
+    let bad = fixture.commit_value("bad-dev");
+    wait("the deployment", || live_value(&fixture, "dev-1") == "bad-dev");
+    fixture.wait_for_verdict("prod-1", &fixture.commit_value("first"), "passed");
+    assert!(fixture.verdict("prod-1", &bad).is_null());
+    let invalid = fixture.repository.commit(&[("app.zk", "/app\n  v = = 1\n")]);
+    wait_for_event(&fixture, "deployment-failed", &invalid);
+    wait_until_shown(&fixture, "status --cluster dev-1", "\nstate     blocked");
+    fixture.wait_for_verdict("prod-1", &fixture.commit_value("fix"), "passed");
 }
 
 #[test]
 fn the_overview_names_the_newest_commit_while_its_stage_holds_it_back() {
-    let scene = Scene::new(&["dev-1", "prod-1"], "period = '0s'\nfailures = 1000", ONE_BY_ONE);
-    scene.push("bad-dev");
-    wait("the deployment", || scene.value("dev-1") == "bad-dev");
-    let newest = scene.push("next");
+    let fixture = staged(&["dev-1", "prod-1"], "period = '0s'\nfailures = 1000", ONE_BY_ONE);
+    fixture.commit_value("bad-dev");
+    wait("the deployment", || live_value(&fixture, "dev-1") == "bad-dev");
+    let newest = fixture.commit_value("next");
     wait("the overview", || {
         let head = "GET /clusters/dev-1/ HTTP/1.1\r\nHost: localhost";
-        let page = http::exchange(&scene.address, head, "").expect("an answer");
+        let page = http::exchange(fixture.address(), head, "").expect("an answer");
         let after = page.split_once("newest commit").unwrap_or_default().1;
         let git = after.split_once("held back by its stage").unwrap_or_default().0;
         git.contains(&newest[..12])
@@ -212,43 +219,44 @@ fn the_overview_names_the_newest_commit_while_its_stage_holds_it_back() {
 
 #[test]
 fn a_sync_without_the_stages_needs_a_flag_and_is_marked() {
-    let scene = Scene::new(
+    let mut fixture = staged(
         &["dev-1", "prod-1"],
         "period = '0s'\non_failure = 'rollback'",
         ONE_BY_ONE,
     );
-    scene.fleet.wait_for("dev-1", &scene.push("bad-dev"), "failed");
-    let cron = Treekeeper::new(&scene.fleet.clusters["prod-1"].0, scene.fleet.repository.path());
+    fixture.wait_for_verdict("dev-1", &fixture.commit_value("bad-dev"), "failed");
+    let cron = Treekeeper::new(&fixture.clusters["prod-1"].connect, fixture.repository.path());
     let refused = cron.run(&["sync", "--force"]).expect(3).stderr;
     assert!(
         refused.contains("belongs to stage prod") && refused.contains("--outside-stages"),
         "{refused}"
     );
     cron.run(&["rollback", "main"]).expect(3);
-    assert_eq!(scene.value("prod-1"), "first");
+    assert_eq!(live_value(&fixture, "prod-1"), "first");
     cron.run(&["sync", "--outside-stages"]).expect(0);
-    scene.wait_until_shown("fleet", "was deployed outside the stages");
+    wait_until_shown(&fixture, "fleet", "was deployed outside the stages");
     for command in ["stop", "resume", "rollback 1", "unpin"] {
         cron.run(&command.split(' ').collect::<Vec<_>>()).expect(0);
     }
-    drop(scene.daemon);
-    scene.fleet.configure("");
-    let _without_stages = scene.fleet.serve(&["--poll", "1s", "--sync", "manual"]);
+    fixture.stop_daemon();
+    fixture.configure_clusters("");
+    let _without_stages = fixture.serve(&["--poll", "1s", "--sync", "manual"]);
     wait("the end of the stage", || {
-        scene.fleet.json("prod-1", "/treekeeper/promotion")["stage"].is_null()
+        fixture.json("prod-1", "/treekeeper/promotion")["stage"].is_null()
     });
     cron.run(&["sync"]).expect(0);
 }
 
 #[test]
 fn outside_of_stages_a_failed_tree_is_not_deployed_again_either() {
-    let scene = Scene::new(&["dev-1"], "period = '0s'\non_failure = 'rollback'", "");
-    let bad = scene.push("bad-dev");
-    scene.wait_for_event("rolled-back", &bad);
-    scene.fleet.repository.commit_index("no change to the tree");
-    scene.wait_until_shown(
+    let fixture = staged(&["dev-1"], "period = '0s'\non_failure = 'rollback'", "");
+    let bad = fixture.commit_value("bad-dev");
+    wait_for_event(&fixture, "rolled-back", &bad);
+    fixture.repository.commit_index("no change to the tree");
+    wait_until_shown(
+        &fixture,
         "status --fetch",
         &format!("it has the same tree as {bad:.12}, which failed here"),
     );
-    assert_eq!(scene.value("dev-1"), "first");
+    assert_eq!(live_value(&fixture, "dev-1"), "first");
 }

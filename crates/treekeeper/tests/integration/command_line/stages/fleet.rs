@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::support::fleet::Fleet;
+use crate::support::fixture::Fixture;
 
 const STAGES: &str = "[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\napprove = true\n";
 
@@ -18,9 +18,9 @@ fn named(text: &str, commits: &[&str]) -> String {
 
 #[test]
 fn a_command_needs_one_of_several_clusters() {
-    let fleet = Fleet::new(&["east", "west"]);
-    fleet.configure("");
-    let commit = fleet.push(1);
+    let fixture = Fixture::builder().clusters(&["east", "west"]).build();
+    fixture.configure_clusters("");
+    let commit = fixture.push(1);
     for command in [
         "sync",
         "plan",
@@ -33,44 +33,48 @@ fn a_command_needs_one_of_several_clusters() {
         "sync --cluster north",
     ] {
         assert!(
-            fleet.run(command).expect(64).stderr.contains("one of east, west"),
+            fixture
+                .run(command)
+                .expect(64)
+                .stderr
+                .contains("one of east, west"),
             "{command}"
         );
     }
-    fleet.run("config check").expect(0);
-    fleet
-        .run(&format!("validate {}", fleet.repository.path().display()))
+    fixture.run("config check").expect(0);
+    fixture
+        .run(&format!("validate {}", fixture.repository.path().display()))
         .expect(0);
-    fleet.run("--cluster west sync").expect(0);
+    fixture.run("--cluster west sync").expect(0);
     assert_eq!(
-        (fleet.version("west"), fleet.version("east")),
+        (fixture.version_of("west"), fixture.version_of("east")),
         (commit.into(), ().into())
     );
-    fleet.run("monitor --cluster west").expect(0);
+    fixture.run("monitor --cluster west").expect(0);
     assert!(
-        fleet
+        fixture
             .run("config show --cluster west")
             .expect(0)
             .stdout
-            .contains(&fleet.clusters["west"].0)
+            .contains(&fixture.clusters["west"].connect)
     );
 }
 
 #[test]
 fn the_environment_is_only_a_default_for_a_cluster() {
-    let mut fleet = Fleet::new(&["east", "west"]);
-    fleet.treekeeper = fleet
+    let mut fixture = Fixture::builder().clusters(&["east", "west"]).build();
+    fixture.treekeeper = fixture
         .treekeeper
-        .with_environment("TREEKEEPER_ZOOKEEPER", &fleet.clusters["east"].0);
-    fleet.configure("");
-    let commit = fleet.push(1);
-    fleet.run("sync --cluster west").expect(0);
-    assert_eq!(fleet.version("west"), commit);
+        .with_environment("TREEKEEPER_ZOOKEEPER", &fixture.clusters["east"].connect);
+    fixture.configure_clusters("");
+    let commit = fixture.push(1);
+    fixture.run("sync --cluster west").expect(0);
+    assert_eq!(fixture.version_of("west"), commit);
 }
 
 #[test]
 fn mistakes_in_the_configuration_are_named() {
-    let fleet = Fleet::new(&[]);
+    let fixture = Fixture::builder().clusters(&[]).build();
     let one = "[clusters.a]\nstage = 'dev'\n[[stage]]\nname = 'dev'\n";
     let mistakes = [
         "[clusters.a]\n[clusters.b]\n".to_owned(),
@@ -96,10 +100,10 @@ fn mistakes_in_the_configuration_are_named() {
         format!("{one}freezes = [{{ from = 2026-12-24, to = '2026-12-23', zone = 'Europe/Berlin' }}]\n"),
     ];
     let said = mistakes.map(|text| {
-        fleet.treekeeper.configure(&text);
-        fleet.run("config check").expect(1).stderr
+        fixture.treekeeper.configure(&text);
+        fixture.run("config check").expect(1).stderr
     });
-    let home = fleet.treekeeper.home().display().to_string();
+    let home = fixture.treekeeper.home().display().to_string();
     assert_snapshot!(said.concat().replace(&home, "HOME"), @r#"
     error[TK1110]: [clusters.a]: `zookeeper` is required
     error[TK1110]: clusters a and b have the same `zookeeper`, so they would overwrite each other
@@ -126,22 +130,24 @@ fn mistakes_in_the_configuration_are_named() {
 
 #[test]
 fn a_missing_health_check_is_announced_before_it_fails_a_commit() {
-    let fleet = Fleet::new(&["a"]);
-    fleet.configure("[health]\nrun = ['/nowhere/check']\nfailures = 1\n");
-    fleet.push(1);
+    let fixture = Fixture::builder().clusters(&["a"]).build();
+    fixture.configure_clusters("[health]\nrun = ['/nowhere/check']\nfailures = 1\n");
+    fixture.push(1);
     for (command, status) in [("config check", 0), ("serve --check", 0), ("sync --wait", 9)] {
-        let said = fleet.run(command).expect(status).stderr;
+        let said = fixture.run(command).expect(status).stderr;
         assert!(said.contains("the health check \"/nowhere/check\" "), "{said}");
     }
 }
 
 #[test]
 fn sync_respects_the_gates_of_its_stage() {
-    let fleet = Fleet::new(&["dev-1", "prod-1", "prod-2"]);
-    fleet.configure(STAGES);
-    let first = fleet.push(1);
+    let fixture = Fixture::builder()
+        .clusters(&["dev-1", "prod-1", "prod-2"])
+        .build();
+    fixture.configure_clusters(STAGES);
+    let first = fixture.push(1);
     let saved = "plan --cluster prod-1 --out plan.json";
-    fleet.run(saved).expect(0);
+    fixture.run(saved).expect(0);
     let ways = [
         "sync".to_owned(),
         "sync --force".to_owned(),
@@ -152,7 +158,7 @@ fn sync_respects_the_gates_of_its_stage() {
     let refuse_all = || {
         ways.iter().for_each(|way| {
             assert!(
-                fleet
+                fixture
                     .run(&format!("{way} --cluster prod-1"))
                     .expect(3)
                     .stderr
@@ -162,10 +168,10 @@ fn sync_respects_the_gates_of_its_stage() {
         })
     };
     refuse_all();
-    fleet.run(&format!("approve prod {first}")).expect(3);
-    fleet.run("sync --wait --cluster dev-1").expect(0);
+    fixture.run(&format!("approve prod {first}")).expect(3);
+    fixture.run("sync --wait --cluster dev-1").expect(0);
     refuse_all();
-    assert_snapshot!(named(&fleet.run("fleet").expect(0).stdout, &[&first]), @r#"
+    assert_snapshot!(named(&fixture.run("fleet").expect(0).stdout, &[&first]), @r#"
     dev: Up to date at A.
       dev-1   ok           A  synced       healthy
 
@@ -178,9 +184,9 @@ fn sync_respects_the_gates_of_its_stage() {
     A "Edit"
     "#);
 
-    let second = fleet.push(2);
-    fleet.run("sync --wait --cluster dev-1").expect(0);
-    let approved = fleet
+    let second = fixture.push(2);
+    fixture.run("sync --wait --cluster dev-1").expect(0);
+    let approved = fixture
         .run(&format!("approve prod {} --reason tested", &first[..7]))
         .expect(0);
     assert!(
@@ -188,14 +194,14 @@ fn sync_respects_the_gates_of_its_stage() {
         "{}",
         approved.stdout
     );
-    assert!(fleet.json("dev-1", "/treekeeper/promotion")["approvals"][0].is_null());
-    fleet
+    assert!(fixture.json("dev-1", "/treekeeper/promotion")["approvals"][0].is_null());
+    fixture
         .run(&format!("sync --cluster prod-1 --revision {second}"))
         .expect(3);
-    fleet.run("sync --cluster prod-1").expect(0);
-    assert_eq!(fleet.version("prod-1"), first);
+    fixture.run("sync --cluster prod-1").expect(0);
+    assert_eq!(fixture.version_of("prod-1"), first);
     assert!(
-        fleet
+        fixture
             .run("audit --cluster prod-2")
             .expect(0)
             .stdout
@@ -205,74 +211,76 @@ fn sync_respects_the_gates_of_its_stage() {
 
 #[test]
 fn a_freeze_blocks_no_repair_rollback_stop_or_promotion() {
-    let fleet = Fleet::new(&["prod-1"]);
-    fleet.configure("[[stage]]\nname = 'prod'\n");
-    let first = fleet.push(1);
-    fleet.run("sync --wait").expect(0);
-    fleet.configure(
+    let fixture = Fixture::builder().clusters(&["prod-1"]).build();
+    fixture.configure_clusters("[[stage]]\nname = 'prod'\n");
+    let first = fixture.push(1);
+    fixture.run("sync --wait").expect(0);
+    fixture.configure_clusters(
         "[[stage]]\nname = 'prod'\nfreezes = [{ from = 2020-01-01, to = 2999-12-31, reason = 'sale' }]\n",
     );
-    let second = fleet.push(2);
+    let second = fixture.push(2);
     assert!(
-        fleet
+        fixture
             .run("sync")
             .expect(3)
             .stderr
             .contains("frozen until 3000-01-01T00:00:00Z (sale)")
     );
-    fleet.clusters["prod-1"].1.set("/app", b"{}");
-    fleet.run("sync --repair").expect(0);
-    assert_eq!(fleet.json("prod-1", "/app")["workers"], 1);
-    fleet.run(&format!("promote prod {second}")).expect(64);
-    fleet
+    fixture.clusters["prod-1"].session.set("/app", b"{}");
+    fixture.run("sync --repair").expect(0);
+    assert_eq!(fixture.json("prod-1", "/app")["workers"], 1);
+    fixture.run(&format!("promote prod {second}")).expect(64);
+    fixture
         .run(&format!("promote prod {second} --reason urgent"))
         .expect(0);
-    fleet.run("sync").expect(0);
-    fleet.run("rollback 1").expect(0);
-    fleet.run("unpin").expect(0);
+    fixture.run("sync").expect(0);
+    fixture.run("rollback 1").expect(0);
+    fixture.run("unpin").expect(0);
     assert!(
-        fleet
+        fixture
             .run("sync")
             .expect(3)
             .stderr
             .contains("it was rolled back in prod-1")
     );
-    assert_eq!(fleet.version("prod-1"), first);
-    fleet.run("stop").expect(0);
+    assert_eq!(fixture.version_of("prod-1"), first);
+    fixture.run("stop").expect(0);
 }
 
 #[test]
 fn plans_are_folded_only_if_their_secrets_are_equal_too() {
-    let fleet = Fleet::new(&["a", "b", "c"]);
-    fleet.configure("");
-    fleet
+    let fixture = Fixture::builder().clusters(&["a", "b", "c"]).build();
+    fixture.configure_clusters("");
+    fixture
         .repository
         .commit(&[("app.zk", "/app\n  password = 'canary-1'\n")]);
     ["a", "b", "c"]
         .iter()
-        .for_each(|name| drop(fleet.run(&format!("sync --cluster {name}")).expect(0)));
-    fleet.clusters["b"].1.set("/app", br#"{"password":"canary-3"}"#);
-    fleet
+        .for_each(|name| drop(fixture.run(&format!("sync --cluster {name}")).expect(0)));
+    fixture.clusters["b"]
+        .session
+        .set("/app", br#"{"password":"canary-3"}"#);
+    fixture
         .repository
         .commit(&[("app.zk", "/app\n  password = 'canary-2'\n")]);
     for command in ["fleet", "fleet --json"] {
-        assert!(!fleet.run(command).expect(0).stdout.contains("canary"));
+        assert!(!fixture.run(command).expect(0).stdout.contains("canary"));
     }
     let texts = ["", " --json", " --format markdown"].map(|format| {
-        fleet
+        fixture
             .run(&format!("plan --fleet --exit-code{format}"))
             .expect(2)
             .stdout
     });
     assert!(texts.iter().all(|text| !text.contains("canary")), "{texts:?}");
-    let newest = &fleet
+    let newest = &fixture
         .repository
         .commit(&[("app.zk", "/app\n  password = 'canary-4'\n")]);
-    let staged = Fleet {
-        repository: fleet.repository,
-        ..Fleet::new(&["prod-1"])
-    };
-    staged.configure("[[stage]]\nname = 'prod'\napprove = true\n");
+    let staged = Fixture::builder()
+        .clusters(&["prod-1"])
+        .repository(fixture.repository)
+        .build();
+    staged.configure_clusters("[[stage]]\nname = 'prod'\napprove = true\n");
     for command in ["approve", "promote"] {
         let line = format!("{command} prod {newest} --reason why");
         let shown = staged.run(&line).expect(0).stdout;

@@ -3,9 +3,8 @@
 use serde_json::Value;
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::{RARELY, get, request};
-use crate::support::fleet::{Fleet, SECRET};
-use crate::support::other_client::OtherClient;
+use crate::support::fixture::{Cluster, Fixture, RARELY, SECRET};
+use crate::support::requests::{get, request};
 use crate::support::server::Server;
 
 pub fn hook(address: &str) {
@@ -19,17 +18,17 @@ fn json(address: &str, path: &str) -> Value {
 
 #[test]
 fn a_push_costs_one_fetch_and_a_cluster_that_is_down_delays_nobody() {
-    let fleet = Fleet::new(&["a", "b", "c"]);
-    fleet.configure("[clusters.down]\nzookeeper = '127.0.0.1:1'\n");
+    let fixture = Fixture::builder().clusters(&["a", "b", "c"]).build();
+    fixture.configure_clusters("[clusters.down]\nzookeeper = '127.0.0.1:1'\n");
     let reached = |commit: &str| {
         wait("all clusters", || {
-            ["a", "b", "c"].iter().all(|it| fleet.version(it) == commit)
+            ["a", "b", "c"].iter().all(|it| fixture.version_of(it) == commit)
         })
     };
-    let first = fleet.push(1);
-    let (mut daemon, address) = fleet.serve(&["--poll", RARELY]);
+    let first = fixture.push(1);
+    let (mut daemon, address) = fixture.serve(&["--poll", RARELY]);
     reached(&first);
-    let second = fleet.push(2);
+    let second = fixture.push(2);
     hook(&address);
     reached(&second);
     daemon.line_with("[b] Synced to");
@@ -61,12 +60,14 @@ fn a_push_costs_one_fetch_and_a_cluster_that_is_down_delays_nobody() {
         "/clusters/a/tree",
     ];
     assert_eq!(paths.map(|path| get(&address, path).0), [400, 404, 200, 200, 200]);
-    fleet.run(&format!("status --server http://{address}")).expect(64);
-    fleet
+    fixture
+        .run(&format!("status --server http://{address}"))
+        .expect(64);
+    fixture
         .run(&format!("status --server http://{address} --cluster a"))
         .expect(0);
     assert!(
-        fleet
+        fixture
             .run(&format!("plan --fleet --server http://{address}"))
             .expect(1)
             .stdout
@@ -78,27 +79,24 @@ fn a_push_costs_one_fetch_and_a_cluster_that_is_down_delays_nobody() {
 
 #[test]
 fn sighup_adds_and_removes_clusters() {
-    let mut fleet = Fleet::new(&["kept", "old"]);
-    fleet.configure("");
-    let first = fleet.push(1);
-    let (mut daemon, address) = fleet.serve(&["--poll", RARELY]);
-    wait("the first commit", || fleet.version("old") == first);
-    let (_, old) = fleet.clusters.remove("old").expect("a cluster");
+    let mut fixture = Fixture::builder().clusters(&["kept", "old"]).build();
+    fixture.configure_clusters("");
+    let first = fixture.push(1);
+    let (mut daemon, address) = fixture.serve(&["--poll", RARELY]);
+    wait("the first commit", || fixture.version_of("old") == first);
+    let old = fixture.clusters.remove("old").expect("a cluster").session;
     let connect = Server::shared().chroot();
-    fleet.clusters.insert(
-        "new".to_owned(),
-        (connect.clone(), OtherClient::connect(&connect)),
-    );
-    fleet.configure("");
+    fixture.clusters.insert("new".to_owned(), Cluster::on(&connect));
+    fixture.configure_clusters("");
     daemon.signal("-HUP");
     daemon.line_with("Reloaded the configuration");
     wait("the old cluster to be left", || {
         old.children("/treekeeper/leader").is_empty()
     });
-    let second = fleet.push(2);
+    let second = fixture.push(2);
     hook(&address);
     wait("both", || {
-        fleet.version("new") == second && fleet.version("kept") == second
+        fixture.version_of("new") == second && fixture.version_of("kept") == second
     });
     assert!(old.text("/hosts").contains(&first));
     assert_eq!(get(&address, "/api/v1/clusters/old/status").0, 404);
@@ -106,66 +104,68 @@ fn sighup_adds_and_removes_clusters() {
 
 #[test]
 fn two_replicas_promote_without_a_poll_and_an_approval_survives_both() {
-    let fleet = Fleet::new(&["dev-1", "prod-1", "prod-2"]);
-    fleet.configure(
+    let fixture = Fixture::builder()
+        .clusters(&["dev-1", "prod-1", "prod-2"])
+        .build();
+    fixture.configure_clusters(
         "[[stage]]\nname = 'dev'\nsoak = '1s'\n[[stage]]\nname = 'prod'\napprove = true\nmax_parallel = 1\n",
     );
-    let first = fleet.push(1);
-    let (mut leader, _) = fleet.serve(&["--poll", RARELY]);
-    fleet.wait_for("dev-1", &first, "passed");
-    let (mut standby, address) = fleet.serve(&["--poll", RARELY, "--tree-directory", "second-mirror"]);
+    let first = fixture.push(1);
+    let (mut leader, _) = fixture.serve(&["--poll", RARELY]);
+    fixture.wait_for_verdict("dev-1", &first, "passed");
+    let (mut standby, address) = fixture.serve(&["--poll", RARELY, "--tree-directory", "second-mirror"]);
     wait("the standby", || {
         json(&address, "/api/v1/fleet")["stages"][1]["unapproved"] == first
     });
-    let second = fleet.push(2);
+    let second = fixture.push(2);
     hook(&address);
     wait("the next commit", || {
         json(&address, "/api/v1/fleet")["stages"][1]["unapproved"] == second
     });
-    fleet.run(&format!("approve prod {first}")).expect(0);
-    fleet.wait_for("prod-2", &first, "passed");
+    fixture.run(&format!("approve prod {first}")).expect(0);
+    fixture.wait_for_verdict("prod-2", &first, "passed");
     let synced_at = |name: &str| {
-        fleet.verdict(name, &first)["since"]
+        fixture.verdict(name, &first)["since"]
             .to_string()
             .trim_matches('"')
             .parse::<jiff::Timestamp>()
             .ok()
     };
     assert!(synced_at("prod-1") < synced_at("prod-2"));
-    assert_eq!(fleet.version("prod-1"), first);
+    assert_eq!(fixture.version_of("prod-1"), first);
 
     standby.messages_until_ended("-TERM");
     leader.messages_until_ended("-TERM");
-    fleet.run(&format!("approve prod {second}")).expect(0);
-    let _next = fleet.serve(&["--poll", RARELY]);
-    fleet.wait_for("prod-2", &second, "passed");
+    fixture.run(&format!("approve prod {second}")).expect(0);
+    let _next = fixture.serve(&["--poll", RARELY]);
+    fixture.wait_for_verdict("prod-2", &second, "passed");
 }
 
 #[test]
 fn the_end_of_a_freeze_acts_at_once() {
-    let fleet = Fleet::new(&["prod-1"]);
+    let fixture = Fixture::builder().clusters(&["prod-1"]).build();
     let end = jiff::Timestamp::now() + jiff::SignedDuration::from_secs(5);
-    fleet.configure(&format!(
+    fixture.configure_clusters(&format!(
         "[[stage]]\nname = 'prod'\nfreezes = [{{ from = '2020-01-01', to = '{end}' }}]\n"
     ));
-    let commit = fleet.push(1);
-    let _daemon = fleet.serve(&["--poll", RARELY]);
-    wait("the sync", || fleet.version("prod-1") == commit);
+    let commit = fixture.push(1);
+    let _daemon = fixture.serve(&["--poll", RARELY]);
+    wait("the sync", || fixture.version_of("prod-1") == commit);
     assert!(jiff::Timestamp::now() >= end);
 }
 
 #[test]
 fn a_token_works_only_in_its_stages() {
-    let fleet = Fleet::new(&["dev-1", "prod-1"]);
-    fleet.configure("[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\napprove = true\n");
-    let commit = fleet.push(1);
+    let fixture = Fixture::builder().clusters(&["dev-1", "prod-1"]).build();
+    fixture.configure_clusters("[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\napprove = true\n");
+    let commit = fixture.push(1);
     let [dev, operator, admin] = [
         "dev --role admin --stage dev",
         "op --role operator --stage prod",
         "root --role admin",
     ]
-    .map(|it| fleet.token(it));
-    let (_daemon, address) = fleet.serve(&["--tokens", "tokens"]);
+    .map(|it| fixture.token(it));
+    let (_daemon, address) = fixture.serve(&["--tokens", "tokens"]);
     let send = |token: &str, line: &str, body: &str| {
         request(
             &address,
@@ -204,10 +204,10 @@ fn a_token_works_only_in_its_stages() {
         );
     }
     let remotely = |token: &str, command: &str| {
-        fleet.treekeeper.file("token", token);
-        fleet.run(&format!("{command} --server http://{address} --token-file token"))
+        fixture.treekeeper.file("token", token);
+        fixture.run(&format!("{command} --server http://{address} --token-file token"))
     };
     remotely(&admin, "sync --force --cluster prod-1").expect(3);
     remotely(&operator, &format!("approve prod {commit}")).expect(0);
-    fleet.wait_for("prod-1", &commit, "passed");
+    fixture.wait_for_verdict("prod-1", &commit, "passed");
 }

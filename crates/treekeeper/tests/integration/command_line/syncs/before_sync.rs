@@ -4,24 +4,24 @@ use insta::assert_snapshot;
 use treekeeper_testkit::repository::text_of;
 
 use crate::command_line::program::json::check;
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
-fn scene(script: &str, keys: &str) -> Scene {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n/b\n")]);
-    scene.configure(&format!(
+fn fixture(script: &str, keys: &str) -> Fixture {
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n/b\n")]);
+    fixture.configure(&format!(
         "[[before_sync]]\nrun = [\"sh\", \"-c\", {script:?}]\n{keys}"
     ));
-    scene.commit("second", &[("a.zk", "/a\n  n = 2\n  password = 'hunter2'\n/b\n")]);
-    scene
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n  password = 'hunter2'\n/b\n")]);
+    fixture
 }
 
 #[test]
 fn a_command_gets_the_plan_before_the_first_write() {
-    let scene = scene("cat > plan.json", "");
-    let plan = scene.treekeeper.home().join("plan.json");
-    scene.said(&["sync", "--dry-run"]);
+    let fixture = fixture("cat > plan.json", "");
+    let plan = fixture.treekeeper.home().join("plan.json");
+    fixture.said(&["sync", "--dry-run"]);
     assert!(!plan.exists());
-    scene.said(&["sync"]);
+    fixture.said(&["sync"]);
     let plan = text_of(&plan);
     check("plan", &plan, "the input");
     assert!(plan.contains("\"/a\"") && !plan.contains("hunter2"), "{plan}");
@@ -29,7 +29,7 @@ fn a_command_gets_the_plan_before_the_first_write() {
 
 #[test]
 fn a_command_that_does_not_succeed_refuses_the_sync() {
-    let refusal = |script, keys| scene(script, keys).refusal(&["sync", "--quiet"], 3);
+    let refusal = |script, keys| fixture(script, keys).refusal(&["sync", "--quiet"], 3);
     assert_snapshot!(refusal("echo n is too large; echo token=abc >&2; exit 9", ""), @"
     refused[TK1021]: the [[before_sync]] command sh failed with exit status: 9
       n is too large
@@ -40,13 +40,13 @@ fn a_command_that_does_not_succeed_refuses_the_sync() {
     refused[TK1021]: the [[before_sync]] command sh timed out after 1 s
     hint: fix the problem that the command reports, or change [[before_sync]] in the machine configuration
     ");
-    scene("exit 1", "paths = [\"/b/**\"]\n").said(&["sync"]);
+    fixture("exit 1", "paths = [\"/b/**\"]\n").said(&["sync"]);
 }
 
 #[test]
 fn a_repository_cannot_name_a_command() {
-    let scene = Scene::new();
-    scene.commit(
+    let fixture = Fixture::new();
+    fixture.commit(
         "first",
         &[
             ("a.zk", "/a\n"),
@@ -54,7 +54,7 @@ fn a_repository_cannot_name_a_command() {
         ],
     );
     assert!(
-        scene
+        fixture
             .refusal(&["sync"], 1)
             .contains("unknown field `before_sync`")
     );

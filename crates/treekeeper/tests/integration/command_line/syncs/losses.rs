@@ -3,16 +3,16 @@
 use insta::assert_snapshot;
 use treekeeper_zookeeper::{Acl, Permissions};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::other_client::wait;
 
 #[test]
 fn a_first_sync_takes_nothing_from_others() {
-    let scene = Scene::new();
-    scene.session.create("/kafka", b"");
-    scene.session.create("/kafka/brokers", b"{\"x\": 1}");
-    scene.commit("ours", &[("a.zk", "/kafka\n  /topics\n")]);
-    assert_snapshot!(scene.first_refusal(&["sync"], 3), @"
+    let fixture = Fixture::new();
+    fixture.session().create("/kafka", b"");
+    fixture.session().create("/kafka/brokers", b"{\"x\": 1}");
+    fixture.commit("ours", &[("a.zk", "/kafka\n  /topics\n")]);
+    assert_snapshot!(fixture.first_refusal(&["sync"], 3), @"
     INFO VCS Version: <ours>
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
@@ -22,28 +22,31 @@ fn a_first_sync_takes_nothing_from_others() {
     hint: add the znodes to keep to git, or list them in `protect` of [delete]
     hint: to delete the data that is not in git, run `treekeeper sync --take-over /kafka`
     ");
-    assert_snapshot!(scene.first_refusal(&["sync", "--take-over", "/"], 64), @r#"error: "/" is neither a top-level znode, such as /kafka, nor a mount"#);
-    scene.treekeeper.run(&["sync", "--take-over", "/kafka"]).expect(0);
-    assert_eq!(scene.session.children("/kafka"), ["topics"]);
+    assert_snapshot!(fixture.first_refusal(&["sync", "--take-over", "/"], 64), @r#"error: "/" is neither a top-level znode, such as /kafka, nor a mount"#);
+    fixture
+        .treekeeper
+        .run(&["sync", "--take-over", "/kafka"])
+        .expect(0);
+    assert_eq!(fixture.session().children("/kafka"), ["topics"]);
 }
 
 #[test]
 fn a_small_tree_does_not_hide_behind_a_large_one() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let children = |root: &str, count: usize| {
         let names = (0..count).map(|number| format!("  /n{number}\n"));
         format!("/{root}\n{}", names.collect::<String>())
     };
-    scene.commit(
+    fixture.commit(
         "both",
         &[("a.zk", &(children("big", 300) + &children("small", 30)))],
     );
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.commit(
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit(
         "less",
         &[("a.zk", &(children("big", 299) + &children("small", 2)))],
     );
-    assert_snapshot!(scene.refusal(&["sync"], 3), @"
+    assert_snapshot!(fixture.refusal(&["sync"], 3), @"
     INFO VCS Version: <less>
     INFO ZK Version: <both>
     INFO Version mismatch detected, resyncing
@@ -54,21 +57,24 @@ fn a_small_tree_does_not_hide_behind_a_large_one() {
     hint: review the deletions; `--dry-run` shows the whole plan
     hint: to allow the deletions once, run `treekeeper sync --allow-delete 29`
     ");
-    scene.treekeeper.run(&["sync", "--allow-delete", "29"]).expect(0);
+    fixture
+        .treekeeper
+        .run(&["sync", "--allow-delete", "29"])
+        .expect(0);
 }
 
 /// What an application keeps is gone from the files on purpose: pruning must not take it away from under the running
 /// application.
 #[test]
 fn pruning_spares_what_applications_use() {
-    let scene = Scene::synced(&[
+    let fixture = Fixture::synced(&[
         ("a.zk", "/a\n"),
         ("jobs.zk", "/jobs\n  /one\n"),
         ("kafka.zk", "/kafka\n  /topics\n    /orders\n"),
     ]);
-    scene.session.create_ephemeral("/kafka/broker", b"");
-    scene.commit("rest", &[("a.zk", "/a\n")]);
-    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @r#"
+    fixture.session().create_ephemeral("/kafka/broker", b"");
+    fixture.commit("rest", &[("a.zk", "/a\n")]);
+    assert_snapshot!(fixture.said(&["sync", "--prune-roots"]), @r#"
     INFO VCS Version: <rest>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -78,34 +84,34 @@ fn pruning_spares_what_applications_use() {
     note: /kafka is no longer in the files, but is kept: an application has ephemeral znodes there
     Synced to <rest short>: 0 created, 0 changed, 2 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.session.children("/kafka"), ["broker", "topics"]);
-    assert!(scene.session.try_get("/jobs").is_none());
-    scene.configure("[delete]\nprotect = ['/kafka/**']\n");
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 1 znode is in sync.");
+    assert_eq!(fixture.session().children("/kafka"), ["broker", "topics"]);
+    assert!(fixture.session().try_get("/jobs").is_none());
+    fixture.configure("[delete]\nprotect = ['/kafka/**']\n");
+    assert_snapshot!(fixture.printed(&["plan"]), @"Nothing to change: 1 znode is in sync.");
 }
 
 /// A service's secrets were in git once, and only the service may read them now.
 #[test]
 fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  /b\n"), ("vault.zk", "/vault\n  /key\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n"), ("vault.zk", "/vault\n  /key\n")]);
     let nobody = [Acl::new(Permissions::ALL, "ip", "10.9.8.7")];
     for path in ["/vault", "/a/private", "/a/secret"] {
         if path != "/vault" {
-            scene.session.create(path, b"x");
+            fixture.session().create(path, b"x");
         }
-        wait(scene.session.client().set_acl(path, &nobody, -1)).expect("the ACL can be set");
+        wait(fixture.session().client().set_acl(path, &nobody, -1)).expect("the ACL can be set");
     }
-    scene.commit("rest", &[("a.zk", "/a\n  /b\n    n = 1\n")]);
-    let refused = scene.treekeeper.run(&["sync"]).expect(1);
-    assert_snapshot!(scene.both(&refused), @"
+    fixture.commit("rest", &[("a.zk", "/a\n  /b\n    n = 1\n")]);
+    let refused = fixture.treekeeper.run(&["sync"]).expect(1);
+    assert_snapshot!(fixture.both(&refused), @"
     INFO VCS Version: <rest>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     error[TK1104]: ZooKeeper denies reading /a/private, /a/secret
     hint: grant read permission to treekeeper's identity, or add the znode to `ignore` in [ownership] if git does not manage it
     ");
-    scene.configure("[delete]\nprotect = ['/a/private', '/a/secret']\n");
-    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @r#"
+    fixture.configure("[delete]\nprotect = ['/a/private', '/a/secret']\n");
+    assert_snapshot!(fixture.said(&["sync", "--prune-roots"]), @r#"
     INFO VCS Version: <rest>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -116,8 +122,8 @@ fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
     note: /vault is no longer in the files, but is kept: its ACL does not allow reading it
     Synced to <rest short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    let refused = scene.treekeeper.run(&["set", "/a/private", "n=1"]).expect(1);
-    assert_snapshot!(scene.both(&refused), @"
+    let refused = fixture.treekeeper.run(&["set", "/a/private", "n=1"]).expect(1);
+    assert_snapshot!(fixture.both(&refused), @"
     error[TK1104]: ZooKeeper denies reading /a/private
     hint: grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     ");
@@ -125,33 +131,33 @@ fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
 
 #[test]
 fn a_property_is_never_added_to_text() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.session.create("/app", b"<threads>2</threads>");
-    assert_snapshot!(scene.refusal(&["set", "/app", "n=1"], 1), @"
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.session().create("/app", b"<threads>2</threads>");
+    assert_snapshot!(fixture.refusal(&["set", "/app", "n=1"], 1), @"
     error[TK1137]: /app holds text, not properties
     hint: replace the text with `string_value='...'`, or import a tree file that has the properties
     ");
-    scene.said(&["set", "/app", "string_value='<threads>3</threads>'"]);
-    assert_eq!(scene.session.get("/app"), b"<threads>3</threads>");
+    fixture.said(&["set", "/app", "string_value='<threads>3</threads>'"]);
+    assert_eq!(fixture.session().get("/app"), b"<threads>3</threads>");
 }
 
 /// No `.zk` file says what `/other` is: it belongs to somebody else, and an overlay only adds to it.
 #[test]
 fn overlays_add_to_what_others_keep() {
-    let scene = Scene::new();
-    scene.session.create("/other", b"{\"x\":9,\"y\":2}");
-    scene.session.create("/other/below", b"{\"z\":3}");
-    scene.commit(
+    let fixture = Fixture::new();
+    fixture.session().create("/other", b"{\"x\":9,\"y\":2}");
+    fixture.session().create("/other/below", b"{\"z\":3}");
+    fixture.commit(
         "first",
         &[
             ("a.zk", "/a\n"),
             ("o.zkx", "/other\n  x = 1\n  /below\n    w = 4\n"),
         ],
     );
-    scene.said(&["sync"]);
-    assert_eq!(scene.session.text("/other"), r#"{"x":1,"y":2}"#);
-    assert_eq!(scene.session.text("/other/below"), r#"{"w":4,"z":3}"#);
-    scene.printed(&["diff", "--exit-code"]);
-    scene.said(&["sync", "--adopt", "--overlay", "replace", "--take-over", "/other"]);
-    assert_eq!(scene.session.text("/other"), r#"{"x":1}"#);
+    fixture.said(&["sync"]);
+    assert_eq!(fixture.session().text("/other"), r#"{"x":1,"y":2}"#);
+    assert_eq!(fixture.session().text("/other/below"), r#"{"w":4,"z":3}"#);
+    fixture.printed(&["diff", "--exit-code"]);
+    fixture.said(&["sync", "--adopt", "--overlay", "replace", "--take-over", "/other"]);
+    assert_eq!(fixture.session().text("/other"), r#"{"x":1}"#);
 }

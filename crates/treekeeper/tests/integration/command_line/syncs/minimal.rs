@@ -3,32 +3,32 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::{Fixture, Frozen};
 use crate::support::other_client::OtherClient;
 
 const TREE: &str = "/a\n  n = 1\n  name = 'x'\n  link -> /b\n  far => /b n\n  /c\n    n = 2\n/b\n  n = 3\n";
 
 #[test]
 fn a_new_commit_of_an_equal_tree_writes_no_managed_znode() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    let before = scene.freeze_tree();
-    scene.commit("second", &[("a.zk", TREE), ("readme", "new")]);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    let before = fixture.freeze_tree();
+    fixture.commit("second", &[("a.zk", TREE), ("readme", "new")]);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.freeze_tree(), before);
-    let all = scene.freeze();
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_eq!(fixture.freeze_tree(), before);
+    let all = fixture.freeze();
+    assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
     Already at <second short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
     assert_eq!(
-        scene.freeze(),
+        fixture.freeze(),
         all,
         "a sync with nothing to do writes nothing at all"
     );
@@ -36,24 +36,24 @@ fn a_new_commit_of_an_equal_tree_writes_no_managed_znode() {
 
 #[test]
 fn a_repair_of_an_equal_tree_writes_nothing() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    let before = scene.freeze();
-    assert_snapshot!(scene.said(&["sync", "--repair"]), @r#"
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    let before = fixture.freeze();
+    assert_snapshot!(fixture.said(&["sync", "--repair"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
     Synced to <first short>: 0 created, 0 changed, 0 deleted (branch main, "Edit").
     "#);
-    assert_eq!(scene.freeze(), before);
+    assert_eq!(fixture.freeze(), before);
 }
 
 #[test]
 fn a_dry_run_and_a_plan_write_nothing_on_an_empty_cluster() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", TREE)]);
-    let before = scene.freeze();
-    let dry = scene.treekeeper.run(&["sync", "--dry-run"]).expect(0);
-    assert_snapshot!(scene.both(&dry), @r"
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", TREE)]);
+    let before = fixture.freeze();
+    let dry = fixture.treekeeper.run(&["sync", "--dry-run"]).expect(0);
+    assert_snapshot!(fixture.both(&dry), @r"
     + /a
         + far => /b n
         + link -> /b
@@ -69,8 +69,8 @@ fn a_dry_run_and_a_plan_write_nothing_on_an_empty_cluster() {
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk (dry run, no action taken)
     ");
-    let plan = scene.treekeeper.run(&["plan"]).expect(0);
-    assert_snapshot!(scene.both(&plan), @r#"
+    let plan = fixture.treekeeper.run(&["plan"]).expect(0);
+    assert_snapshot!(fixture.both(&plan), @r#"
     + /a
         + far => /b n
         + link -> /b
@@ -83,13 +83,13 @@ fn a_dry_run_and_a_plan_write_nothing_on_an_empty_cluster() {
     Plan: 3 to create, 0 to change, 0 to delete (1 transaction, N bytes).
     Plan for commit <first short> "Edit" (branch main):
     "#);
-    assert_eq!(scene.freeze(), before);
+    assert_eq!(fixture.freeze(), before);
 }
 
 /// The same meaning in other JSON: spaces, key order, `\u` escapes against raw UTF-8, numbers, raw values, no data.
 #[test]
 fn a_tree_that_the_original_wrote_is_adopted_without_a_data_write() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let text = "/a\n  a = 1\n  b = 2.5\n  name = 'caf\u{e9}'\n  link -> /b\n/b\n  string_value = 'raw'\n/c\n/d\n/e\n  x = 1\n";
     let nodes: [(&str, &[u8]); 6] = [
         (
@@ -104,33 +104,33 @@ fn a_tree_that_the_original_wrote_is_adopted_without_a_data_write() {
     ];
     nodes
         .iter()
-        .for_each(|(path, data)| scene.session.create(path, data));
-    scene.commit("first", &[("a.zk", text)]);
-    let before = scene.freeze_tree();
-    assert_snapshot!(scene.printed(&["plan"]), @"Nothing to change: 5 znodes are in sync.");
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+        .for_each(|(path, data)| fixture.session().create(path, data));
+    fixture.commit("first", &[("a.zk", text)]);
+    let before = fixture.freeze_tree();
+    assert_snapshot!(fixture.printed(&["plan"]), @"Nothing to change: 5 znodes are in sync.");
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: 127
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
     Synced to <first short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.freeze_tree(), before);
+    assert_eq!(fixture.freeze_tree(), before);
     assert_eq!(
-        scene.session.json("/hosts")["version"],
-        scene.repository.git(&["rev-parse", "HEAD"]).trim()
+        fixture.session().json("/hosts")["version"],
+        fixture.repository.git(&["rev-parse", "HEAD"]).trim()
     );
 }
 
 #[test]
 fn properties_of_hosts_and_hosts_themselves_stay() {
-    let scene = Scene::new();
-    scene
-        .session
+    let fixture = Fixture::new();
+    fixture
+        .session()
         .create("/hosts", br#"{"owner":"jim","version":false}"#);
-    scene.session.create("/hosts/web-1", br#"{"version":"old"}"#);
-    let id = scene.commit("first", &[("a.zk", TREE)]);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    fixture.session().create("/hosts/web-1", br#"{"version":"old"}"#);
+    let id = fixture.commit("first", &[("a.zk", TREE)]);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
@@ -141,31 +141,31 @@ fn properties_of_hosts_and_hosts_themselves_stay() {
     Synced to <first short>: 3 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
     assert_eq!(
-        scene.session.json("/hosts"),
+        fixture.session().json("/hosts"),
         serde_json::json!({"owner": "jim", "version": id})
     );
-    assert_eq!(scene.session.text("/hosts/web-1"), r#"{"version":"old"}"#);
+    assert_eq!(fixture.session().text("/hosts/web-1"), r#"{"version":"old"}"#);
 }
 
 #[test]
 fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  /b\n    /c\n    /d\n  /keep\n")]);
-    scene.session.create_ephemeral("/a/b/c/alive", b"{}");
-    scene.session.create_ephemeral("/a/direct", b"{}");
-    scene.session.create("/a/b/d/old", b"{}");
-    scene.session.create("/a/b/persistent", b"{}");
-    let kept = |scene: &Scene| {
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n    /c\n    /d\n  /keep\n")]);
+    fixture.session().create_ephemeral("/a/b/c/alive", b"{}");
+    fixture.session().create_ephemeral("/a/direct", b"{}");
+    fixture.session().create("/a/b/d/old", b"{}");
+    fixture.session().create("/a/b/persistent", b"{}");
+    let kept = |fixture: &Fixture| {
         let paths = ["/a", "/a/b", "/a/b/c", "/a/b/c/alive", "/a/direct", "/a/keep"];
         paths.map(|path| {
-            scene
-                .session
+            fixture
+                .session()
                 .try_get(path)
                 .map(|(_, stat)| (path, stat.czxid, stat.mzxid))
         })
     };
-    let before = kept(&scene);
-    scene.commit("second", &[("a.zk", "/a\n  /keep\n")]);
-    assert_snapshot!(scene.printed(&["plan"]), @"
+    let before = kept(&fixture);
+    fixture.commit("second", &[("a.zk", "/a\n  /keep\n")]);
+    assert_snapshot!(fixture.printed(&["plan"]), @"
     Changes in this commit:
     - /a/b/d
     Drift since the last sync:
@@ -176,7 +176,7 @@ fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
     = /a/direct is kept: it is ephemeral (session 0xSESSION)
     Plan: 0 to create, 0 to change, 3 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -190,21 +190,25 @@ fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
     note: /a/direct is kept: it is ephemeral (session 0xSESSION)
     Synced to <second short>: 0 created, 0 changed, 3 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(kept(&scene), before);
-    assert_eq!(scene.session.children("/a/b"), ["c"]);
+    assert_eq!(kept(&fixture), before);
+    assert_eq!(fixture.session().children("/a/b"), ["c"]);
 }
 
 #[test]
 fn agents_that_stand_in_line_for_a_role_are_never_trimmed() {
-    let scene = Scene::synced(&[("a.zk", "/role-locks\n  /web\n")]);
-    scene.session.create("/role-locks/web/lr-0000000001", b"web-1");
-    scene.session.create("/role-locks/web/lr-0000000001/deep", b"");
-    let before = scene.freeze_tree();
-    scene.commit("second", &[("a.zk", "/role-locks\n  /web\n"), ("readme", "x")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(scene.freeze_tree(), before);
-    scene.commit("third", &[("a.zk", "/role-locks\n")]);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    let fixture = Fixture::synced(&[("a.zk", "/role-locks\n  /web\n")]);
+    fixture
+        .session()
+        .create("/role-locks/web/lr-0000000001", b"web-1");
+    fixture
+        .session()
+        .create("/role-locks/web/lr-0000000001/deep", b"");
+    let before = fixture.freeze_tree();
+    fixture.commit("second", &[("a.zk", "/role-locks\n  /web\n"), ("readme", "x")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(fixture.freeze_tree(), before);
+    fixture.commit("third", &[("a.zk", "/role-locks\n")]);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
@@ -212,21 +216,21 @@ fn agents_that_stand_in_line_for_a_role_are_never_trimmed() {
     note: /role-locks/web is kept: agents are queued for it
     Synced to <third short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.freeze_tree(), before);
+    assert_eq!(fixture.freeze_tree(), before);
 }
 
 #[test]
 fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
-    let scene = Scene::synced(&[("a.zk", "/a\n"), ("b.zk", "/b\n  /c\n"), ("d.zk", "/d\n")]);
-    scene.session.create("/foreign", b"{}");
-    scene.commit("second", &[("a.zk", "/a\n")]);
-    let before = scene.freeze_tree();
-    assert_snapshot!(scene.printed(&["plan"]), @r"
+    let fixture = Fixture::synced(&[("a.zk", "/a\n"), ("b.zk", "/b\n  /c\n"), ("d.zk", "/d\n")]);
+    fixture.session().create("/foreign", b"{}");
+    fixture.commit("second", &[("a.zk", "/a\n")]);
+    let before = fixture.freeze_tree();
+    assert_snapshot!(fixture.printed(&["plan"]), @r"
     ? /b is no longer in the files and is kept, 2 znodes (--prune-roots deletes it)
     ? /d is no longer in the files and is kept, 1 znode (--prune-roots deletes it)
     Nothing to change: 1 znode is in sync.
     ");
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -234,8 +238,8 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     note: /b, /d are no longer in the files, but are kept; `treekeeper plan --prune-roots` shows how to delete them
     Synced to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.freeze_tree(), before);
-    assert_snapshot!(scene.printed(&["status"]), @r#"
+    assert_eq!(fixture.freeze_tree(), before);
+    assert_snapshot!(fixture.printed(&["status"]), @r#"
     At version <second short>.
     state     ok
     sync      synced
@@ -247,13 +251,13 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     branch    up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
-    scene.commit("third", &[("a.zk", "/a\n"), ("d.zk", "/d\n")]);
-    assert_snapshot!(scene.printed(&["plan", "--prune-roots"]), @"
+    fixture.commit("third", &[("a.zk", "/a\n"), ("d.zk", "/d\n")]);
+    assert_snapshot!(fixture.printed(&["plan", "--prune-roots"]), @"
     - /b
     - /b/c
     Plan: 0 to create, 0 to change, 2 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @r#"
+    assert_snapshot!(fixture.said(&["sync", "--prune-roots"]), @r#"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     INFO Version mismatch detected, resyncing
@@ -265,18 +269,18 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     Synced to <third short>: 0 created, 0 changed, 2 deleted in 1 transaction (branch main, "Edit").
     "#);
     assert_eq!(
-        scene.session.children("/"),
+        fixture.session().children("/"),
         ["ZktoolsLocks", "a", "d", "foreign", "hosts", "treekeeper"]
     );
 }
 
 #[test]
 fn a_version_of_false_syncs_without_convergence() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    scene.session.create("/hosts/lame", br#"{"version":"old"}"#);
-    scene.commit("second", &[("a.zk", "/a\n/b\n")]);
-    scene.session.set("/hosts", br#"{"version":false}"#);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    fixture.session().create("/hosts/lame", br#"{"version":"old"}"#);
+    fixture.commit("second", &[("a.zk", "/a\n/b\n")]);
+    fixture.session().set("/hosts", br#"{"version":false}"#);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: False
     INFO Version mismatch detected, resyncing
@@ -290,19 +294,19 @@ fn a_version_of_false_syncs_without_convergence() {
 
 #[test]
 fn drift_stays_until_it_is_repaired() {
-    let scene = Scene::synced(&[("a.zk", TREE)]);
-    let before = scene.freeze_tree();
-    scene.session.set("/a", br#"{"n":7}"#);
-    scene.session.delete("/a/c");
-    scene.session.create("/a/extra", b"{}");
-    let drifted = scene.freeze();
-    assert_snapshot!(scene.said(&["sync"]), @"
+    let fixture = Fixture::synced(&[("a.zk", TREE)]);
+    let before = fixture.freeze_tree();
+    fixture.session().set("/a", br#"{"n":7}"#);
+    fixture.session().delete("/a/c");
+    fixture.session().create("/a/extra", b"{}");
+    let drifted = fixture.freeze();
+    assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     ");
-    assert_eq!(scene.freeze(), drifted);
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan", "--exit-code"]).expect(2)), @r#"
+    assert_eq!(fixture.freeze(), drifted);
+    assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan", "--exit-code"]).expect(2)), @r#"
     Drift since the last sync:
     ~ /a
         + far => /b n
@@ -317,7 +321,7 @@ fn drift_stays_until_it_is_repaired() {
     note: 2 znodes would be backed up first, because the data is not in git
     hint: the cluster is already at <first short>, so a plain sync changes nothing; `treekeeper sync --repair --revision <first short>` applies this plan and reverts all drift
     "#);
-    assert_snapshot!(scene.said(&["sync", "--repair"]), @r#"
+    assert_snapshot!(fixture.said(&["sync", "--repair"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
@@ -327,27 +331,27 @@ fn drift_stays_until_it_is_repaired() {
     - /a/extra
     Synced to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
     "#);
-    let data = |frozen: crate::support::commands::scene::Frozen| -> Vec<_> {
+    let data = |frozen: Frozen| -> Vec<_> {
         frozen
             .into_iter()
             .map(|(path, (data, ..))| (path, data))
             .collect()
     };
-    assert_eq!(data(scene.freeze_tree()), data(before));
+    assert_eq!(data(fixture.freeze_tree()), data(before));
 }
 
 #[test]
 fn bystanders_keep_their_counters() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     for (path, data) in [
         ("/roles", "{}"),
         ("/roles/web", "raw \u{1}"),
         ("/a", "{}"),
         ("/a/unmanaged", "{}"),
     ] {
-        scene.session.create(path, data.as_bytes());
+        fixture.session().create(path, data.as_bytes());
     }
-    scene.session.create_ephemeral("/roles/web/alive", b"x");
+    fixture.session().create_ephemeral("/roles/web/alive", b"x");
     let watched = ["/roles", "/roles/web", "/roles/web/alive", "/a/unmanaged"];
     let state = |session: &OtherClient| {
         watched.map(|path| {
@@ -356,9 +360,9 @@ fn bystanders_keep_their_counters() {
                 .map(|(_, stat)| (stat.czxid, stat.mzxid, stat.pzxid))
         })
     };
-    let before = state(&scene.session);
-    scene.commit("first", &[("a.zkx", "/a\n  n = 1\n  /new\n")]);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    let before = state(fixture.session());
+    fixture.commit("first", &[("a.zkx", "/a\n  n = 1\n  /new\n")]);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: initial
     INFO Version mismatch detected, resyncing
@@ -368,8 +372,8 @@ fn bystanders_keep_their_counters() {
     + /a/new
     Synced to <first short>: 1 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    scene.commit("second", &[("a.zkx", "/a\n  n = 2\n")]);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    fixture.commit("second", &[("a.zkx", "/a\n  n = 2\n")]);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -377,9 +381,9 @@ fn bystanders_keep_their_counters() {
     ~ /a
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(state(&scene.session), before);
+    assert_eq!(state(fixture.session()), before);
     assert!(
-        scene.session.exists("/a/new"),
+        fixture.session().exists("/a/new"),
         "what only a .zkx defines is never trimmed"
     );
 }

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::repository::Repository;
 use crate::support::treekeeper::Treekeeper;
 
@@ -11,29 +11,29 @@ const STAGING: &str = "/app\n  db = 'staging'\n";
 
 #[test]
 fn another_path_of_the_same_repository() {
-    let scene = Scene::new();
-    scene.commit(
+    let fixture = Fixture::new();
+    fixture.commit(
         "first",
         &[("production/a.zk", PRODUCTION), ("staging/a.zk", STAGING)],
     );
-    scene.said(&["sync", "--path", "production"]);
-    assert_snapshot!(scene.refusal(&["sync", "--path", "staging"], 3), @"
+    fixture.said(&["sync", "--path", "production"]);
+    assert_snapshot!(fixture.refusal(&["sync", "--path", "staging"], 3), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     refused[TK1014]: earlier syncs of this tree read the files in production, but this one would read the files in staging
     hint: use the repository and the settings of the earlier syncs
     hint: to take over the cluster, run `treekeeper sync --adopt --path staging`
     ");
-    scene.refusal(&["sync", "--path", "staging", "--force", "--repair"], 3);
-    scene.refusal(&["sync", "--path", "production", "--overlay", "replace"], 3);
-    assert_snapshot!(scene.said(&["sync", "--path", "./production/"]), @"
+    fixture.refusal(&["sync", "--path", "staging", "--force", "--repair"], 3);
+    fixture.refusal(&["sync", "--path", "production", "--overlay", "replace"], 3);
+    assert_snapshot!(fixture.said(&["sync", "--path", "./production/"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --path ./production/` does that, and `--repair` reverts drift.
     ");
     // What was deployed is compared, not what the commit would mean here.
-    assert_snapshot!(scene.printed(&["diff", "--exit-code", "--path", "staging"]), @"Nothing to change: 2 znodes are in sync.");
-    assert_snapshot!(scene.said(&["sync", "--path", "staging", "--adopt"]), @r#"
+    assert_snapshot!(fixture.printed(&["diff", "--exit-code", "--path", "staging"]), @"Nothing to change: 2 znodes are in sync.");
+    assert_snapshot!(fixture.said(&["sync", "--path", "staging", "--adopt"]), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
@@ -42,25 +42,25 @@ fn another_path_of_the_same_repository() {
     - /app/keep
     Synced to <first short>: 0 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.session.text("/app"), r#"{"db":"staging"}"#);
-    scene.refusal(&["sync", "--path", "production"], 3);
+    assert_eq!(fixture.session().text("/app"), r#"{"db":"staging"}"#);
+    fixture.refusal(&["sync", "--path", "production"], 3);
 }
 
 /// An agent or an operator may set `/hosts` to a commit that no sync has deployed.
 #[test]
 fn a_version_that_was_never_deployed() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    let next = scene.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
-    scene.treekeeper.run(&["stop"]).expect(0);
-    assert_snapshot!(scene.said(&["resume", &next]), @"
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let next = fixture.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
+    fixture.treekeeper.run(&["stop"]).expect(0);
+    assert_snapshot!(fixture.said(&["resume", &next]), @"
     The stop is lifted, but hosts wait for the next sync: the live tree is at <first short>, not at <next short>.
     hint: `treekeeper sync --revision <next>` deploys it; to let hosts run it with the current tree, use `treekeeper resume <next> --force`
     ");
-    assert_eq!(scene.session.json("/hosts")["version"], false);
-    scene.treekeeper.run(&["resume", &next, "--force"]).expect(0);
-    assert_eq!(scene.session.json("/hosts")["version"], next);
-    scene.treekeeper.run(&["diff", "--exit-code"]).expect(2);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    assert_eq!(fixture.session().json("/hosts")["version"], false);
+    fixture.treekeeper.run(&["resume", &next, "--force"]).expect(0);
+    assert_eq!(fixture.session().json("/hosts")["version"], next);
+    fixture.treekeeper.run(&["diff", "--exit-code"]).expect(2);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <next>
     INFO Importing a.zk
@@ -68,8 +68,8 @@ fn a_version_that_was_never_deployed() {
     warning: the version had been changed manually since the last sync
     Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.session.text("/a"), r#"{"n":2}"#);
-    assert_snapshot!(scene.said(&["sync"]), @"
+    assert_eq!(fixture.session().text("/a"), r#"{"n":2}"#);
+    assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <next>
     INFO ZK Version: <next>
     Already at <next short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
@@ -79,45 +79,45 @@ fn a_version_that_was_never_deployed() {
 /// Whoever removes the state does not lift the protections.
 #[test]
 fn a_state_that_is_gone_is_written_again() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let protecting = "[delete]\nprotect = ['/a/keep/**']\n";
-    scene.commit(
+    fixture.commit(
         "first",
         &[("a.zk", "/a\n  /keep\n"), ("treekeeper.toml", protecting)],
     );
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let state = scene.session.json("/treekeeper/state");
-    scene.session.delete("/treekeeper/state");
-    let status = scene.printed(&["status"]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let state = fixture.session().json("/treekeeper/state");
+    fixture.session().delete("/treekeeper/state");
+    let status = fixture.printed(&["status"]);
     assert!(status.contains("/treekeeper/state is missing"), "{status}");
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let again = scene.session.json("/treekeeper/state");
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let again = fixture.session().json("/treekeeper/state");
     for key in ["commit", "repository", "protected", "meaning", "lock"] {
         assert_eq!(again[key], state[key], "{key}");
     }
-    scene.commit("second", &[("a.zk", "/a\n"), ("treekeeper.toml", "")]);
-    scene.refusal(&["sync"], 3);
+    fixture.commit("second", &[("a.zk", "/a\n"), ("treekeeper.toml", "")]);
+    fixture.refusal(&["sync"], 3);
 }
 
 /// Hosts choose where the link of their version leads.
 #[test]
 fn a_host_shows_nobody_a_secret_by_a_link() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  password = 'canary'\n")]);
-    scene
-        .session
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  password = 'canary'\n")]);
+    fixture
+        .session()
         .create("/hosts/web-1", br#"{"version =>":"/a password"}"#);
-    scene
-        .session
+    fixture
+        .session()
         .create("/hosts/web-2", br#"{"version =>":"/hosts version"}"#);
-    let status = scene.printed(&["status"]);
+    let status = fixture.printed(&["status"]);
     let hosts: Vec<_> = status.lines().filter(|line| line.starts_with("host")).collect();
     assert_snapshot!(hosts.join("\n"), @"
     host      web-1  •••  behind
     host      web-2  <first short>
     ");
-    scene.commit("next", &[("a.zk", "/a\n")]);
+    fixture.commit("next", &[("a.zk", "/a\n")]);
     for arguments in [&["sync"][..], &["plan", "--json"], &["status", "--json"]] {
-        let said = scene.both(&scene.treekeeper.run(arguments));
+        let said = fixture.both(&fixture.treekeeper.run(arguments));
         let plan_shows_it_hashed = !said.contains("canary");
         assert!(plan_shows_it_hashed, "{said}");
     }
@@ -126,8 +126,8 @@ fn a_host_shows_nobody_a_secret_by_a_link() {
 /// A repository has as many root commits as unrelated histories were merged into it.
 #[test]
 fn a_merge_of_an_unrelated_history_is_the_same_repository() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    let git = |arguments: &[&str]| scene.repository.git(arguments).trim().to_owned();
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let git = |arguments: &[&str]| fixture.repository.git(arguments).trim().to_owned();
     let (deployed, tree) = (git(&["rev-parse", "HEAD"]), git(&["rev-parse", "HEAD^{tree}"]));
     // The root with the smallest id stands for the repository.
     let roots = (0..400).map(|number| git(&["commit-tree", &tree, "-m", &format!("root {number}")]));
@@ -137,23 +137,23 @@ fn a_merge_of_an_unrelated_history_is_the_same_repository() {
         .expect("one of 400 is smaller");
     let merge = git(&["commit-tree", &tree, "-p", &deployed, "-p", &root, "-m", "merge"]);
     git(&["update-ref", "HEAD", &merge]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.treekeeper.run(&["rollback", "1"]).expect(0);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["rollback", "1"]).expect(0);
 }
 
 /// Restoring ZooKeeper from a backup brings back a state that was true once.
 #[test]
 fn servers_that_went_back() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    let backup = scene.session.get("/treekeeper/state");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let backup = fixture.session().get("/treekeeper/state");
     for number in 2..4 {
-        scene.commit("next", &[("a.zk", &format!("/a\n  n = {number}\n"))]);
-        scene.treekeeper.run(&["sync"]).expect(0);
+        fixture.commit("next", &[("a.zk", &format!("/a\n  n = {number}\n"))]);
+        fixture.treekeeper.run(&["sync"]).expect(0);
     }
-    scene.treekeeper.run(&["plan"]).expect(0);
-    scene.session.set("/treekeeper/state", &backup);
+    fixture.treekeeper.run(&["plan"]).expect(0);
+    fixture.session().set("/treekeeper/state", &backup);
     let warnings = |arguments: &[&str]| {
-        let said = scene.treekeeper.run(arguments).expect(0).stderr;
+        let said = fixture.treekeeper.run(arguments).expect(0).stderr;
         said.lines().filter(|line| line.contains("rewound")).count()
     };
     assert_eq!(warnings(&["status"]), 1);
@@ -166,14 +166,14 @@ fn servers_that_went_back() {
 /// above.
 #[test]
 fn a_cluster_below_our_own_roots() {
-    let scene = Scene::synced(&[("a.zk", "/teams\n  n = 1\n  /web\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/teams\n  n = 1\n  /web\n")]);
     let repository = Repository::new();
     repository.commit(&[("w.zk", "/pool\n  size = 1\n")]);
-    let theirs = Treekeeper::new(&format!("{}/teams/web", scene.connect), repository.path())
+    let theirs = Treekeeper::new(&format!("{}/teams/web", fixture.connect()), repository.path())
         .with_environment("TREEKEEPER_ACTOR", "ann@ci-2");
     theirs.run(&["sync"]).expect(0);
-    scene.commit("second", &[("a.zk", "/teams\n  n = 2\n  /web\n")]);
-    assert_snapshot!(scene.refusal(&["sync", "--allow-delete", "100"], 3), @r#"
+    fixture.commit("second", &[("a.zk", "/teams\n  n = 2\n  /web\n")]);
+    assert_snapshot!(fixture.refusal(&["sync", "--allow-delete", "100"], 3), @r#"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -181,17 +181,17 @@ fn a_cluster_below_our_own_roots() {
     refused[TK1017]: the plan changes the version or the state of another cluster, which is rooted at /teams/web and was last synced by ann@ci-2
     hint: exclude it with `protect = ["/teams/web/**"]` in [delete] of the repository file; if that cluster no longer exists, delete /teams/web/treekeeper/state and /teams/web/hosts manually
     "#);
-    scene.commit(
+    fixture.commit(
         "third",
         &[
             ("a.zk", "/teams\n  n = 3\n  /web\n"),
             ("treekeeper.toml", "[delete]\nprotect = ['/teams/web/**']\n"),
         ],
     );
-    scene.said(&["sync"]);
+    fixture.said(&["sync"]);
     theirs.run(&["status", "--exit-code"]).expect(0);
     for own in ["/teams/web/hosts", "/teams/web/treekeeper/state"] {
-        let refusal = scene.refusal(&["set", own, "version='x'"], 3);
+        let refusal = fixture.refusal(&["set", own, "version='x'"], 3);
         assert!(refusal.contains("[TK1017]"), "{own}: {refusal}");
     }
 }
@@ -199,9 +199,9 @@ fn a_cluster_below_our_own_roots() {
 /// Whatever of treekeeper's own znodes was removed, the next sync writes it again, also at an equal version.
 #[test]
 fn own_znodes_that_are_gone() {
-    let scene = Scene::new();
-    let first = scene.commit("first", &[("a.zk", "/a\n  n = 1\n")]);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    let fixture = Fixture::new();
+    let first = fixture.commit("first", &[("a.zk", "/a\n  n = 1\n")]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
     let all = ["/treekeeper/state", "/treekeeper/roots", "/treekeeper/history"];
     for gone in [
         &all[..1],
@@ -212,28 +212,28 @@ fn own_znodes_that_are_gone() {
         &["/treekeeper"],
     ] {
         for path in gone {
-            scene.session.delete_tree(path);
+            fixture.session().delete_tree(path);
         }
-        let status = scene.printed(&["status"]);
+        let status = fixture.printed(&["status"]);
         assert!(
             status.contains("is missing; the next sync recreates it"),
             "{gone:?}: {status}"
         );
-        let found = scene.treekeeper.run(&["doctor"]).stdout;
+        let found = fixture.treekeeper.run(&["doctor"]).stdout;
         assert!(found.contains("is missing"), "{gone:?}: {found}");
-        scene.treekeeper.run(&["stop"]).expect(0);
+        fixture.treekeeper.run(&["stop"]).expect(0);
         // The history says what to go back to, as long as it is there.
-        let resumed = scene.treekeeper.run(&["resume"]);
+        let resumed = fixture.treekeeper.run(&["resume"]);
         if resumed.status != 0 {
             assert!(gone != &all[..1], "{}", resumed.stderr);
-            scene.treekeeper.run(&["resume", &first]).expect(0);
+            fixture.treekeeper.run(&["resume", &first]).expect(0);
         }
-        scene.treekeeper.run(&["sync"]).expect(0);
+        fixture.treekeeper.run(&["sync"]).expect(0);
         for path in all {
-            assert!(scene.session.exists(path), "{gone:?}: {path}");
+            assert!(fixture.session().exists(path), "{gone:?}: {path}");
         }
-        assert!(!scene.printed(&["status"]).contains("missing"), "{gone:?}");
-        let next = scene.said(&["sync"]);
+        assert!(!fixture.printed(&["status"]).contains("missing"), "{gone:?}");
+        let next = fixture.said(&["sync"]);
         assert!(
             next.contains("The live tree was not compared"),
             "{gone:?}: {next}"
@@ -243,32 +243,34 @@ fn own_znodes_that_are_gone() {
 
 #[test]
 fn a_hosts_node_that_grew() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    let version = scene.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let version = fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     let data = |bytes: usize| {
         format!(
             "{{\"version\":\"{version}\",\"notes\":\"{}\"}}",
             "x".repeat(bytes)
         )
     };
-    scene.session.set("/hosts", data(70_000).as_bytes());
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    fixture.session().set("/hosts", data(70_000).as_bytes());
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1136]: /hosts has 70065 bytes; the limit is 65536
     hint: every batch rewrites this znode: move unrelated data to another znode
     ");
-    scene.session.set("/hosts", data(60_000).as_bytes());
-    scene.said(&["sync"]);
+    fixture.session().set("/hosts", data(60_000).as_bytes());
+    fixture.said(&["sync"]);
 }
 
 /// Each link by itself would cost a read, and a thousand hosts nearly a minute.
 #[test]
 fn hosts_that_link_to_one_version_cost_one_read() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     for number in 0..40 {
         let host = format!("/hosts/web-{number}");
-        scene.session.create(&host, br#"{"version =>":"/hosts version"}"#);
+        fixture
+            .session()
+            .create(&host, br#"{"version =>":"/hosts version"}"#);
     }
-    let status = scene.treekeeper.run(&["status", "-vv"]).expect(0);
+    let status = fixture.treekeeper.run(&["status", "-vv"]).expect(0);
     let reads = status.stderr.matches("zookeeper: reading ").count();
     assert!((1..30).contains(&reads), "{}", status.stderr);
 }

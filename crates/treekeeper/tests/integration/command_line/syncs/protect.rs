@@ -6,7 +6,7 @@ use std::fs;
 use insta::assert_snapshot;
 use serde_json::json;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const ALL: &str = "/roles\n  /db\n  /web\n/tmp\n  /x\n";
 const LESS: &str = "/roles\n  /db\n/tmp\n";
@@ -14,10 +14,10 @@ const PROTECT: (&str, &str) = ("treekeeper.toml", "[delete]\nprotect = ['/roles/
 
 #[test]
 fn what_the_configuration_protects_is_not_deleted() {
-    let scene = Scene::synced(&[("a.zk", ALL)]);
-    scene.configure("[delete]\nprotect = ['/roles/*']\n");
-    scene.commit("less", &[("a.zk", LESS)]);
-    assert_snapshot!(scene.refusal(&["sync", "--allow-delete", "100"], 3), @"
+    let fixture = Fixture::synced(&[("a.zk", ALL)]);
+    fixture.configure("[delete]\nprotect = ['/roles/*']\n");
+    fixture.commit("less", &[("a.zk", LESS)]);
+    assert_snapshot!(fixture.refusal(&["sync", "--allow-delete", "100"], 3), @"
     INFO VCS Version: <less>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -25,7 +25,7 @@ fn what_the_configuration_protects_is_not_deleted() {
     refused[TK1012]: the plan deletes /roles/web, protected by /roles/* in [delete] of the machine configuration
     hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override it)
     ");
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r#"
+    assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     - /roles/web
     - /tmp/x
     ! /roles/web cannot be deleted: it is protected by /roles/* in [delete] of the machine configuration
@@ -35,25 +35,28 @@ fn what_the_configuration_protects_is_not_deleted() {
       - [TK1012] the plan deletes /roles/web, protected by /roles/* in [delete] of the machine configuration
     hint: remove the glob from `protect` in [delete] of the machine configuration (`--allow-delete` does not override it)
     "#);
-    let dry = scene.treekeeper.run(&["sync", "--dry-run", "--force"]).expect(3);
+    let dry = fixture
+        .treekeeper
+        .run(&["sync", "--dry-run", "--force"])
+        .expect(3);
     assert!(
         dry.stdout.contains("! /roles/web cannot be deleted"),
         "{}",
         dry.stdout
     );
-    scene.configure("");
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.configure("");
+    fixture.treekeeper.run(&["sync"]).expect(0);
 }
 
 #[test]
 fn a_commit_cannot_lift_a_protection_and_use_that_at_once() {
-    let scene = Scene::synced(&[("a.zk", ALL), PROTECT]);
+    let fixture = Fixture::synced(&[("a.zk", ALL), PROTECT]);
     assert_eq!(
-        scene.session.json("/treekeeper/state")["protected"],
+        fixture.session().json("/treekeeper/state")["protected"],
         json!(["/roles/**"])
     );
-    scene.commit("protected", &[("a.zk", LESS), PROTECT]);
-    assert_snapshot!(scene.refusal(&["sync"], 3), @"
+    fixture.commit("protected", &[("a.zk", LESS), PROTECT]);
+    assert_snapshot!(fixture.refusal(&["sync"], 3), @"
     INFO VCS Version: <protected>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -61,8 +64,8 @@ fn a_commit_cannot_lift_a_protection_and_use_that_at_once() {
     refused[TK1012]: the plan deletes /roles/web, protected by /roles/** in the repository file
     hint: remove the glob from the repository file and sync that commit, then delete the znodes in a later commit (`--allow-delete` does not override it)
     ");
-    scene.commit("at once", &[("a.zk", LESS)]);
-    assert_snapshot!(scene.refusal(&["sync", "--allow-delete", "9"], 3), @"
+    fixture.commit("at once", &[("a.zk", LESS)]);
+    assert_snapshot!(fixture.refusal(&["sync", "--allow-delete", "9"], 3), @"
     INFO VCS Version: <at once>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -71,30 +74,30 @@ fn a_commit_cannot_lift_a_protection_and_use_that_at_once() {
     hint: one commit cannot both remove a protection and delete the protected znodes: sync a commit that only removes the glob, then one that deletes (`--allow-delete` does not override it)
     ");
     // Neither a rollback nor an import bypasses it.
-    scene.treekeeper.run(&["rollback", "main"]).expect(3);
-    let file = scene.treekeeper.file("roles.zk", "/roles\n  /db\n");
-    let import = scene
+    fixture.treekeeper.run(&["rollback", "main"]).expect(3);
+    let file = fixture.treekeeper.file("roles.zk", "/roles\n  /db\n");
+    let import = fixture
         .treekeeper
         .run(&["import", file.to_str().unwrap_or_default(), "--trim"])
         .expect(3);
-    assert_snapshot!(scene.words(&import.stderr), @"
+    assert_snapshot!(fixture.words(&import.stderr), @"
     refused[TK1012]: the plan deletes /roles/web, protected by /roles/** since the deployed commit
     hint: one commit cannot both remove a protection and delete the protected znodes: sync a commit that only removes the glob, then one that deletes (`--allow-delete` does not override it)
     ");
     // Two commits, one after the other, work.
-    scene.commit("lifted", &[("a.zk", ALL)]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    scene.commit("less", &[("a.zk", LESS)]);
-    scene.treekeeper.run(&["sync"]).expect(0);
-    assert_eq!(scene.session.try_get("/roles/web").map(drop), None);
+    fixture.commit("lifted", &[("a.zk", ALL)]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    fixture.commit("less", &[("a.zk", LESS)]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    assert_eq!(fixture.session().try_get("/roles/web").map(drop), None);
 }
 
 #[test]
 fn settings_of_the_repository_that_hold_anything_else() {
-    let scene = Scene::synced(&[("a.zk", ALL)]);
+    let fixture = Fixture::synced(&[("a.zk", ALL)]);
     let refused = |text: &str| {
-        scene.commit("bad", &[("a.zk", LESS), ("treekeeper.toml", text)]);
-        scene.refusal(&["sync"], 1)
+        fixture.commit("bad", &[("a.zk", LESS), ("treekeeper.toml", text)]);
+        fixture.refusal(&["sync"], 1)
     };
     assert_snapshot!(refused("zookeeper = 'evil:2181'\n"), @"
     INFO VCS Version: <bad>
@@ -108,16 +111,16 @@ fn settings_of_the_repository_that_hold_anything_else() {
     error[TK1110]: treekeeper.toml:2 in commit <bad short>: "roles/**" in `protect`: a glob must begin with a slash, such as /roles/**
     hint: correct the repository file, and check it with `treekeeper validate`
     "#);
-    scene.configure("[delete]\nprotect = ['/a//b']\n");
-    assert_snapshot!(scene.refusal(&["sync"], 1), @r#"error[TK1110]: the machine configuration: "/a//b" in `protect`: a glob cannot have an empty segment or a trailing slash"#);
+    fixture.configure("[delete]\nprotect = ['/a//b']\n");
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @r#"error[TK1110]: the machine configuration: "/a//b" in `protect`: a glob cannot have an empty segment or a trailing slash"#);
 }
 
 #[test]
 fn a_commit_without_tree_files_deletes_nothing() {
-    let scene = Scene::synced(&[("a.zk", ALL)]);
-    let tree = scene.freeze_tree();
-    scene.commit("empty", &[("README.md", "nothing here")]);
-    let refused = scene.refusal(&["sync", "--prune-roots"], 3);
+    let fixture = Fixture::synced(&[("a.zk", ALL)]);
+    let tree = fixture.freeze_tree();
+    fixture.commit("empty", &[("README.md", "nothing here")]);
+    let refused = fixture.refusal(&["sync", "--prune-roots"], 3);
     assert_snapshot!(refused, @"
     INFO VCS Version: <empty>
     INFO ZK Version: <first>
@@ -125,18 +128,18 @@ fn a_commit_without_tree_files_deletes_nothing() {
     hint: to follow a move, add `--path NEW --adopt` and set `git.path`; to define nothing on purpose, commit an empty `.zk` file
     ");
     assert_eq!(
-        scene.refusal(&["sync", "--prune-roots", "--allow-delete", "100"], 3),
+        fixture.refusal(&["sync", "--prune-roots", "--allow-delete", "100"], 3),
         refused
     );
-    assert_eq!(scene.refusal(&["sync"], 3), refused);
-    assert_eq!(scene.freeze_tree(), tree);
+    assert_eq!(fixture.refusal(&["sync"], 3), refused);
+    assert_eq!(fixture.freeze_tree(), tree);
 }
 
 #[test]
 fn a_directory_that_is_not_there_deletes_nothing() {
-    let scene = Scene::synced(&[("a.zk", ALL)]);
-    scene.commit("second", &[("a.zk", LESS)]);
-    assert_snapshot!(scene.refusal(&["sync", "--path", "trees", "--prune-roots"], 1), @"
+    let fixture = Fixture::synced(&[("a.zk", ALL)]);
+    fixture.commit("second", &[("a.zk", LESS)]);
+    assert_snapshot!(fixture.refusal(&["sync", "--path", "trees", "--prune-roots"], 1), @"
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     error[TK1206]: directory trees is not in commit <second>; tree files or mounts are in .
@@ -146,13 +149,13 @@ fn a_directory_that_is_not_there_deletes_nothing() {
 
 #[test]
 fn a_damaged_mirror_deletes_nothing() {
-    let scene = Scene::synced(&[("a.zk", ALL)]);
-    scene.configure("[git]\nretry_pause = '10ms'\n");
-    scene.commit(
+    let fixture = Fixture::synced(&[("a.zk", ALL)]);
+    fixture.configure("[git]\nretry_pause = '10ms'\n");
+    fixture.commit(
         "second",
         &[("a.zk", "/roles\n  /db\n  /web\n  /new\n/tmp\n  /x\n")],
     );
-    let mirrors = scene.treekeeper.home().join(".local/state/treekeeper/mirrors");
+    let mirrors = fixture.treekeeper.home().join(".local/state/treekeeper/mirrors");
     let objects = |directory: &std::path::Path| {
         let mut found = vec![directory.to_owned()];
         let mut files = Vec::new();
@@ -172,10 +175,10 @@ fn a_damaged_mirror_deletes_nothing() {
     for path in damaged {
         fs::remove_file(path).expect("a file of ours");
     }
-    let tree = scene.freeze_tree();
+    let tree = fixture.freeze_tree();
     // The mirror is created again, and contains the complete commit.
-    scene.treekeeper.run(&["sync"]).expect(0);
-    let after = scene.freeze_tree();
+    fixture.treekeeper.run(&["sync"]).expect(0);
+    let after = fixture.freeze_tree();
     assert!(tree.keys().all(|path| after.contains_key(path)), "{after:?}");
     assert!(after.contains_key("/roles/new"));
 }
@@ -183,12 +186,14 @@ fn a_damaged_mirror_deletes_nothing() {
 #[test]
 fn protected_znodes_of_an_application_hold_up_no_sync() {
     let settings = ("treekeeper.toml", "[delete]\nprotect = ['/a/queue/**']\n");
-    let scene = Scene::synced(&[("a.zk", "/a\n  /queue\n"), settings]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  /queue\n"), settings]);
     for number in 0..5 {
-        scene.session.create(&format!("/a/queue/job{number}"), b"theirs");
+        fixture
+            .session()
+            .create(&format!("/a/queue/job{number}"), b"theirs");
     }
-    scene.commit("next", &[("a.zk", "/a\n  x = 2\n  /queue\n"), settings]);
-    assert_snapshot!(scene.said(&["sync"]), @r#"
+    fixture.commit("next", &[("a.zk", "/a\n  x = 2\n  /queue\n"), settings]);
+    assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
@@ -197,8 +202,8 @@ fn protected_znodes_of_an_application_hold_up_no_sync() {
     note: 5 znodes are kept, such as /a/queue/job0: they are protected, and no tree file defined them
     Synced to <next short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);
-    assert_eq!(scene.session.children("/a/queue").len(), 5);
-    scene.treekeeper.run(&["diff", "--exit-code"]).expect(0);
+    assert_eq!(fixture.session().children("/a/queue").len(), 5);
+    fixture.treekeeper.run(&["diff", "--exit-code"]).expect(0);
     // A repair compares with the deployed commit itself.
-    scene.treekeeper.run(&["sync", "--repair"]).expect(0);
+    fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
 }

@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::treekeeper::Treekeeper;
 
@@ -10,29 +10,29 @@ const GOOD: &str = "/a\n  n = 1\n";
 const NEXT: &str = "/a\n  n = 2\n";
 
 /// A synced cluster with a newer commit that waits.
-fn waiting() -> Scene {
-    let scene = Scene::synced(&[("a.zk", GOOD)]);
-    scene.commit("next", &[("a.zk", NEXT)]);
-    scene
+fn waiting() -> Fixture {
+    let fixture = Fixture::synced(&[("a.zk", GOOD)]);
+    fixture.commit("next", &[("a.zk", NEXT)]);
+    fixture
 }
 
-fn set_version(scene: &Scene, json: &str) {
-    scene
-        .session
+fn set_version(fixture: &Fixture, json: &str) {
+    fixture
+        .session()
         .set("/hosts", format!("{{\"version\":{json}}}").as_bytes());
 }
 
 #[test]
 fn zookeeper_that_cannot_be_reached() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    scene.configure("[limits]\nconnect_timeout = '1s'\n");
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    fixture.configure("[limits]\nconnect_timeout = '1s'\n");
     // Port 1 of the loopback address: nothing listens there.
     let said = |arguments: &[&str]| {
-        let output = scene
+        let output = fixture
             .treekeeper
             .run(&[arguments, &["--zookeeper", "127.0.0.1:1,127.0.0.1:2/x"]].concat());
-        scene.words(&output.expect(1).stderr)
+        fixture.words(&output.expect(1).stderr)
     };
     assert_snapshot!(said(&["sync"]), @"
     error[TK1103]: cannot reach ZooKeeper at 127.0.0.1:1,127.0.0.1:2: no server accepted a session: Connection refused (os error 111)
@@ -50,17 +50,17 @@ fn zookeeper_that_cannot_be_reached() {
 
 #[test]
 fn a_chroot_that_is_not_there() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    let wrong = format!("{}/nowhere", scene.connect);
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let wrong = format!("{}/nowhere", fixture.connect());
     let said = |arguments: &[&str]| {
-        let before = scene.freeze();
-        let output = scene
+        let before = fixture.freeze();
+        let output = fixture
             .treekeeper
             .run(&[arguments, &["--zookeeper", &wrong]].concat())
             .expect(1);
-        assert_eq!(scene.freeze(), before);
-        scene.words(&output.stderr)
+        assert_eq!(fixture.freeze(), before);
+        fixture.words(&output.stderr)
     };
     assert_snapshot!(said(&["sync"]), @r"
     error[TK1107]: the chroot /CHROOT/nowhere does not exist
@@ -80,27 +80,27 @@ fn a_chroot_that_is_not_there() {
 
 #[test]
 fn all_stop() {
-    let scene = waiting();
-    set_version(&scene, "null");
-    assert_snapshot!(scene.refusal(&["sync"], 5), @"
+    let fixture = waiting();
+    set_version(&fixture, "null");
+    assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--repair", "--allow-rewind", "--adopt"], 5), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--repair", "--allow-rewind", "--adopt"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --repair --force --allow-rewind --adopt`
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--dry-run"], 5), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--dry-run"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r#"
+    assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
         ~ n = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
@@ -110,7 +110,7 @@ fn all_stop() {
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
     "#);
-    assert_snapshot!(scene.said(&["sync", "--force"]), @r#"
+    assert_snapshot!(fixture.said(&["sync", "--force"]), @r#"
     CRITICAL ALL STOP, cluster version is None
     INFO VCS Version: <next>
     INFO ZK Version: None
@@ -123,9 +123,9 @@ fn all_stop() {
 
 #[test]
 fn all_stop_needs_no_git() {
-    let scene = waiting();
-    set_version(&scene, "null");
-    let output = scene
+    let fixture = waiting();
+    set_version(&fixture, "null");
+    let output = fixture
         .treekeeper
         .run(&["sync", "--url", "/does/not/exist"])
         .expect(5);
@@ -134,12 +134,12 @@ fn all_stop_needs_no_git() {
 
 #[test]
 fn a_stop_with_a_reason_shows_it() {
-    let scene = waiting();
-    scene
+    let fixture = waiting();
+    fixture
         .treekeeper
         .run(&["stop", "--reason", "disk \u{1b}[31mfire"])
         .expect(0);
-    assert_snapshot!(scene.refusal(&["sync"], 5), @r"
+    assert_snapshot!(fixture.refusal(&["sync"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: disk \u{1b}[31mfire
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
@@ -149,24 +149,24 @@ fn a_stop_with_a_reason_shows_it() {
 
 #[test]
 fn versions_that_are_none_at_all() {
-    let scene = waiting();
+    let fixture = waiting();
     for (json, arguments) in [
         ("true", &["sync"][..]),
         ("[1]", &["sync"]),
         ("{}", &["sync"]),
         ("true", &["sync", "--force"]),
     ] {
-        set_version(&scene, json);
-        let said = scene.refusal(arguments, 1);
+        set_version(&fixture, json);
+        let said = fixture.refusal(arguments, 1);
         assert!(said.contains(json), "{said}");
     }
-    set_version(&scene, "true");
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    set_version(&fixture, "true");
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1114]: /hosts has the version true, which is not a string, a number, None or False
     hint: run `treekeeper resume VERSION` with the commit that the hosts run
     ");
-    set_version(&scene, "[\"a\", 1]");
-    assert_snapshot!(scene.refusal(&["sync"], 1), @r#"
+    set_version(&fixture, "[\"a\", 1]");
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @r#"
     error[TK1114]: /hosts has the version ["a",1], which is not a string, a number, None or False
     hint: run `treekeeper resume VERSION` with the commit that the hosts run
     "#);
@@ -174,47 +174,49 @@ fn versions_that_are_none_at_all() {
 
 #[test]
 fn hosts_without_a_version() {
-    let scene = waiting();
-    scene.session.set("/hosts", br#"{"owner":"jim"}"#);
-    assert_snapshot!(scene.refusal(&["sync"], 1), @r"
+    let fixture = waiting();
+    fixture.session().set("/hosts", br#"{"owner":"jim"}"#);
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @r"
     error[TK1114]: /hosts has no version
     hint: run `treekeeper resume VERSION` with the commit that the hosts run
     ");
     assert_eq!(
-        scene.refusal(&["sync", "--force"], 1),
-        scene.refusal(&["sync"], 1)
+        fixture.refusal(&["sync", "--force"], 1),
+        fixture.refusal(&["sync"], 1)
     );
-    scene.session.set("/hosts", b"");
+    fixture.session().set("/hosts", b"");
     assert_eq!(
-        scene.refusal(&["sync", "--dry-run"], 1),
-        scene.refusal(&["sync"], 1)
+        fixture.refusal(&["sync", "--dry-run"], 1),
+        fixture.refusal(&["sync"], 1)
     );
 }
 
 #[test]
 fn hosts_with_raw_data() {
-    let scene = waiting();
-    scene.session.set("/hosts", b"raw words");
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    let fixture = waiting();
+    fixture.session().set("/hosts", b"raw words");
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1114]: /hosts holds data that is not a JSON object
     hint: inspect it with `treekeeper tree`, then set it with `treekeeper resume VERSION`
     ");
     assert_eq!(
-        scene.refusal(&["sync", "--force"], 1),
-        scene.refusal(&["sync"], 1)
+        fixture.refusal(&["sync", "--force"], 1),
+        fixture.refusal(&["sync"], 1)
     );
 }
 
 #[test]
 fn hosts_that_lag_are_all_reported_in_order() {
-    let scene = waiting();
-    let first = scene.repository.git(&["rev-parse", "HEAD~1"]);
+    let fixture = waiting();
+    let first = fixture.repository.git(&["rev-parse", "HEAD~1"]);
     let at = |version: &str| format!("{{\"version\":\"{version}\"}}");
-    scene.session.create("/hosts/zeta", at("old").as_bytes());
-    scene.session.create("/hosts/alpha", b"{}");
-    scene.session.create("/hosts/beta", at(first.trim()).as_bytes());
-    scene.session.create("/hosts/gamma", br#"{"version":7}"#);
-    assert_snapshot!(scene.refusal(&["sync"], 4), @"
+    fixture.session().create("/hosts/zeta", at("old").as_bytes());
+    fixture.session().create("/hosts/alpha", b"{}");
+    fixture
+        .session()
+        .create("/hosts/beta", at(first.trim()).as_bytes());
+    fixture.session().create("/hosts/gamma", br#"{"version":7}"#);
+    assert_snapshot!(fixture.refusal(&["sync"], 4), @"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     ERROR Version mismatch detected, can't resync since host alpha has not converged (no version -> <first>)
@@ -225,7 +227,7 @@ fn hosts_that_lag_are_all_reported_in_order() {
     hint: wait until the hosts report the version (see `treekeeper status`)
     hint: to continue without these hosts, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.refusal(&["sync", "--dry-run"], 4), @"
+    assert_snapshot!(fixture.refusal(&["sync", "--dry-run"], 4), @"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     ERROR Version mismatch detected, can't resync since host alpha has not converged (no version -> <first>)
@@ -236,7 +238,7 @@ fn hosts_that_lag_are_all_reported_in_order() {
     hint: wait until the hosts report the version (see `treekeeper status`)
     hint: to continue without these hosts, run `treekeeper sync --force`
     ");
-    assert_snapshot!(scene.both(&scene.treekeeper.run(&["plan"]).expect(0)), @r#"
+    assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
         ~ n = 1 -> 2
     Plan: 0 to create, 1 to change, 0 to delete (1 transaction, N bytes).
@@ -249,22 +251,22 @@ fn hosts_that_lag_are_all_reported_in_order() {
     hint: wait until the hosts report the version (see `treekeeper status`)
     hint: to continue without these hosts, run `treekeeper sync --force`
     "#);
-    scene.treekeeper.run(&["sync", "--force"]).expect(0);
+    fixture.treekeeper.run(&["sync", "--force"]).expect(0);
 }
 
 #[test]
 fn a_held_lock() {
-    let scene = waiting();
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let fixture = waiting();
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
-    assert_snapshot!(scene.refusal(&["sync"], 6), @r#"
+    assert_snapshot!(fixture.refusal(&["sync"], 6), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
     refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
     hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
-    assert_snapshot!(scene.refusal(&["sync", "--force", "--lock-wait", "1"], 6), @r#"
+    assert_snapshot!(fixture.refusal(&["sync", "--force", "--lock-wait", "1"], 6), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
@@ -272,16 +274,16 @@ fn a_held_lock() {
     hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
     lock.release();
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["sync"]).expect(0);
 }
 
 #[test]
 fn a_candidate_left_by_hand() {
-    let scene = waiting();
-    scene
-        .session
+    let fixture = waiting();
+    fixture
+        .session()
         .create("/ZktoolsLocks/,hosts/by-hand--0000000000", b"jim was here");
-    assert_snapshot!(scene.refusal(&["sync"], 6), @r#"
+    assert_snapshot!(fixture.refusal(&["sync"], 6), @r#"
     INFO VCS Version: <next>
     INFO ZK Version: <first>
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
@@ -292,12 +294,12 @@ fn a_candidate_left_by_hand() {
 
 #[test]
 fn several_refusals_at_once() {
-    let scene = waiting();
-    scene.session.create("/hosts/lame", br#"{"version":"old"}"#);
-    let first = scene.repository.git(&["rev-parse", "HEAD~1"]);
-    scene.treekeeper.run(&["sync", "--force"]).expect(0);
-    scene.repository.point_at(first.trim());
-    assert_snapshot!(scene.refusal(&["sync"], 4), @"
+    let fixture = waiting();
+    fixture.session().create("/hosts/lame", br#"{"version":"old"}"#);
+    let first = fixture.repository.git(&["rev-parse", "HEAD~1"]);
+    fixture.treekeeper.run(&["sync", "--force"]).expect(0);
+    fixture.repository.point_at(first.trim());
+    assert_snapshot!(fixture.refusal(&["sync"], 4), @"
     INFO VCS Version: <first>
     INFO ZK Version: <next>
     ERROR Version mismatch detected, can't resync since host lame has not converged (old -> <next>)
@@ -311,35 +313,35 @@ fn several_refusals_at_once() {
 
 #[test]
 fn configuration_that_is_wrong() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let said = |text: &str| {
-        scene.configure(text);
-        let output = scene.treekeeper.run(&["sync"]).expect(1);
-        assert_eq!(scene.freeze().len(), 1);
-        scene.words(&output.stderr)
+        fixture.configure(text);
+        let output = fixture.treekeeper.run(&["sync"]).expect(1);
+        assert_eq!(fixture.freeze().len(), 1);
+        fixture.words(&output.stderr)
     };
     assert_snapshot!(said("lock = 'kazoo'\nlokc_wait = '3s'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:1: unknown key `lokc_wait`; expected `zookeeper`, `overlay`, `lock`, `lock_wait`, `bump`, `repair`, `on_drift`, `mount`, `after_sync`, `before_sync`, `cluster`, `notify`, `decrypt`, `stage`, `clusters`, `git`, `hosts`, `health`, `solr`, `roots`, `delete`, `ownership`, `backup`, `secrets`, `limits`, `auth`, `acl`, `serve`, `agent`, `commit_status`, `webhook`");
     assert_snapshot!(said("[git]\nurl = 'x'\nbrunch = 'main'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:3:1: unknown key `brunch`; expected `url`, `branch`, `path`, `mirror`, `history`, `retries`, `retry_pause`, `environment`");
     assert_snapshot!(said("lock = 'flock'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:1:8: lock must be one of `zktools`, `kazoo`, `both`, not `flock`");
     assert_snapshot!(said("lock = \n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:1:8: string values must be quoted, expected literal string");
     assert_snapshot!(said("lock_wait = 'soon'\n"), @r#"error[TK1110]: lock_wait = "soon" is not a duration such as "30s""#);
-    scene.configure("");
-    let output = scene.treekeeper.run(&["sync", "--zookeeper", ","]).expect(1);
+    fixture.configure("");
+    let output = fixture.treekeeper.run(&["sync", "--zookeeper", ","]).expect(1);
     assert_snapshot!(output.stderr, @r#"error[TK1110]: no server in the connection string ",""#);
 }
 
 #[test]
 fn a_configuration_file_that_is_not_there() {
-    let scene = Scene::new();
-    let output = scene
+    let fixture = Fixture::new();
+    let output = fixture
         .treekeeper
         .run(&["sync", "--config", "absent.toml"])
         .expect(1);
     assert_snapshot!(output.stderr, @"error[TK1110]: cannot read absent.toml: No such file or directory (os error 2)");
     // The working directory is never searched.
-    scene.treekeeper.file("treekeeper.toml", "nonsense");
-    scene.commit("first", &[("a.zk", GOOD)]);
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.file("treekeeper.toml", "nonsense");
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    fixture.treekeeper.run(&["sync"]).expect(0);
 }
 
 #[test]
@@ -355,13 +357,13 @@ fn credentials_never_leave_the_machine_in_the_clear() {
 
 #[test]
 fn a_state_of_another_release() {
-    let scene = waiting();
-    scene.session.set("/treekeeper/state", br#"{"schema":99}"#);
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    let fixture = waiting();
+    fixture.session().set("/treekeeper/state", br#"{"schema":99}"#);
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1115]: cannot read /treekeeper/state: its schema is 99, but this release reads 1
     hint: use the treekeeper release that wrote it, or a newer one; if a manual edit damaged it, delete it, and the next sync recreates it
     ");
-    assert_snapshot!(scene.printed(&["status"]), @"
+    assert_snapshot!(fixture.printed(&["status"]), @"
     Broken: cannot read /treekeeper/state: its schema is 99, but this release reads 1.
     state     unknown
     sync      unknown: the cluster's state cannot be read
@@ -372,8 +374,8 @@ fn a_state_of_another_release() {
     lock      free
     problem   the tree cannot be compared: cannot read /treekeeper/state: its schema is 99, but this release reads 1
     ");
-    scene.session.set("/treekeeper/state", b"not json");
-    assert_snapshot!(scene.refusal(&["sync"], 1), @"
+    fixture.session().set("/treekeeper/state", b"not json");
+    assert_snapshot!(fixture.refusal(&["sync"], 1), @"
     error[TK1115]: cannot read /treekeeper/state: expected ident at line 1 column 2
     hint: use the treekeeper release that wrote it, or a newer one; if a manual edit damaged it, delete it, and the next sync recreates it
     ");
@@ -381,31 +383,31 @@ fn a_state_of_another_release() {
 
 #[test]
 fn a_first_sync_that_meets_a_held_lock_leaves_initial() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", GOOD)]);
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
-    assert_snapshot!(scene.first_refusal(&["sync"], 6), @r#"
+    assert_snapshot!(fixture.first_refusal(&["sync"], 6), @r#"
     INFO VCS Version: <first>
     INFO ZK Version: initial
     ERROR Refused to update zookeeper tree, couldn't obtain cluster lock
     refused[TK1008]: the lock is held by /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE (session 0xSESSION, data "0") for N s
     hint: `treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run `treekeeper lock break /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE` if the holder is stuck
     "#);
-    assert_eq!(scene.session.text("/hosts"), r#"{"version":"initial"}"#);
+    assert_eq!(fixture.session().text("/hosts"), r#"{"version":"initial"}"#);
 }
 
 #[test]
 fn pruning_at_an_equal_version_says_why_nothing_went() {
-    let scene = Scene::synced(&[("a.zk", "/a\n"), ("b.zk", "/b\n")]);
-    scene.commit("less", &[("a.zk", "/a\n")]);
-    scene.said(&["sync"]);
-    assert_snapshot!(scene.said(&["sync", "--prune-roots"]), @"
+    let fixture = Fixture::synced(&[("a.zk", "/a\n"), ("b.zk", "/b\n")]);
+    fixture.commit("less", &[("a.zk", "/a\n")]);
+    fixture.said(&["sync"]);
+    assert_snapshot!(fixture.said(&["sync", "--prune-roots"]), @"
     INFO VCS Version: <less>
     INFO ZK Version: <less>
     Already at <less short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
     hint: this commit is already deployed, so nothing was pruned: add `--repair`
     ");
-    scene.said(&["sync", "--prune-roots", "--repair"]);
-    assert!(!scene.session.exists("/b"));
+    fixture.said(&["sync", "--prune-roots", "--repair"]);
+    assert!(!fixture.session().exists("/b"));
 }

@@ -8,35 +8,38 @@ use treekeeper_testkit::proxy::{Counted, Proxy, Script, distant};
 use treekeeper_testkit::waiting::wait;
 use treekeeper_testkit::wire::CONNECT;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const CLOSE: i32 = -11;
 
 /// Runs a sync through the proxy and returns how many requests it made, without opening and closing its
 /// session.
-fn requests(scene: &Scene) -> usize {
+fn requests(fixture: &Fixture) -> usize {
     let script = Script {
         counted: Counted::Frames,
         ..Script::default()
     };
-    let proxy = Proxy::start_with(&scene.connect, script);
-    let connect = proxy.connect(&scene.connect);
-    scene.treekeeper.run(&["sync", "--zookeeper", &connect]).expect(0);
+    let proxy = Proxy::start_with(fixture.connect(), script);
+    let connect = proxy.connect(fixture.connect());
+    fixture
+        .treekeeper
+        .run(&["sync", "--zookeeper", &connect])
+        .expect(0);
     proxy.counted() - proxy.frames(CONNECT) - proxy.frames(CLOSE)
 }
 
 #[test]
 fn a_sync_with_nothing_to_do_makes_at_most_three_round_trips() {
-    let scene = Scene::synced(&[("a.zk", "/a\n  n = 1\n")]);
-    let without_hosts = requests(&scene);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
+    let without_hosts = requests(&fixture);
     assert!((1..=3).contains(&without_hosts), "{without_hosts} requests");
-    let version = scene.session.text("/hosts");
+    let version = fixture.session().text("/hosts");
     for host in ["web-1", "web-2", "web-3"] {
-        scene
-            .session
+        fixture
+            .session()
             .create(&format!("/hosts/{host}"), version.as_bytes());
     }
-    let with_hosts = requests(&scene);
+    let with_hosts = requests(&fixture);
     assert!((1..=3).contains(&with_hosts), "{with_hosts} requests");
 }
 
@@ -44,10 +47,10 @@ fn a_sync_with_nothing_to_do_makes_at_most_three_round_trips() {
 fn a_read_over_a_slow_link_asks_for_each_size() {
     const EXISTS: i32 = 3;
     let children: String = (0..2_000).map(|number| format!("  /n{number}\n")).collect();
-    let scene = Scene::synced(&[("a.zk", &format!("/a\n{children}"))]);
-    let proxy = Proxy::start(&scene.connect);
-    let connect = distant(&proxy.connect(&scene.connect), Duration::from_millis(20));
-    scene
+    let fixture = Fixture::synced(&[("a.zk", &format!("/a\n{children}"))]);
+    let proxy = Proxy::start(fixture.connect());
+    let connect = distant(&proxy.connect(fixture.connect()), Duration::from_millis(20));
+    fixture
         .treekeeper
         .run(&["diff", "--exit-code", "--zookeeper", &connect])
         .expect(0);
@@ -56,19 +59,19 @@ fn a_read_over_a_slow_link_asks_for_each_size() {
 
 #[test]
 fn git_fetches_while_zookeeper_has_not_answered() {
-    let scene = Scene::new();
-    scene.commit("first", &[("a.zk", "/a\n")]);
+    let fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", "/a\n")]);
     let proxy = Proxy::start_with(
-        &scene.connect,
+        fixture.connect(),
         Script {
             counted: Counted::Frames,
             ..Script::default()
         },
     );
     proxy.hold(1);
-    let sync = scene
+    let sync = fixture
         .treekeeper
-        .start(&["sync", "-vvv", "--zookeeper", &proxy.connect(&scene.connect)]);
+        .start(&["sync", "-vvv", "--zookeeper", &proxy.connect(fixture.connect())]);
     proxy.at(1, || wait("the fetch", || sync.messages().contains("git fetch")));
     sync.finish().expect(0);
 }

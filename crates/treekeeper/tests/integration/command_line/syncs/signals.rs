@@ -7,10 +7,9 @@ use std::time::Duration;
 use insta::assert_snapshot;
 use treekeeper_testkit::waiting;
 
-use crate::support::commands::scene::{Scene, scrubbed};
+use crate::support::fixture::{Fixture, scrubbed, talk};
 use crate::support::leaves::{leaves, text};
 use crate::support::locks::{OtherClientLock, Style};
-use crate::support::scene::{Scene as Faulty, talk};
 use crate::support::treekeeper::{Output, Running, Treekeeper};
 
 /// Much less than a session lives: what is gone by then was given back.
@@ -35,19 +34,19 @@ fn asked(listener: &TcpListener) -> TcpStream {
 }
 
 /// Returns how many candidates are in the queue of the lock.
-fn candidates(scene: &Scene) -> usize {
-    scene.session.children("/ZktoolsLocks/,hosts").len()
+fn candidates(fixture: &Fixture) -> usize {
+    fixture.session().children("/ZktoolsLocks/,hosts").len()
 }
 
 #[test]
 fn whoever_waits_for_the_lock_leaves_the_queue() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.commit("second", &[("a.zk", "/a\n/a2\n")]);
-    scene.treekeeper.run(&["sync", "--force"]).expect(0);
-    scene.commit("next", &[("a.zk", "/a\n/b\n")]);
-    scene.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
-    let file = scene.treekeeper.file("more.zk", "/c\n").display().to_string();
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.commit("second", &[("a.zk", "/a\n/a2\n")]);
+    fixture.treekeeper.run(&["sync", "--force"]).expect(0);
+    fixture.commit("next", &[("a.zk", "/a\n/b\n")]);
+    fixture.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
+    let file = fixture.treekeeper.file("more.zk", "/c\n").display().to_string();
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
     for (signal, status, command) in [
         ("TERM", 143, &["sync"][..]),
@@ -56,13 +55,13 @@ fn whoever_waits_for_the_lock_leaves_the_queue() {
         ("INT", 130, &["import", &file]),
         ("TERM", 143, &["set", "/a", "x=1"]),
     ] {
-        let running = scene
+        let running = fixture
             .treekeeper
             .start(&[command, &["--lock-wait", "600"]].concat());
-        waiting::wait("its candidate", || candidates(&scene) == 2);
+        waiting::wait("its candidate", || candidates(&fixture) == 2);
         running.signal(signal);
         let output = ended(running).expect(status);
-        assert_eq!(candidates(&scene), 1, "{command:?} left its candidate");
+        assert_eq!(candidates(&fixture), 1, "{command:?} left its candidate");
         assert!(
             output.stderr.contains("interrupted; nothing was written\nhint: "),
             "{command:?}: {}",
@@ -70,15 +69,15 @@ fn whoever_waits_for_the_lock_leaves_the_queue() {
         );
     }
     lock.release();
-    scene.treekeeper.run(&["sync"]).expect(0);
+    fixture.treekeeper.run(&["sync"]).expect(0);
 }
 
 #[test]
 fn a_fetch_that_hangs_is_abandoned() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("https://{}/r.git", listener.local_addr().unwrap());
-    let treekeeper = Treekeeper::new(&scene.connect, url);
+    let treekeeper = Treekeeper::new(fixture.connect(), url);
     let running = treekeeper.start(&["sync"]);
     let mut git = asked(&listener);
     running.signal("INT");
@@ -97,12 +96,12 @@ fn a_fetch_that_hangs_is_abandoned() {
 /// nobody would hear what was written.
 #[test]
 fn a_result_is_printed_to_its_end() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let names: String = (0..3000)
         .map(|number| format!("  /a-name-that-fills-the-pipe-{number}\n"))
         .collect();
-    scene.commit("many", &[("a.zk", &format!("/a\n{names}"))]);
-    let mut child = scene.treekeeper.command(&["sync", "--json"]).spawn().unwrap();
+    fixture.commit("many", &[("a.zk", &format!("/a\n{names}"))]);
+    let mut child = fixture.treekeeper.command(&["sync", "--json"]).spawn().unwrap();
     // It is blocked on the rest.
     let mut first = [0; 1];
     let mut stdout = child.stdout.take().unwrap();
@@ -125,17 +124,17 @@ fn a_result_is_printed_to_its_end() {
 /// A treekeeper that is killed ends nothing; whoever needs its mirror next does.
 #[test]
 fn the_git_of_a_killed_treekeeper_does_not_hold_the_mirror() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    let mirror = scene.treekeeper.home().join("shared-mirror");
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    let mirror = fixture.treekeeper.home().join("shared-mirror");
     let mirror = ["--tree-directory", mirror.to_str().unwrap()];
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("https://{}/r.git", listener.local_addr().unwrap());
-    let killed = Treekeeper::new(&scene.connect, url).with(&mirror);
+    let killed = Treekeeper::new(fixture.connect(), url).with(&mirror);
     let running = killed.start(&["sync"]);
     let mut git = asked(&listener);
     running.signal("KILL");
     ended(running);
-    let next = Treekeeper::new(&scene.connect, scene.repository.path()).with(&mirror);
+    let next = Treekeeper::new(fixture.connect(), fixture.repository.path()).with(&mirror);
     let output = ended(next.start(&["sync"])).expect(0);
     assert!(output.stderr.contains("Already at"), "{}", output.stderr);
     git.set_nonblocking(false).unwrap();
@@ -146,13 +145,14 @@ fn the_git_of_a_killed_treekeeper_does_not_hold_the_mirror() {
 
 #[test]
 fn batches_in_flight_are_finished_and_the_rest_is_left_to_the_next_sync() {
-    let scene = Faulty::with_config(
-        "[limits]\nsession_timeout = \"60s\"\ntransaction_bytes = 2000\nbatch_bytes = 2000\n",
-    );
-    let commit = scene.commit(&text(&leaves(12, 10, 1)));
-    scene.proxy.hold(3);
-    let running = scene.start(&[]);
-    scene.proxy.at(3, || running.signal("TERM"));
+    let fixture = Fixture::builder()
+        .proxy()
+        .configuration("[limits]\nsession_timeout = \"60s\"\ntransaction_bytes = 2000\nbatch_bytes = 2000\n")
+        .build();
+    let commit = fixture.commit_tree(&text(&leaves(12, 10, 1)));
+    fixture.proxy().hold(3);
+    let running = fixture.start_sync(&[]);
+    fixture.proxy().at(3, || running.signal("TERM"));
     let output = ended(running).expect(143);
     let last = output.stderr.lines().last().unwrap_or_default();
     assert_eq!(
@@ -165,21 +165,21 @@ fn batches_in_flight_are_finished_and_the_rest_is_left_to_the_next_sync() {
             .stderr
             .contains("batches were applied, which is marked as incomplete")
     );
-    assert_eq!(scene.candidates(), Vec::<String>::new());
-    assert_eq!(scene.version(), false);
-    scene.sync(&[]).expect(0);
-    scene.expect_clean(&commit);
+    assert_eq!(fixture.candidates(), Vec::<String>::new());
+    assert_eq!(fixture.version(), false);
+    fixture.sync(&[]).expect(0);
+    fixture.expect_clean(&commit);
 }
 
 #[test]
 fn a_transaction_in_flight_is_finished() {
-    let scene = Faulty::new();
-    let commit = scene.commit("/a\n  x = 1\n");
-    scene.proxy.hold(0);
-    let running = scene.start(&[]);
-    scene.proxy.at(0, || running.signal("TERM"));
+    let fixture = Fixture::for_faults();
+    let commit = fixture.commit_tree("/a\n  x = 1\n");
+    fixture.proxy().hold(0);
+    let running = fixture.start_sync(&[]);
+    fixture.proxy().at(0, || running.signal("TERM"));
     let output = ended(running).expect(143);
-    scene.expect_clean(&commit);
+    fixture.expect_clean(&commit);
     // On a busy machine the signal is heard after that.
     let said = scrubbed(&talk(&output));
     let said = said.replace(
@@ -195,11 +195,11 @@ fn a_transaction_in_flight_is_finished() {
 
 #[test]
 fn another_signal_ends_it_at_once() {
-    let scene = Faulty::new();
-    scene.commit("/a\n  x = 1\n");
-    scene.proxy.hold(0);
-    let running = scene.start(&[]);
-    scene.proxy.at(0, || {
+    let fixture = Fixture::for_faults();
+    fixture.commit_tree("/a\n  x = 1\n");
+    fixture.proxy().hold(0);
+    let running = fixture.start_sync(&[]);
+    fixture.proxy().at(0, || {
         running.signal("INT");
         std::thread::sleep(Duration::from_millis(300));
         assert!(running.is_running(), "it waits for what is in flight");
@@ -212,13 +212,13 @@ fn another_signal_ends_it_at_once() {
 /// `timeout` sends its signal to the process and to its group.
 #[test]
 fn one_signal_that_comes_twice_counts_once() {
-    let scene = Scene::synced(&[("a.zk", "/a\n")]);
-    scene.commit("next", &[("a.zk", "/a\n/b\n")]);
-    let mut lock = OtherClientLock::new(Style::Zktools, &scene.connect);
+    let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
+    fixture.commit("next", &[("a.zk", "/a\n/b\n")]);
+    let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
-    let mut command = scene.treekeeper.command(&["sync", "--lock-wait", "600"]);
+    let mut command = fixture.treekeeper.command(&["sync", "--lock-wait", "600"]);
     let child = command.spawn().unwrap();
-    waiting::wait("its candidate", || candidates(&scene) == 2);
+    waiting::wait("its candidate", || candidates(&fixture) == 2);
     let id = child.id().to_string();
     let sent = treekeeper_testkit::runner::kill()
         .args(["-TERM", &id, &id])
@@ -228,7 +228,7 @@ fn one_signal_that_comes_twice_counts_once() {
     assert_eq!(output.status.code(), Some(143));
     let said = String::from_utf8(output.stderr).unwrap();
     assert!(said.ends_with("hint: the next sync starts over\n"), "{said}");
-    assert_eq!(candidates(&scene), 1);
+    assert_eq!(candidates(&fixture), 1);
 }
 
 #[test]

@@ -4,15 +4,15 @@ use std::fs;
 
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 
 const FILES: [(&str, &str); 1] = [("a.zk", "/app\n  n = 1\n")];
 
 /// Configures a command that records its environment and input; returns a function that takes the record.
-fn record(scene: &Scene, more: &str) -> impl Fn() -> String + use<> {
-    let out = scene.treekeeper.file("told", "");
-    scene.configure(&format!(
+fn record(fixture: &Fixture, more: &str) -> impl Fn() -> String + use<> {
+    let out = fixture.treekeeper.file("told", "");
+    fixture.configure(&format!(
         "cluster = 'prod'\n[[after_sync]]\npaths = ['/app/**']\n\
          run = ['sh', '-c', '(echo $TREEKEEPER_CLUSTER $TREEKEEPER_ZOOKEEPER $TREEKEEPER_VERSION; cat) >> {}']\n{more}",
         out.display()
@@ -26,39 +26,39 @@ fn record(scene: &Scene, more: &str) -> impl Fn() -> String + use<> {
 
 #[test]
 fn it_knows_the_cluster_and_the_commit_after_a_sync_and_a_restore() {
-    let scene = Scene::new();
-    let told = record(&scene, "");
-    let commit = scene.commit("first", &FILES);
-    let expected = format!("prod {} {commit}\n/app\n", scene.connect);
-    let run = |arguments: &[&str]| scene.treekeeper.run(arguments).expect(0);
+    let fixture = Fixture::new();
+    let told = record(&fixture, "");
+    let commit = fixture.commit("first", &FILES);
+    let expected = format!("prod {} {commit}\n/app\n", fixture.connect());
+    let run = |arguments: &[&str]| fixture.treekeeper.run(arguments).expect(0);
     run(&["sync"]);
     assert_eq!(told(), expected);
-    scene.session.set("/app", b"urgent");
+    fixture.session().set("/app", b"urgent");
     run(&["sync", "--repair"]);
     assert_eq!(told(), expected);
     run(&["restore", "2", "--dry-run"]);
     assert_eq!(told(), "");
     run(&["restore", "2"]);
-    assert_eq!(scene.session.text("/app"), "urgent");
+    assert_eq!(fixture.session().text("/app"), "urgent");
     assert_eq!(told(), expected);
 }
 
 #[test]
 fn it_does_not_run_for_a_change_of_acls_alone() {
-    let scene = Scene::synced(&FILES);
+    let fixture = Fixture::synced(&FILES);
     let machine = "[acl]\nmode = 'enforce'\n[acl.principals]\nlocal = 'ip:127.0.0.1'\n";
-    let told = record(&scene, machine);
+    let told = record(&fixture, machine);
     let rule = "[[acl.rule]]\npaths = ['/app/**']\ngrant = { local = 'r', anyone = 'cdrwa' }\n";
-    scene.commit("second", &[FILES[0], ("treekeeper.toml", rule)]);
-    let said = scene.treekeeper.stdout(&["sync", "--json"]);
+    fixture.commit("second", &[FILES[0], ("treekeeper.toml", rule)]);
+    let said = fixture.treekeeper.stdout(&["sync", "--json"]);
     assert!(said.contains("\"acls_changed\":1"), "{said}");
     assert_eq!(told(), "");
 }
 
 /// Configures a command that runs the file `hook`; returns a function that replaces that file.
-fn script(scene: &Scene, more: &str) -> impl Fn(&str) + use<> {
-    let file = scene.treekeeper.file("hook", "");
-    scene.configure(&format!(
+fn script(fixture: &Fixture, more: &str) -> impl Fn(&str) + use<> {
+    let file = fixture.treekeeper.file("hook", "");
+    fixture.configure(&format!(
         "[[after_sync]]\npaths = ['/app/**']\nrun = ['sh', '{}']\n{more}",
         file.display()
     ));
@@ -67,42 +67,42 @@ fn script(scene: &Scene, more: &str) -> impl Fn(&str) + use<> {
 
 #[test]
 fn a_required_command_that_fails_refuses_the_commit() {
-    let scene = Scene::synced(&FILES);
-    let hook = script(&scene, "required = true\n");
-    let bad = scene.commit("bad", &[("a.zk", "/app\n  n = 0\n")]);
+    let fixture = Fixture::synced(&FILES);
+    let hook = script(&fixture, "required = true\n");
+    let bad = fixture.commit("bad", &[("a.zk", "/app\n  n = 0\n")]);
     hook(&format!(
         "test $TREEKEEPER_VERSION != {bad} || {{ echo n is 0 >&2; exit 1; }}"
     ));
-    let said = scene.treekeeper.run(&["sync"]).expect(9).stderr;
+    let said = fixture.treekeeper.run(&["sync"]).expect(9).stderr;
     assert!(said.contains("n is 0") && said.contains("Rolled back"), "{said}");
-    assert_eq!(scene.session.json("/app")["n"], 1);
-    assert!(scene.refusal(&["sync"], 3).contains("TK1025"));
+    assert_eq!(fixture.session().json("/app")["n"], 1);
+    assert!(fixture.refusal(&["sync"], 3).contains("TK1025"));
 }
 
 #[test]
 fn a_required_command_that_times_out_stays_owed_with_its_paths() {
-    let scene = Scene::synced(&FILES);
-    let hook = script(&scene, "required = true\ntimeout = '2s'\n");
-    scene.commit("second", &[("a.zk", "/app\n  n = 2\n")]);
+    let fixture = Fixture::synced(&FILES);
+    let hook = script(&fixture, "required = true\ntimeout = '2s'\n");
+    fixture.commit("second", &[("a.zk", "/app\n  n = 2\n")]);
     hook("exec sleep 60");
-    scene.treekeeper.run(&["sync"]).expect(8);
-    assert!(scene.printed(&["status"]).contains("is owed"));
+    fixture.treekeeper.run(&["sync"]).expect(8);
+    assert!(fixture.printed(&["status"]).contains("is owed"));
     hook("cat >> ~/paths");
     for _ in 0..2 {
-        scene.treekeeper.run(&["sync"]).expect(0);
+        fixture.treekeeper.run(&["sync"]).expect(0);
     }
     assert_eq!(
-        fs::read_to_string(scene.treekeeper.home().join("paths")).unwrap(),
+        fs::read_to_string(fixture.treekeeper.home().join("paths")).unwrap(),
         "/app\n"
     );
 }
 
 #[test]
 fn the_failure_of_an_optional_command_is_shown_until_it_succeeds() {
-    let scene = Scene::synced(&FILES);
-    let events = scene.treekeeper.home().join("events");
+    let fixture = Fixture::synced(&FILES);
+    let events = fixture.treekeeper.home().join("events");
     let hook = script(
-        &scene,
+        &fixture,
         &format!(
             "[[notify]]\ncommand = ['sh', '-c', 'cat >> {}']\n",
             events.display()
@@ -110,9 +110,9 @@ fn the_failure_of_an_optional_command_is_shown_until_it_succeeds() {
     );
     hook("echo no such cache >&2; exit 1");
     let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "1s"];
-    let mut daemon = Foreground::start_with_messages(&scene.treekeeper, &arguments);
+    let mut daemon = Foreground::start_with_messages(&fixture.treekeeper, &arguments);
     daemon.line_with("treekeeper serves");
-    scene.commit("second", &[("a.zk", "/app\n  n = 2\n")]);
+    fixture.commit("second", &[("a.zk", "/app\n  n = 2\n")]);
     wait("the notification", || {
         fs::read_to_string(&events).is_ok_and(|text| text.contains("no such cache"))
     });
@@ -122,12 +122,12 @@ fn the_failure_of_an_optional_command_is_shown_until_it_succeeds() {
         &["history", "show", "2"],
         &["history", "--json"],
     ] {
-        let printed = scene.printed(command);
+        let printed = fixture.printed(command);
         assert!(printed.contains("no such cache"), "{printed}");
     }
     hook("");
-    scene.commit("third", &[("a.zk", "/app\n  n = 3\n")]);
+    fixture.commit("third", &[("a.zk", "/app\n  n = 3\n")]);
     wait("the status", || {
-        !scene.printed(&["status"]).contains("no such cache")
+        !fixture.printed(&["status"]).contains("no such cache")
     });
 }

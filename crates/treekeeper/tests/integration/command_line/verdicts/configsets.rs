@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 use crate::support::other_client::wait;
 
 const CONFIG: (&str, &str) = ("c/shop/solrconfig.xml", "<config/>");
@@ -12,7 +12,7 @@ const WORDS: (&str, &str) = ("c/shop/lang/stopwords.txt", "the");
 
 /// A cluster in which Solr keeps its znodes below `root`.
 struct Solr {
-    scene: Scene,
+    fixture: Fixture,
     root: &'static str,
 }
 
@@ -20,11 +20,11 @@ impl Solr {
     /// Returns a cluster with the configsets `shop` and `other`, and without collections.
     fn new(root: &'static str) -> Solr {
         let solr = Solr {
-            scene: Scene::new(),
+            fixture: Fixture::new(),
             root,
         };
         solr.commit(&[CONFIG, SCHEMA, WORDS]);
-        solr.scene.treekeeper.run(&["sync"]).expect(0);
+        solr.fixture.treekeeper.run(&["sync"]).expect(0);
         solr
     }
 
@@ -42,11 +42,11 @@ impl Solr {
             ("treekeeper.toml", &mount[..]),
             ("c/other/solrconfig.xml", "<config/>"),
         ];
-        self.scene.commit("commit", &[&fixed, shop].concat());
+        self.fixture.commit("commit", &[&fixed, shop].concat());
     }
 
     fn collection(&self, name: &str, data: &str, state: &str) {
-        let (session, parent) = (&self.scene.session, format!("{}/collections", self.root));
+        let (session, parent) = (self.fixture.session(), format!("{}/collections", self.root));
         session.create_if_absent(&parent, b"");
         session.create(&format!("{parent}/{name}"), data.as_bytes());
         if !state.is_empty() {
@@ -57,10 +57,10 @@ impl Solr {
     /// Returns the reason for which a sync of these files is refused, without a write.
     fn refusal(&self, shop: &[(&str, &str)]) -> String {
         self.commit(shop);
-        let before = self.scene.freeze_tree();
+        let before = self.fixture.freeze_tree();
         let arguments = ["sync", "--json", "--force", "--allow-delete", "100"];
-        let output = self.scene.treekeeper.run(&arguments).expect(3);
-        assert_eq!(self.scene.freeze_tree(), before);
+        let output = self.fixture.treekeeper.run(&arguments).expect(3);
+        assert_eq!(self.fixture.freeze_tree(), before);
         let reply: serde_json::Value = serde_json::from_str(&output.stdout).unwrap();
         assert_eq!(reply["codes"], serde_json::json!(["TK1030"]));
         reply["reasons"][0].as_str().unwrap().to_owned()
@@ -68,7 +68,7 @@ impl Solr {
 
     fn sync(&self, shop: &[(&str, &str)]) -> String {
         self.commit(shop);
-        self.scene.treekeeper.run(&["sync"]).expect(0).stderr
+        self.fixture.treekeeper.run(&["sync"]).expect(0).stderr
     }
 }
 
@@ -87,7 +87,7 @@ fn a_configset_in_use_keeps_its_config_and_a_schema() {
     assert_snapshot!(solr.refusal(&[CONFIG, backup]), @"the plan leaves /configs/shop without a schema, and Solr uses it for the collections products, solr8");
     solr.sync(&[CONFIG, ("c/shop/schema.xml", "<schema/>")]);
     assert_eq!(
-        solr.scene.session.children("/configs/shop"),
+        solr.fixture.session().children("/configs/shop"),
         ["schema.xml", "solrconfig.xml"]
     );
 }
@@ -104,7 +104,7 @@ fn a_schema_may_have_the_name_that_the_config_gives_it() {
 fn only_the_flag_that_names_the_configset_removes_it() {
     let solr = Solr::with_products();
     solr.commit(&[]);
-    let run = |arguments: &[&str]| solr.scene.treekeeper.run(arguments);
+    let run = |arguments: &[&str]| solr.fixture.treekeeper.run(arguments);
     let refused = run(&["sync", "--remove-configset", "other"]).expect(3);
     assert!(
         refused.stderr.contains("--remove-configset shop"),
@@ -114,12 +114,12 @@ fn only_the_flag_that_names_the_configset_removes_it() {
     run(&["plan", "--out", "plan.json"]).expect(0);
     run(&["apply", "plan.json"]).expect(3);
     run(&["apply", "plan.json", "--remove-configset", "shop"]).expect(0);
-    assert!(!solr.scene.session.exists("/configs/shop"));
+    assert!(!solr.fixture.session().exists("/configs/shop"));
 
     solr.sync(&[CONFIG, SCHEMA]);
     run(&["rollback", "1"]).expect(3);
     run(&["rollback", "1", "--remove-configset", "shop"]).expect(0);
-    assert!(!solr.scene.session.exists("/configs/shop"));
+    assert!(!solr.fixture.session().exists("/configs/shop"));
 }
 
 #[test]
@@ -128,7 +128,7 @@ fn an_unused_configset_is_removed() {
     solr.collection("logs", "", r#"{"logs":{"configName":"other"}}"#);
     solr.collection("deleted", "", "");
     solr.sync(&[]);
-    assert!(!solr.scene.session.exists("/configs/shop"));
+    assert!(!solr.fixture.session().exists("/configs/shop"));
 }
 
 #[test]
@@ -151,19 +151,19 @@ fn collections_that_cannot_be_read_refuse_only_a_removal() {
         acl
     });
     let closed: Vec<Acl> = closed.collect();
-    let client = solr.scene.session.client();
+    let client = solr.fixture.session().client();
     wait(client.create("/collections", b"", &closed, CreateMode::Persistent)).unwrap();
     solr.commit(&[]);
-    let refused = solr.scene.treekeeper.run(&["sync", "--json"]).expect(3);
+    let refused = solr.fixture.treekeeper.run(&["sync", "--json"]).expect(3);
     assert!(refused.stdout.contains("may use it: /collections cannot be read"));
     solr.sync(&[CONFIG, SCHEMA]);
-    assert!(!solr.scene.session.exists("/configs/shop/lang"));
+    assert!(!solr.fixture.session().exists("/configs/shop/lang"));
 }
 
 #[test]
 fn a_plan_against_a_snapshot_warns_of_a_removal() {
     let solr = Solr::with_products();
-    let run = |arguments: &[&str]| solr.scene.treekeeper.run(arguments).expect(0);
+    let run = |arguments: &[&str]| solr.fixture.treekeeper.run(arguments).expect(0);
     run(&["export", "--snapshot", "snapshot.json"]);
     solr.commit(&[]);
     let said = run(&["plan", "--against", "snapshot.json", "--json"]).stdout;
@@ -180,7 +180,7 @@ fn a_plan_and_a_sync_name_the_collections_to_reload() {
     solr.commit(&[CONFIG, SCHEMA, (WORDS.0, "and")]);
     let sentence = "changes in /configs/shop take effect when Solr reloads the collection products";
     for arguments in [&["plan"][..], &["plan", "--json"], &["sync"]] {
-        let output = solr.scene.treekeeper.run(arguments).expect(0);
+        let output = solr.fixture.treekeeper.run(arguments).expect(0);
         let said = output.stdout + &output.stderr;
         assert!(said.contains(sentence) && !said.contains("logs"), "{said}");
     }

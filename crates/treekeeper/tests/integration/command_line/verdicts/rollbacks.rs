@@ -4,9 +4,9 @@ use std::fs;
 
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::state;
 use crate::support::commands::solr_mock::{BAD, Shop};
-use crate::support::fleet::Fleet;
+use crate::support::fixture::Fixture;
+use crate::support::requests::state;
 
 fn mount(at: &str) -> String {
     format!("[[mount]]\nat = '/{at}'\nfrom = '{at}'\nlayout = 'files'\n")
@@ -15,14 +15,14 @@ fn mount(at: &str) -> String {
 /// Returns a Solr with files that no commit has, in a cluster that was never synced.
 fn unmanaged() -> Shop {
     let shop = Shop::new("");
-    shop.scene.session.delete_tree("/treekeeper");
-    shop.scene.session.delete_tree("/hosts");
-    shop.scene.session.create("/configs/shop/old.txt", b"old");
-    shop.scene.session.create("/configs/shop/same.txt", b"same");
+    shop.fixture.session().delete_tree("/treekeeper");
+    shop.fixture.session().delete_tree("/hosts");
+    shop.fixture.session().create("/configs/shop/old.txt", b"old");
+    shop.fixture.session().create("/configs/shop/same.txt", b"same");
     shop
 }
 
-fn commit(shop: &Shop, settings: &str, has_shop: bool) {
+fn commit_configsets(shop: &Shop, settings: &str, has_shop: bool) {
     let files = [
         ("treekeeper.toml", settings),
         ("configs/logs/solrconfig.xml", "<config/>"),
@@ -31,7 +31,7 @@ fn commit(shop: &Shop, settings: &str, has_shop: bool) {
         ("configs/shop/same.txt", "same"),
         ("configs/shop/lang/new.txt", "new"),
     ];
-    shop.scene
+    shop.fixture
         .commit("next", if has_shop { &files } else { &files[..2] });
 }
 
@@ -48,11 +48,11 @@ fn an_adopted_configset_is_put_back() {
     ];
     for (before, after, option) in cases {
         let shop = unmanaged();
-        commit(&shop, &before, false);
+        commit_configsets(&shop, &before, false);
         shop.run("sync").expect(0);
         let files = shop.said("tree /configs", 0);
 
-        commit(&shop, &after, true);
+        commit_configsets(&shop, &after, true);
         let said = shop.said(&format!("sync {option}"), 9);
 
         assert!(said.contains("Rolled back"), "{said}");
@@ -64,14 +64,14 @@ fn an_adopted_configset_is_put_back() {
 #[test]
 fn a_refused_first_commit_has_its_backup_restored() {
     let shop = unmanaged();
-    commit(&shop, &mount("configs"), true);
+    commit_configsets(&shop, &mount("configs"), true);
 
     assert!(
         shop.said("sync --take-over /configs", 9)
             .contains("backup 1 was restored")
     );
     assert_eq!(shop.loaded(), "<config/>");
-    assert_eq!(shop.scene.session.text("/configs/shop/old.txt"), "old");
+    assert_eq!(shop.fixture.session().text("/configs/shop/old.txt"), "old");
 
     // Nothing brings the refused files back.
     assert!(!shop.said("status", 0).contains("--repair"));
@@ -82,58 +82,58 @@ fn a_refused_first_commit_has_its_backup_restored() {
         state(&address)["problems"].to_string().contains("refused files")
     });
     assert_eq!(
-        shop.scene.session.text("/configs/shop/solrconfig.xml"),
+        shop.fixture.session().text("/configs/shop/solrconfig.xml"),
         "<config/>"
     );
 }
 
 /// Returns a cluster that has deployed two commits, with their ids.
-fn deployed_twice(more: &str) -> (Fleet, [String; 2]) {
-    let fleet = Fleet::new(&["a"]);
-    fleet.configure(more);
+fn deployed_twice(more: &str) -> (Fixture, [String; 2]) {
+    let fixture = Fixture::builder().clusters(&["a"]).build();
+    fixture.configure_clusters(more);
     let commits = [1, 2].map(|workers| {
-        let commit = fleet.push(workers);
-        fleet.repository.git(&["tag", &format!("v{workers}")]);
-        fleet.run("sync").expect(0);
+        let commit = fixture.push(workers);
+        fixture.repository.git(&["tag", &format!("v{workers}")]);
+        fixture.run("sync").expect(0);
         commit
     });
-    (fleet, commits)
+    (fixture, commits)
 }
 
 #[test]
 fn a_rollback_needs_no_git_host() {
-    let (fleet, [first, second]) = deployed_twice("git.retries = 0");
-    fs::rename(fleet.repository.path(), fleet.treekeeper.home().join("away")).unwrap();
+    let (fixture, [first, second]) = deployed_twice("git.retries = 0");
+    fs::rename(fixture.repository.path(), fixture.treekeeper.home().join("away")).unwrap();
 
     for (target, commit) in [("1", &first), (&second[..12], &second), ("v1", &first)] {
-        fleet.run(&format!("rollback {target}")).expect(0);
-        assert_eq!(fleet.version("a"), *commit);
+        fixture.run(&format!("rollback {target}")).expect(0);
+        assert_eq!(fixture.version_of("a"), *commit);
     }
-    fleet.run("rollback main").expect(1);
+    fixture.run("rollback main").expect(1);
 }
 
 #[test]
 fn a_command_that_fails_after_a_rollback_is_repeated() {
     let hook = "[[after_sync]]\npaths = ['/app']\nrun = ['sh', '-c', 'test ! -e ~/down']\nrequired = true";
     for (failures, has_daemon) in [(6, false), (1, true)] {
-        let (fleet, [first, second]) = deployed_twice(hook);
+        let (fixture, [first, second]) = deployed_twice(hook);
         let rollback = format!("rollback {first}");
-        let down = fleet.treekeeper.file("down", "");
+        let down = fixture.treekeeper.file("down", "");
         for _ in 0..failures {
-            let said = fleet.run(&rollback).expect(9).stderr;
+            let said = fixture.run(&rollback).expect(9).stderr;
             assert!(
                 !said.contains(&format!("rollback {second:.12}")) && !said.contains("--force"),
                 "{said}"
             );
         }
-        let status = || fleet.run("status").stdout;
+        let status = || fixture.run("status").stdout;
         assert!(status().contains("is owed"));
         assert_eq!(status().contains("automatic retries have ended"), !has_daemon);
 
         fs::remove_file(down).unwrap();
-        let _daemon = has_daemon.then(|| fleet.serve(&[]));
+        let _daemon = has_daemon.then(|| fixture.serve(&[]));
         if !has_daemon {
-            fleet.run(&rollback).expect(0);
+            fixture.run(&rollback).expect(0);
         }
         wait("the command", || !status().contains("after_sync"));
     }
@@ -141,25 +141,27 @@ fn a_command_that_fails_after_a_rollback_is_repeated() {
 
 #[test]
 fn a_queued_rollback_keeps_the_target_that_it_had() {
-    let (fleet, [first, _]) = deployed_twice("");
+    let (fixture, [first, _]) = deployed_twice("");
     let hold = "touch ~/began; for _ in $(seq 600); do test -e ~/end && break; sleep 0.1; done";
-    fleet.configure(&format!("[[before_sync]]\nrun = ['sh', '-c', '{hold}']"));
-    fleet.treekeeper.file("token", fleet.token("ada --role admin"));
-    fleet.push(3);
-    let (_daemon, address) = fleet.serve(&["--tokens", "tokens"]);
+    fixture.configure_clusters(&format!("[[before_sync]]\nrun = ['sh', '-c', '{hold}']"));
+    fixture
+        .treekeeper
+        .file("token", fixture.token("ada --role admin"));
+    fixture.push(3);
+    let (_daemon, address) = fixture.serve(&["--tokens", "tokens"]);
     wait("the running sync", || {
-        fleet.treekeeper.home().join("began").exists()
+        fixture.treekeeper.home().join("began").exists()
     });
 
-    fleet
+    fixture
         .run(&format!(
             "rollback 1 --no-wait --server http://{address} --token-file token"
         ))
         .expect(0);
-    fleet.treekeeper.file("end", "");
+    fixture.treekeeper.file("end", "");
 
     wait("the pin", || {
-        !fleet.json("a", "/treekeeper/state")["pinned"].is_null()
+        !fixture.json("a", "/treekeeper/state")["pinned"].is_null()
     });
-    assert_eq!(fleet.version("a"), first);
+    assert_eq!(fixture.version_of("a"), first);
 }

@@ -39,8 +39,8 @@ fn apply_repair_restore_and_rollback_reload_too() {
     shop.run("plan --out plan.json").expect(0);
     shop.run("apply plan.json").expect(0);
     assert_eq!(shop.loaded(), "<two/>");
-    shop.scene
-        .session
+    shop.fixture
+        .session()
         .set("/configs/shop/solrconfig.xml", b"<urgent/>");
     shop.node().loaded.clear();
     shop.run("sync --repair").expect(0);
@@ -118,8 +118,8 @@ fn a_rollback_that_a_gate_refuses_is_reported_and_stops_nothing() {
 fn a_refused_restore_is_reported_and_starts_no_rollback() {
     let shop = Shop::new("");
     let second = shop.commit("second", "<two/>");
-    shop.scene
-        .session
+    shop.fixture
+        .session()
         .set("/configs/shop/solrconfig.xml", BAD.as_bytes());
     shop.run("sync").expect(0);
     assert!(shop.said("restore 2", 9).contains("solr.SerchHandler"));
@@ -135,7 +135,7 @@ fn a_refused_restore_is_reported_and_starts_no_rollback() {
 #[test]
 fn a_collection_that_was_broken_before_is_not_blamed_and_a_fix_revives_it() {
     let shop = Shop::new("");
-    shop.scene.configure("");
+    shop.fixture.configure("");
     shop.commit("broken", BAD);
     shop.run("sync").expect(0);
     shop.node().failed.insert("shop".to_owned());
@@ -166,7 +166,7 @@ fn credentials_are_sent_and_never_printed() {
         ),
         ("token", "canary\n", "authorization: Bearer canary"),
     ] {
-        let file = shop.scene.treekeeper.file(key, secret);
+        let file = shop.fixture.treekeeper.file(key, secret);
         shop.configure(&format!("{key} = {{ file = '{}' }}\n", file.display()));
         shop.commit(key, &format!("<{key}/>"));
         shop.node().requests.clear();

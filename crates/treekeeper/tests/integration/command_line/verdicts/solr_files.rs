@@ -1,6 +1,6 @@
 //! Solr loads the files that a sync wrote, or the sync warns that it does not.
 
-use crate::support::commands::scene::Scene;
+use crate::support::fixture::Fixture;
 
 const MOUNT: (&str, &str) = (
     "treekeeper.toml",
@@ -13,7 +13,7 @@ fn including(root: &str, href: &str) -> String {
 }
 
 /// Commits exactly these files of the configset `shop`.
-fn commit(scene: &Scene, files: &[(&str, &str)]) {
+fn commit_shop_files(fixture: &Fixture, files: &[(&str, &str)]) {
     let names: Vec<String> = files.iter().map(|(name, _)| format!("c/shop/{name}")).collect();
     let mut all = vec![MOUNT, ("c/logs/solrconfig.xml", "<config/>")];
     all.extend(
@@ -22,29 +22,29 @@ fn commit(scene: &Scene, files: &[(&str, &str)]) {
             .zip(files)
             .map(|(name, (_, text))| (&name[..], *text)),
     );
-    scene.commit("next", &all);
+    fixture.commit("next", &all);
 }
 
-fn run(scene: &Scene, command: &str) -> String {
-    scene.both(
-        &scene
+fn run(fixture: &Fixture, command: &str) -> String {
+    fixture.both(
+        &fixture
             .treekeeper
             .run(&command.split(' ').collect::<Vec<_>>())
             .expect(0),
     )
 }
 
-fn sync(scene: &Scene, files: &[(&str, &str)]) -> String {
-    commit(scene, files);
-    run(scene, "sync")
+fn sync(fixture: &Fixture, files: &[(&str, &str)]) -> String {
+    commit_shop_files(fixture, files);
+    run(fixture, "sync")
 }
 
-fn last_write(scene: &Scene, path: &str) -> i64 {
-    scene.session.try_get(path).unwrap().1.mzxid
+fn last_write(fixture: &Fixture, path: &str) -> i64 {
+    fixture.session().try_get(path).unwrap().1.mzxid
 }
 
-fn is_written_with(scene: &Scene, file: &str) -> bool {
-    last_write(scene, CONFIG) == last_write(scene, &format!("/configs/shop/{file}"))
+fn is_written_with(fixture: &Fixture, file: &str) -> bool {
+    last_write(fixture, CONFIG) == last_write(fixture, &format!("/configs/shop/{file}"))
 }
 
 #[test]
@@ -72,12 +72,12 @@ fn only_an_actual_include_gives_the_including_file_a_new_version() {
             false,
         ),
     ];
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let list = including("list", "../parts/a%20b.xml");
     for (config, is_included) in cases {
         for part in ["<one/>", "<two/>"] {
             sync(
-                &scene,
+                &fixture,
                 &[
                     ("solrconfig.xml", &config),
                     ("more/list.xml", &list),
@@ -86,20 +86,24 @@ fn only_an_actual_include_gives_the_including_file_a_new_version() {
             );
         }
 
-        assert_eq!(is_written_with(&scene, "parts/a b.xml"), is_included, "{config}");
-        run(&scene, "diff --exit-code");
+        assert_eq!(
+            is_written_with(&fixture, "parts/a b.xml"),
+            is_included,
+            "{config}"
+        );
+        run(&fixture, "diff --exit-code");
     }
 }
 
 #[test]
 fn every_operation_rewrites_the_live_data_of_the_including_file() {
-    let scene = Scene::new();
-    let edit = |part| commit(&scene, &[("solrconfig.xml", "<config/>"), ("part.xml", part)]);
+    let fixture = Fixture::new();
+    let edit = |part| commit_shop_files(&fixture, &[("solrconfig.xml", "<config/>"), ("part.xml", part)]);
     edit("<one/>");
-    run(&scene, "sync");
+    run(&fixture, "sync");
     let live = including("config", "part.xml");
-    scene.session.set(CONFIG, live.as_bytes());
-    scene.session.set("/configs/shop/part.xml", b"<urgent/>");
+    fixture.session().set(CONFIG, live.as_bytes());
+    fixture.session().set("/configs/shop/part.xml", b"<urgent/>");
     edit("<two/>");
 
     for command in [
@@ -107,20 +111,20 @@ fn every_operation_rewrites_the_live_data_of_the_including_file() {
         "rollback 1",
         "restore 2",
     ] {
-        let before = last_write(&scene, CONFIG);
-        run(&scene, command);
+        let before = last_write(&fixture, CONFIG);
+        run(&fixture, command);
 
         assert!(
-            last_write(&scene, CONFIG) > before && is_written_with(&scene, "part.xml"),
+            last_write(&fixture, CONFIG) > before && is_written_with(&fixture, "part.xml"),
             "{command}"
         );
-        assert_eq!(scene.session.text(CONFIG), live);
+        assert_eq!(fixture.session().text(CONFIG), live);
     }
 }
 
 #[test]
 fn each_batch_with_an_included_file_has_the_rewrite() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let config = format!(
         "<config>{}{}</config>",
         including("a", "a.xml"),
@@ -128,28 +132,28 @@ fn each_batch_with_an_included_file_has_the_rewrite() {
     );
     for letter in ["x", "y"] {
         let part = format!("<part>{}</part>", letter.repeat(300_000));
-        commit(
-            &scene,
+        commit_shop_files(
+            &fixture,
             &[("solrconfig.xml", &config), ("a.xml", &part), ("b.xml", &part)],
         );
-        run(&scene, "plan --check");
-        run(&scene, "sync");
+        run(&fixture, "plan --check");
+        run(&fixture, "sync");
     }
 
-    assert!(is_written_with(&scene, "b.xml"));
-    assert_eq!(scene.session.try_get(CONFIG).unwrap().1.version, 2);
+    assert!(is_written_with(&fixture, "b.xml"));
+    assert_eq!(fixture.session().try_get(CONFIG).unwrap().1.version, 2);
 }
 
 #[test]
 fn a_configset_that_is_added_again_repeats_no_version() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let mut versions = Vec::new();
     for _ in 0..3 {
-        sync(&scene, &[]);
+        sync(&fixture, &[]);
         for config in ["<one/>", "<two/>"] {
-            assert!(!sync(&scene, &[("solrconfig.xml", config)]).contains("warning"));
-            assert_eq!(scene.session.text(CONFIG), config);
-            versions.push(scene.session.try_get(CONFIG).unwrap().1.version);
+            assert!(!sync(&fixture, &[("solrconfig.xml", config)]).contains("warning"));
+            assert_eq!(fixture.session().text(CONFIG), config);
+            versions.push(fixture.session().try_get(CONFIG).unwrap().1.version);
         }
     }
 
@@ -161,11 +165,11 @@ fn a_configset_that_is_added_again_repeats_no_version() {
 
 #[test]
 fn a_schema_that_solr_has_rewritten_gets_warnings() {
-    let scene = Scene::new();
+    let fixture = Fixture::new();
     let schema = including("schema", "part.xml");
     let edit = |name, part| {
         sync(
-            &scene,
+            &fixture,
             &[
                 ("solrconfig.xml", "<config/>"),
                 (name, &schema),
@@ -174,23 +178,25 @@ fn a_schema_that_solr_has_rewritten_gets_warnings() {
         )
     };
     edit("schema.xml", "<one/>");
-    scene
-        .session
+    fixture
+        .session()
         .create("/configs/shop/managed-schema.xml", b"<schema/>");
-    scene.session.create("/collections", b"");
-    scene
-        .session
+    fixture.session().create("/collections", b"");
+    fixture
+        .session()
         .create("/collections/shop", br#"{"configName": "shop"}"#);
     assert!(
-        scene
+        fixture
             .refusal(&["sync", "--repair"], 3)
             .contains("without its managed schema")
     );
-    assert!(run(&scene, "sync --repair --remove-configset shop").contains("Solr converts schema.xml again"));
+    assert!(
+        run(&fixture, "sync --repair --remove-configset shop").contains("Solr converts schema.xml again")
+    );
 
     edit("managed-schema.xml", "<one/>");
-    scene
-        .session
+    fixture
+        .session()
         .set("/configs/shop/managed-schema.xml", b"<schema><one/></schema>");
     assert!(edit("managed-schema.xml", "<two/>").contains("no longer includes it"));
 }
@@ -217,10 +223,10 @@ fn an_edit_of_a_schema_that_solr_does_not_read_gets_a_warning() {
         ),
     ];
     for (config, read, ignored) in cases {
-        let scene = Scene::new();
+        let fixture = Fixture::new();
         let edit = |one, other| {
             sync(
-                &scene,
+                &fixture,
                 &[
                     ("solrconfig.xml", &config),
                     ("factory.xml", classic),

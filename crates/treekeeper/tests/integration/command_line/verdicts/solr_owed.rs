@@ -31,7 +31,7 @@ fn the_next_sync_does_a_reload_that_had_no_verdict() {
         (shop.version(), shop.verdict(&second)),
         (second.as_str().into(), "watching".into())
     );
-    shop.scene.configure("");
+    shop.fixture.configure("");
     shop.run("sync --wait --wait-timeout 1s").expect(8);
     shop.configure("");
     shop.node().outage = None;
@@ -81,7 +81,7 @@ fn it_survives_a_process_that_is_killed_after_the_write() {
     let shop = Shop::new("[limits]\nsession_timeout = '4s'\n");
     shop.commit("second", "<two/>");
     shop.node().hangs = true;
-    let sync = shop.scene.treekeeper.start(&["sync"]);
+    let sync = shop.fixture.treekeeper.start(&["sync"]);
     wait("the reload", || {
         shop.node().requests.iter().any(|it| it.contains("RELOAD"))
     });
@@ -95,13 +95,13 @@ fn it_survives_a_process_that_is_killed_after_the_write() {
 #[test]
 fn the_daemon_retries_judges_rolls_back_and_notifies() {
     let shop = Shop::new("");
-    let log = shop.scene.treekeeper.home().join("events");
+    let log = shop.fixture.treekeeper.home().join("events");
     shop.configure(&format!(
         "[[notify]]\ncommand = ['sh', '-c', 'cat >> {}']\n",
         log.display()
     ));
     let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "1s"];
-    let mut daemon = Foreground::start_with_messages(&shop.scene.treekeeper, &arguments);
+    let mut daemon = Foreground::start_with_messages(&shop.fixture.treekeeper, &arguments);
     daemon.line_with("treekeeper serves");
     shop.node().outage = Some(503);
     let bad = shop.commit("bad", BAD);

@@ -3,8 +3,8 @@
 use serde_json::json;
 use treekeeper_testkit::waiting::wait;
 
-use crate::support::commands::desk::request;
 use crate::support::commands::solr_mock::Shop;
+use crate::support::requests::request;
 
 const FINDING: &str = "price: Int -> Float. shop holds this field, so Solr would misread the old values, and return wrong results.";
 
@@ -14,12 +14,12 @@ fn schema(kind: &str) -> String {
     )
 }
 
-fn commit(shop: &Shop, kind: &str, handler: &str) -> String {
+fn commit_schema(shop: &Shop, kind: &str, handler: &str) -> String {
     let config = format!(
         "<config><requestHandler name='/select' class='solr.SearchHandler'>{handler}</requestHandler>\
          <requestHandler name='/../logs/select' class='solr.SearchHandler'/></config>"
     );
-    shop.scene.commit(
+    shop.fixture.commit(
         "next",
         &[
             (
@@ -36,7 +36,7 @@ fn commit(shop: &Shop, kind: &str, handler: &str) -> String {
 /// Returns a Solr whose index holds `price` as an integer.
 fn indexed() -> Shop {
     let shop = Shop::new("");
-    commit(&shop, "Int", "");
+    commit_schema(&shop, "Int", "");
     shop.run("sync").expect(0);
     shop.node().fields.insert("price", "------------:1:1:4");
     shop.node().requests.clear();
@@ -55,7 +55,7 @@ fn requests(shop: &Shop, word: &str) -> usize {
 fn only_the_override_deploys_it_and_no_incident_is_blocked() {
     let shop = indexed();
     shop.run("export --snapshot live.json").expect(0);
-    commit(&shop, "Float", "");
+    commit_schema(&shop, "Float", "");
     for command in ["plan", "plan --json", "plan --format markdown"] {
         assert!(shop.said(command, 0).contains(FINDING), "{command}");
     }
@@ -81,8 +81,8 @@ fn only_the_override_deploys_it_and_no_incident_is_blocked() {
             .contains(&format!("warning: {FINDING}"))
     );
     assert!(shop.said("audit", 0).contains("allowing a reindex of shop"));
-    shop.scene
-        .session
+    shop.fixture
+        .session()
         .set("/configs/shop/managed-schema.xml", schema("Long").as_bytes());
     for command in ["sync --repair", "restore 4", "rollback 1"] {
         assert!(shop.said(command, 0).contains("warning: price: "), "{command}");
@@ -93,19 +93,19 @@ fn only_the_override_deploys_it_and_no_incident_is_blocked() {
 fn an_outage_blocks_all_but_the_return_to_the_loaded_schema() {
     let shop = indexed();
     shop.node().outage = Some(503);
-    commit(&shop, "Float", "");
+    commit_schema(&shop, "Float", "");
     assert!(
         shop.said("sync", 3)
             .contains("cannot be checked: URL responded with 503")
     );
     shop.run("sync --allow-reindex shop").expect(8);
-    commit(&shop, "Double", "");
+    commit_schema(&shop, "Double", "");
     shop.run("sync").expect(3);
-    commit(&shop, "Int", "");
+    commit_schema(&shop, "Int", "");
     shop.run("sync").expect(8);
 
-    shop.scene.configure("");
-    commit(&shop, "Double", "");
+    shop.fixture.configure("");
+    commit_schema(&shop, "Double", "");
     assert!(
         shop.said("sync", 0)
             .contains("warning: price: Int -> Double. If shop holds")
@@ -115,14 +115,14 @@ fn an_outage_blocks_all_but_the_return_to_the_loaded_schema() {
 #[test]
 fn an_interrupted_sync_keeps_the_override() {
     let shop = indexed();
-    let next = commit(&shop, "Float", "");
-    let mut state = shop.scene.session.json("/treekeeper/state");
+    let next = commit_schema(&shop, "Float", "");
+    let mut state = shop.fixture.session().json("/treekeeper/state");
     state["phase"] = json!("applying");
     state["to"] = json!(next);
     for (granted, exit) in [(&shop.first, 3), (&next, 0)] {
         state["grants"] = json!({"commit": granted, "allow_reindex": ["shop"]});
-        shop.scene
-            .session
+        shop.fixture
+            .session()
             .set("/treekeeper/state", state.to_string().as_bytes());
         shop.run("sync").expect(exit);
     }
@@ -131,9 +131,9 @@ fn an_interrupted_sync_keeps_the_override() {
 #[test]
 fn the_daemon_asks_once_and_an_admin_overrides() {
     let shop = indexed();
-    let next = commit(&shop, "Float", "");
+    let next = commit_schema(&shop, "Float", "");
     let made = shop.run("token new ada --role admin").expect(0);
-    shop.scene.treekeeper.file("tokens", &made.stdout);
+    shop.fixture.treekeeper.file("tokens", &made.stdout);
     let token = made.stderr.rsplit(' ').next().unwrap();
     let (_daemon, address) = shop.serve(&["--tokens", "tokens"]);
     let send = |line: &str, body| {
@@ -148,8 +148,8 @@ fn the_daemon_asks_once_and_an_admin_overrides() {
         .1
     };
     let locks = || {
-        shop.scene
-            .session
+        shop.fixture
+            .session()
             .try_get("/ZktoolsLocks/,hosts")
             .unwrap()
             .1
@@ -187,7 +187,7 @@ fn only_a_handler_that_answered_before_fails_a_commit() {
         shop.node()
             .loaded
             .insert("shop".to_owned(), format!("responds='{before}'"));
-        commit(&shop, "Int", &format!("<x responds='{after}'/>"));
+        commit_schema(&shop, "Int", &format!("<x responds='{after}'/>"));
         let said = shop.said("sync", exit);
         assert!(said.contains(words), "{said}");
         assert_eq!(requests(&shop, "COLSTATUS") + requests(&shop, "logs/select"), 0);
@@ -197,15 +197,15 @@ fn only_a_handler_that_answered_before_fails_a_commit() {
 #[test]
 fn validate_names_the_line_of_a_contradiction() {
     let shop = indexed();
-    commit(
+    commit_schema(
         &shop,
         "Int",
         "<lst name='defaults'>\n<str name='df'>prize</str></lst>",
     );
     let said = shop
-        .scene
+        .fixture
         .treekeeper
-        .run_in(&shop.scene.repository.path(), &["validate", "."])
+        .run_in(&shop.fixture.repository.path(), &["validate", "."])
         .expect(0)
         .stderr;
     assert!(

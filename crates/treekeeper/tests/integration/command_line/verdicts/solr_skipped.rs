@@ -10,7 +10,7 @@ const STATE: &str = "/collections/shop/state.json";
 
 /// Gives `shop` a second replica in this state, or removes it.
 fn set_second_replica(shop: &Shop, state: Option<&str>) {
-    let mut stored = shop.scene.session.json(STATE);
+    let mut stored = shop.fixture.session().json(STATE);
     let replicas = &mut stored["shop"]["shards"]["shard1"]["replicas"];
     let second =
         state.map(|state| json!({"core": "shop_2", "node_name": replicas["1"]["node_name"], "state": state}));
@@ -19,7 +19,7 @@ fn set_second_replica(shop: &Shop, state: Option<&str>) {
             .into_iter()
             .chain(second.map(|it| ("2", it))),
     );
-    shop.scene.session.set(STATE, stored.to_string().as_bytes());
+    shop.fixture.session().set(STATE, stored.to_string().as_bytes());
 }
 
 fn is_named(shop: &Shop) -> bool {
@@ -58,7 +58,7 @@ fn a_sync_reloads_it_once_it_is_active_and_solr_answers() {
 fn the_daemon_reloads_it() {
     let shop = with_skipped_replica();
     let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "1h"];
-    let mut daemon = Foreground::start_with_messages(&shop.scene.treekeeper, &arguments);
+    let mut daemon = Foreground::start_with_messages(&shop.fixture.treekeeper, &arguments);
     daemon.line_with("treekeeper serves");
     set_second_replica(&shop, Some("active"));
 
@@ -70,12 +70,12 @@ fn the_daemon_reloads_it() {
 #[test]
 fn the_record_ends_with_the_replica_but_not_with_a_damaged_collection() {
     let shop = with_skipped_replica();
-    let intact = shop.scene.session.get(STATE);
-    shop.scene.session.set(STATE, b"damaged");
+    let intact = shop.fixture.session().get(STATE);
+    shop.fixture.session().set(STATE, b"damaged");
     shop.run("sync").expect(0);
     assert!(is_named(&shop));
 
-    shop.scene.session.set(STATE, &intact);
+    shop.fixture.session().set(STATE, &intact);
     set_second_replica(&shop, None);
     shop.run("sync").expect(0);
     assert!(!is_named(&shop) && shop.loaded().is_empty());

@@ -15,7 +15,7 @@ use crate::model::cluster::{
     ClusterReading, ClusterState, FailingHost, Host, LockStyle, Meaning, StateNode, StopNote,
 };
 use crate::model::protect::{Glob, ProtectedBy, Protection};
-use crate::model::{ClusterVersion, DataVersion, Intent, Observed, Revision, SyncGrants, utc};
+use crate::model::{ClusterVersion, DataVersion, Intent, Observed, Revision, SyncGrants, whole_seconds};
 
 pub use admission::{Admission, Withheld, replaced_before_heal};
 pub use blocker::Blocker;
@@ -73,10 +73,10 @@ pub fn stopped(reading: &ClusterReading, policy: &Policy, seen: Option<DataVersi
     })
 }
 
-/// Formats a time for people.
-fn time(milliseconds: i64) -> Option<String> {
+/// Converts a znode's time to the precision that messages show.
+fn time(milliseconds: i64) -> Option<jiff::Timestamp> {
     let time = jiff::Timestamp::from_millisecond(milliseconds).ok()?;
-    Some(utc(time))
+    Some(whole_seconds(time))
 }
 
 /// Returns every reason why `target` may not be synced to the cluster as it was read at `now`, except ALL STOP and the

@@ -64,7 +64,7 @@ pub enum Event {
     /// The tree must be compared by this time.
     CompareBy(Moment),
     /// The newest commit must be polled by this time.
-    LookBy(Moment),
+    PollBy(Moment),
 }
 
 /// A task of the daemon. Only one task runs at a time.
@@ -234,7 +234,7 @@ impl Reconciler {
                 }
                 self.comparison.due_by(at);
             }
-            Event::LookBy(at) => self.poll.due_by(at),
+            Event::PollBy(at) => self.poll.due_by(at),
         }
     }
 

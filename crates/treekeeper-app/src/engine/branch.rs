@@ -23,7 +23,7 @@ pub async fn branch(
 ) -> Result<Option<Branch>, Failure> {
     let fetch = move |source: &mut RepositorySource| {
         let mirror = source.mirror()?;
-        if known.is_some() && mirror.look().map_err(failure)? == known {
+        if known.is_some() && mirror.poll_tip().map_err(failure)? == known {
             return Ok(None);
         }
         mirror.fetch().map_err(failure)?;

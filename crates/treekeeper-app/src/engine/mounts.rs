@@ -27,7 +27,11 @@ pub fn mounted(
 ) -> Result<MountResult, GitError> {
     let limits = &rules.layer_limits;
     Ok(read_mounted(&declared, None, rules, files)?.and_then(|files| {
-        let sealed = |mut mount| vault.seal_mount(&mut mount, limits).map(|()| mount);
+        let sealed = |(mut declared, mut files): (_, Vec<_>)| {
+            vault
+                .seal_mount(&mut declared, &mut files, limits)
+                .map(|()| (declared, files))
+        };
         let mounts: Result<_, _> = declared.into_iter().zip(files).map(sealed).collect();
         layer::mount(desired, mounts?, limits)
     }))

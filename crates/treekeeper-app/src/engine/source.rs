@@ -228,7 +228,7 @@ impl RepositorySource {
                 None => found = Some(mirror.resolve(None).map_err(failure)?),
             }
         } else if self.revision.is_none() && known.root.is_some() {
-            tip = self.mirror()?.look().map_err(failure)?;
+            tip = self.mirror()?.poll_tip().map_err(failure)?;
         }
         if let Some(tip) = tip
             && let Some(root) = known.root_of(&tip)

@@ -7,7 +7,7 @@ use std::time::{Duration, Instant};
 use super::error::GitError;
 
 /// How often waits check the flag.
-const LOOK: Duration = Duration::from_millis(50);
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// A flag that interrupts git work; clones share it.
 #[derive(Clone, Debug, Default)]
@@ -47,7 +47,7 @@ impl Halt {
             if left.is_zero() {
                 return Ok(());
             }
-            std::thread::sleep(left.min(LOOK));
+            std::thread::sleep(left.min(POLL_INTERVAL));
         }
     }
 }

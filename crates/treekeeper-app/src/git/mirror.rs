@@ -43,7 +43,7 @@ pub struct Mirror {
     pub(super) preferred_branch: Option<String>,
     /// The revision that will be resolved after a fetch, if it is not the branch's tip.
     pub(super) requested: Option<String>,
-    /// The remote's refs from the last [`Mirror::look`], for the fetch that follows.
+    /// The remote's refs from the last [`Mirror::poll_tip`], for the fetch that follows.
     pub(super) polled: Option<Remote>,
     /// The entries of a commit's directory, cached to avoid asking git twice.
     pub(super) entries: Option<(Revision, Vec<Entry>)>,

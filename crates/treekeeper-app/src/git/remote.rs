@@ -40,7 +40,7 @@ impl Mirror {
     ///
     /// # Errors
     /// A remote that can't be reached, after the configured retries.
-    pub fn look(&mut self) -> Result<Option<Revision>, GitError> {
+    pub fn poll_tip(&mut self) -> Result<Option<Revision>, GitError> {
         Ok(self.remote_tip()?.inspect(|tip| self.note_tip(tip)))
     }
 

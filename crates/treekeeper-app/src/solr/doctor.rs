@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use treekeeper_core::exchange::Client;
-use treekeeper_core::model::{ZnodePath, listed, printable};
+use treekeeper_core::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use treekeeper_core::report::findings::Finding;
 use treekeeper_core::solr::{Nodes, Probe, QUERY_DENIED, core_status};
 
@@ -14,9 +14,6 @@ use crate::zk::{Session, ZkError};
 
 const SUBJECT: &str = "solr";
 const REQUEST_MAX: Duration = Duration::from_secs(15);
-
-/// The maximum number of nodes that a finding lists.
-const NAMED_MAX: usize = 10;
 
 /// Returns a finding for each configured node, and one for the live nodes that are not configured.
 pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, ZkError> {
@@ -57,7 +54,7 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
         });
 
         if !node.failed_cores.is_empty() {
-            let cores = listed(&node.failed_cores, NAMED_MAX);
+            let cores = listed(&node.failed_cores, NAMED_DETAILED_MAX);
             findings.push(Finding::warning(
                 SUBJECT,
                 format!("{url} cannot load {}", printable(&cores)),
@@ -79,7 +76,10 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
     if !unlisted.is_empty() {
         findings.push(Finding::warning(
             SUBJECT,
-            format!("live nodes are not listed: {}", listed(&unlisted, NAMED_MAX)),
+            format!(
+                "live nodes are not listed: {}",
+                listed(&unlisted, NAMED_DETAILED_MAX)
+            ),
             "add them to `url` in [solr], so that their failed cores are seen and revived",
         ));
     }

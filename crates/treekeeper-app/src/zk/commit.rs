@@ -83,7 +83,7 @@ pub async fn commit(
             guards.remove().await;
             return (pipeline.end(), acls.restricted_of(plan));
         };
-        session.progress().advance(pipeline.heard(reply));
+        session.progress().advance(pipeline.record_reply(reply));
     }
 }
 

@@ -5,9 +5,9 @@ use std::path::Path;
 
 use super::{AdoptedSubtree, ExistingDirectory, System};
 use crate::model::protect::Glob;
-use crate::model::{NODE_DATA_FILE, SOLR_DATA_FILE, SharedBytes, ZnodePath, listed, printable};
-
-const NAMED_MAX: usize = 3;
+use crate::model::{
+    NAMED_BRIEF_MAX, NODE_DATA_FILE, SOLR_DATA_FILE, SharedBytes, ZnodePath, listed, printable,
+};
 
 /// The files below a directory, by their relative paths.
 pub type DirectoryContents = BTreeMap<String, SharedBytes>;
@@ -173,7 +173,7 @@ fn copy_warning(configset: &ZnodePath, nearest: &Comparison) -> String {
     let why = match nearest.differing.as_slice() {
         [] if directory == "." => "is the top of the repository".to_owned(),
         [] => "is not the only directory with its files".to_owned(),
-        files => format!("differs from it in {}", listed(files, NAMED_MAX)),
+        files => format!("differs from it in {}", listed(files, NAMED_BRIEF_MAX)),
     };
     let warning = format!(
         "{configset} was copied, because {directory} {why}; edits of {directory} do not reach it until you mount that \

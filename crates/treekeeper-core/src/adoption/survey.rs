@@ -238,7 +238,7 @@ impl Roles<'_> {
             {
                 return self.divide_below(id, *reason, division);
             }
-            _ if run_time_root(&path, true).is_some() => {
+            _ if run_time_root(&path).is_some() => {
                 return division
                     .skipped
                     .push(Skipped::new(&path, "runtime state of a known system"));

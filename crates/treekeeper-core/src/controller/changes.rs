@@ -22,7 +22,7 @@ impl Topic {
     /// Returns the topics in which two status reports differ, ignoring the times of the reports.
     pub fn differing(old: &ClusterStatus, new: &ClusterStatus) -> Vec<Topic> {
         let as_new = ClusterStatus {
-            observed_at: new.observed_at.clone(),
+            observed_at: new.observed_at,
             observed: new.observed.clone(),
             reading: new.reading.clone(),
             ..old.clone()
@@ -108,9 +108,9 @@ mod tests {
     fn a_report_that_is_only_younger_changes_nothing() {
         let old = ClusterStatus::of(&Observations::default());
         let mut new = old.clone();
-        new.observed_at = Some("2026-01-02T03:04:05Z".to_owned());
+        new.observed_at = Some("2026-01-02T03:04:05Z".parse().unwrap());
         assert_eq!(Topic::differing(&old, &new), []);
-        new.commit = Some("feed".to_owned());
+        new.commit = crate::model::Revision::parse(&"feed".repeat(10));
         assert_eq!(
             Topic::differing(&old, &new),
             [Topic::Status, Topic::Plan, Topic::History]

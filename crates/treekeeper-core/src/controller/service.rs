@@ -120,7 +120,8 @@ pub trait Service: Clone {
     /// Runs the reloads and the required commands of a record.
     async fn run_steps(
         &self,
-        session: (&Session<Self>, &Self::Updates),
+        session: &Session<Self>,
+        updates: &Self::Updates,
         owed: &Owed,
         cluster: &ClusterReading,
         receipt: &mut Receipt,

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
-use crate::model::{Revision, utc};
-use crate::operation::Failure;
+use crate::model::{Revision, whole_seconds};
+use crate::operation::{Failure, Timestamp};
 use crate::promotion::Branch;
 
 use super::promoter::Promoter;
@@ -27,10 +27,10 @@ pub struct Source {
 pub struct Fetched {
     /// The branch as of the last successful fetch.
     pub branch: Arc<Branch>,
-    /// When that fetch ended; RFC 3339.
-    pub at: Option<String>,
-    /// Since when fetches have been failing, as RFC 3339, and why.
-    pub failure: Option<(String, Failure)>,
+    /// When that fetch ended.
+    pub at: Option<Timestamp>,
+    /// Since when fetches have been failing, and why.
+    pub failure: Option<(Timestamp, Failure)>,
     /// The number of the last request that a fetch has served.
     pub answered: u64,
 }
@@ -74,7 +74,8 @@ impl Source {
     /// returns the branch if the tip has moved.
     pub async fn run<R: Runtime, F: Future<Output = Result<Option<Branch>, Failure>>>(
         &self,
-        (runtime, promoter): (&R, &Promoter),
+        runtime: &R,
+        promoter: &Promoter,
         fetch: impl Fn(Option<Revision>) -> F,
         cancel: &R::Cancel,
     ) {
@@ -93,7 +94,7 @@ impl Source {
             match result {
                 Ok(branch) => {
                     next.branch = branch.map_or(next.branch, Arc::new);
-                    next.at = Some(utc(runtime.time()));
+                    next.at = Some(whole_seconds(runtime.time()));
                 }
                 Err(failure) => {
                     if before
@@ -103,7 +104,7 @@ impl Source {
                         runtime.warn(&format!("git fetch failed: {}", failure.message));
                     }
                     next.failure = Some((
-                        before.map_or_else(|| utc(runtime.time()), |(since, _)| since),
+                        before.map_or_else(|| whole_seconds(runtime.time()), |(since, _)| since),
                         failure,
                     ));
                 }

@@ -9,7 +9,7 @@ use super::verdicts::{self, VerdictEvent};
 use super::{Event, TEXT_MAX, shown};
 use crate::code::Code;
 use crate::model::follow_up::StepFailure;
-use crate::model::{Revision, listed, short_version};
+use crate::model::{NAMED_MAX, Revision, listed, short_version, utc};
 use crate::operation::Timestamp;
 use crate::promotion::VerdictState;
 use crate::report::drift::Drift;
@@ -20,8 +20,6 @@ use crate::report::status::{ClusterStatus, Condition};
 const FAILING_MAX: usize = 200;
 /// How long git may be unreachable before a notification is sent.
 const GIT_STALE_AFTER: SignedDuration = SignedDuration::from_mins(15);
-/// The most hosts or znodes that a message names.
-const NAMED_MAX: usize = 5;
 
 /// A new event with its message.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -75,22 +73,22 @@ impl NotifiedState {
         }
 
         let mut news = Vec::new();
-        let mut add = |event, text: &str, commit: &Option<String>| {
+        let mut add = |event, text: &str, commit: Option<&Revision>| {
             news.push(News {
                 event,
                 text: shown(text, TEXT_MAX),
-                commit: commit.clone(),
+                commit: commit.map(ToString::to_string),
             });
         };
 
         for (event, holds, text) in lasting(report, now) {
             match holds {
-                Some(true) if self.lasting.insert(event) => add(event, &text, &report.commit),
+                Some(true) if self.lasting.insert(event) => add(event, &text, report.commit.as_ref()),
                 Some(false) if self.lasting.remove(&event) && event == Event::Stopped => {
                     add(
                         Event::Resumed,
                         "The cluster is no longer stopped.",
-                        &report.commit,
+                        report.commit.as_ref(),
                     );
                 }
                 _ => {}
@@ -98,37 +96,38 @@ impl NotifiedState {
         }
 
         for (event, text, commit) in self.of_promotion(report) {
-            add(event, &text, &Some(commit.to_string()));
+            add(event, &text, Some(commit));
         }
 
-        if report.commit.is_some() && self.commit != report.commit {
-            self.commit.clone_from(&report.commit);
+        let deployed = report.commit.as_ref().map(ToString::to_string);
+        if deployed.is_some() && self.commit != deployed {
+            self.commit.clone_from(&deployed);
             self.refused = None;
-            let text = format!("Deployed {}.", short(report.commit.as_deref()));
-            add(Event::Synced, &text, &report.commit);
+            let text = format!("Deployed {}.", short(report.commit.as_ref()));
+            add(Event::Synced, &text, report.commit.as_ref());
         }
         for text in self.of_steps(report) {
-            add(Event::AfterSyncFailed, &text, &report.commit);
+            add(Event::AfterSyncFailed, &text, report.commit.as_ref());
         }
 
         if let Some(refused) = refusal(report)
             && self.refused.as_ref() != Some(&refused)
         {
             self.refused = Some(refused);
-            add(Event::Refused, &report.sentence, &report.target);
+            add(Event::Refused, &report.sentence, report.target.as_ref());
         }
 
-        if report.has_converged() && self.converged != report.commit {
-            self.converged.clone_from(&report.commit);
+        if report.has_converged() && self.converged != deployed {
+            self.converged.clone_from(&deployed);
             let text = match report.hosts.len() {
-                1 => format!("The host is at {}.", short(report.commit.as_deref())),
-                hosts => format!("All {hosts} hosts are at {}.", short(report.commit.as_deref())),
+                1 => format!("The host is at {}.", short(report.commit.as_ref())),
+                hosts => format!("All {hosts} hosts are at {}.", short(report.commit.as_ref())),
             };
-            add(Event::Converged, &text, &report.commit);
+            add(Event::Converged, &text, report.commit.as_ref());
         }
 
         if let Some(text) = self.failing(report) {
-            add(Event::HostFailed, &text, &report.commit);
+            add(Event::HostFailed, &text, report.commit.as_ref());
         }
         news
     }
@@ -220,7 +219,7 @@ impl NotifiedState {
             news.extend(steps.owed.clone());
         }
 
-        let commit = short(report.commit.as_deref());
+        let commit = short(report.commit.as_ref());
         news.iter().map(|why| format!("At {commit}, {why}.")).collect()
     }
 
@@ -265,10 +264,10 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Str
 
     // Losing ZooKeeper does not end a stop.
     let is_stopped = report.state == Condition::Stopped || report.is_stopped;
-    let since = report.git_stale_since.as_deref().unwrap_or_default();
-    let is_git_stale = since
-        .parse::<Timestamp>()
-        .is_ok_and(|since| now.duration_since(since) >= GIT_STALE_AFTER);
+    let is_git_stale = report
+        .git_stale_since
+        .is_some_and(|since| now.duration_since(since) >= GIT_STALE_AFTER);
+    let since = report.git_stale_since.map(utc).unwrap_or_default();
     let git_stale = format!("Git has been unreachable since {since}.");
 
     [
@@ -290,12 +289,12 @@ fn refusal(report: &ClusterStatus) -> Option<(String, Vec<String>)> {
         return None;
     }
 
-    let target = report.target.clone()?;
+    let target = report.target.as_ref()?.to_string();
     let codes = report.codes.iter().map(|code| code.as_str().to_owned());
     Some((target, codes.collect()))
 }
 
 /// Returns the abbreviated id of a commit.
-pub(super) fn short(commit: Option<&str>) -> String {
-    short_version(commit.unwrap_or("nothing"))
+fn short(commit: Option<&Revision>) -> String {
+    short_version(commit.map_or("nothing", Revision::as_str))
 }

@@ -68,7 +68,8 @@ pub enum Observed {
 pub struct Outbox {
     /// How many observations have changed the outbox.
     number: u64,
-    said: NotifiedState,
+    #[serde(rename = "said")]
+    notified: NotifiedState,
     status: Option<CommitStatus>,
     /// The queued messages, oldest first.
     messages: Vec<Message>,
@@ -95,14 +96,14 @@ impl Outbox {
         nonce: &str,
         sinks: &[Sink],
     ) -> Observed {
-        let before = (self.said.clone(), self.status.clone());
-        let news = self.said.news(report, now);
+        let before = (self.notified.clone(), self.status.clone());
+        let news = self.notified.news(report, now);
         let until = sinks.iter().find_map(|sink| match sink.interest {
             Subscription::Commits(until) => Some(until),
             Subscription::Events(_) => None,
         });
         let statuses = until.map(|until| statuses(&mut self.status, report, until));
-        if before == (self.said.clone(), self.status.clone()) {
+        if before == (self.notified.clone(), self.status.clone()) {
             return Observed::Nothing;
         }
 

@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::news::short;
 use super::shown;
+use crate::model::short_version;
 use crate::promotion::VerdictState;
 use crate::report::status::{ClusterStatus, Condition};
 
@@ -74,7 +74,7 @@ pub(super) fn statuses(
     let overtaken = before
         .filter(|before| before.commit != status.commit && before.progress == Progress::Pending)
         .map(|before| CommitStatus {
-            text: format!("Superseded by {}.", short(Some(&status.commit))),
+            text: format!("Superseded by {}.", short_version(&status.commit)),
             progress: Progress::Overtaken,
             ..before
         });
@@ -88,7 +88,7 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
     let is_deployed = report.commit.as_ref() == Some(&commit);
     let is_held = matches!(report.state, Condition::Stopped | Condition::Paused);
     let reason = report.blockers.first().unwrap_or(&report.sentence);
-    let verdict = report.verdict.as_ref().filter(|it| it.commit.as_str() == commit);
+    let verdict = report.verdict.as_ref().filter(|it| it.commit == commit);
     let (state, verdict) = verdict.map(|it| (it.state, it.sentence())).unzip();
 
     let (progress, text) = match is_deployed {
@@ -116,7 +116,7 @@ fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
     };
 
     Some(CommitStatus {
-        commit,
+        commit: commit.to_string(),
         progress,
         text: shown(text, TEXT_MAX),
         is_deployed,

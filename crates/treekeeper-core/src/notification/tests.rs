@@ -1,6 +1,7 @@
 //! Tests of which notifications are sent when, as lines of text.
 
 use super::*;
+use crate::model::Revision;
 use crate::operation::Timestamp;
 use crate::plan::Counts;
 use crate::report::drift::Drift;
@@ -20,11 +21,11 @@ fn now() -> Timestamp {
 /// A cluster that is as deployed.
 fn report(commit: &str) -> ClusterStatus {
     let mut report = ClusterStatus::of(&Observations::default());
-    report.observed_at = Some("2026-01-02T03:04:05Z".to_owned());
+    report.observed_at = Some("2026-01-02T03:04:05Z".parse().unwrap());
     report.state = Condition::InSync;
     report.sentence = "All is well.".to_owned();
-    report.commit = Some(commit.to_owned());
-    report.target = Some(commit.to_owned());
+    report.commit = Revision::parse(commit);
+    report.target = Revision::parse(commit);
     report.drift = Drift::Known(Counts::default());
     report
 }
@@ -118,7 +119,7 @@ fn a_refusal_is_said_again_for_another_reason_and_not_for_hosts_that_lag() {
     let (mut outbox, sink) = (Outbox::default(), people());
     let mut state = report(OLD);
     said(&mut outbox, &sink, &state);
-    state.target = Some(NEW.to_owned());
+    state.target = Revision::parse(NEW);
     state.state = Condition::Blocked;
     state.sentence = "feed1234feed is not deployed: the cluster is pinned.".to_owned();
     state.waits_for_hosts = true;
@@ -135,9 +136,9 @@ fn a_refusal_is_said_again_for_another_reason_and_not_for_hosts_that_lag() {
 fn git_may_be_away_for_a_while() {
     let (mut outbox, sink) = (Outbox::default(), people());
     let mut state = report(OLD);
-    state.git_stale_since = Some("2026-01-02T03:05:01Z".to_owned());
+    state.git_stale_since = Some("2026-01-02T03:05:01Z".parse().unwrap());
     insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"1-synced: Deployed 0defaced0def.");
-    state.git_stale_since = Some("2026-01-02T03:05:00Z".to_owned());
+    state.git_stale_since = Some("2026-01-02T03:05:00Z".parse().unwrap());
     insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"2-git-stale: Git has been unreachable since 2026-01-02T03:05:00Z.");
     state.git_stale_since = None;
     assert_eq!(said(&mut outbox, &sink, &state), "");
@@ -160,7 +161,7 @@ fn a_commit_has_a_status_until_its_last_word() {
     let mut said = |report: &ClusterStatus| said(&mut outbox, &sink, report);
     let mut state = report(OLD);
     insta::assert_snapshot!(said(&state), @"0def Success: Deployed.");
-    state.target = Some(NEW.to_owned());
+    state.target = Revision::parse(NEW);
     state.state = Condition::Pending;
     insta::assert_snapshot!(said(&state), @"feed Pending: Waiting to be deployed.");
     state.state = Condition::Blocked;

@@ -6,13 +6,10 @@ use super::facts::{ClusterBlocker, Facts, Member};
 use super::ledger::{Grant, Ledger, Verdict, VerdictState};
 use super::records::{Cause, Rejection};
 use super::watch::shortened;
-use crate::model::{Revision, listed, printable};
+use crate::model::{NAMED_MAX, Revision, listed, printable};
 
 /// The most rejections that a ledger keeps for its own cluster, and the most for other clusters.
 pub(super) const REJECTIONS_MAX: usize = 20;
-
-/// The most clusters that a warning names.
-const NAMED_MAX: usize = 5;
 
 impl Rejection {
     fn of(member: &Member, verdict: &Verdict) -> Option<Rejection> {

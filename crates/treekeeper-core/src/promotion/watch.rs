@@ -13,16 +13,13 @@ use super::checks;
 use super::ledger::{Ledger, Verdict, VerdictState};
 use crate::gate::{self, HostRules};
 use crate::model::cluster::{ClusterReading, Host};
-use crate::model::{ClusterVersion, listed, printable};
+use crate::model::{ClusterVersion, NAMED_MAX, listed, printable};
 
 /// The most characters of a reason that a verdict keeps.
 const REASON_MAX: usize = 320;
 
 /// A commit fails if one in this many of its checks fails, consecutively or not.
 const FAILED_SHARE: u64 = 5;
-
-/// The most znodes that a message names.
-const NAMED_MAX: usize = 5;
 
 /// The rules of a watch.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -190,7 +190,8 @@ impl Machine for Agent {
             &audit::new_id(),
             Timestamp::now(),
             &self.settings.host,
-            ("stop", "stop"),
+            "stop",
+            "stop",
             Some(&reason),
         );
         let command = Command::StopFailed {

@@ -173,7 +173,7 @@ impl Reloader<'_> {
 fn renew_recipients(settings: &Settings, notifier: &watch::Sender<NotifierSettings>) -> Result<(), Problem> {
     let new = settings.recipients(&settings.repository()?)?;
     // Replacing the recipients ends their pauses, so do it only if a secret has changed.
-    let secrets = |all: &[Recipient]| all.iter().map(|it| it.way.secret()).collect::<Vec<_>>();
+    let secrets = |all: &[Recipient]| all.iter().map(|it| it.channel.secret()).collect::<Vec<_>>();
     if secrets(&notifier.borrow().recipients) != secrets(&new) {
         notifier.send_modify(|notifier| notifier.recipients = new);
     }

@@ -249,7 +249,7 @@ impl Notifier {
             state.is_busy = true;
 
             // The forge would refuse this change, so it counts as delivered and the last status stays.
-            if let Channel::Forge(forge) = &state.recipient.way
+            if let Channel::Forge(forge) = &state.recipient.channel
                 && let Some(last) = &state.status
                 && let Content::Status(next) = &message.content
                 && forge::is_stuck(forge.kind, last, next)
@@ -263,7 +263,7 @@ impl Notifier {
                 continue;
             }
 
-            let channel = state.recipient.way.clone();
+            let channel = state.recipient.channel.clone();
             let cluster = self.cluster.clone();
             let client = self.client.clone();
             let mut message = message;

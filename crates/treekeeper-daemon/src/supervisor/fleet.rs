@@ -70,7 +70,7 @@ impl Fleet {
                 }
                 fetched
             };
-            source.run((&Tokio, &self.promoter), fetch, cancel)
+            source.run(&Tokio, &self.promoter, fetch, cancel)
         });
         join_all(runs.collect::<Vec<_>>()).await;
     }

@@ -312,7 +312,7 @@ mod tests {
     use super::*;
     use crate::git::GitError;
 
-    fn look(digit: &str, outcome: Outcome) -> Receipt {
+    fn poll(digit: &str, outcome: Outcome) -> Receipt {
         Receipt {
             revision: Revision::parse(&digit.repeat(40)),
             outcome,
@@ -357,11 +357,11 @@ mod tests {
         let measures = DaemonMetrics::new();
         measures.connected();
         measures.webhook_received();
-        let refused = look("a", Outcome::Refused(Vec::new()));
+        let refused = poll("a", Outcome::Refused(Vec::new()));
         measures.polled(&refused, Instant::now());
-        measures.polled(&look("a", Outcome::Applied), Instant::now());
+        measures.polled(&poll("a", Outcome::Applied), Instant::now());
         measures.read(&cluster(true));
-        measures.polled(&look("a", Outcome::InSync), Instant::now());
+        measures.polled(&poll("a", Outcome::InSync), Instant::now());
         measures.read(&cluster(false));
         measures.read(&cluster(false));
         insta::assert_snapshot!(counts(&measures), @r#"

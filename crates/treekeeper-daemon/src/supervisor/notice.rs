@@ -83,7 +83,7 @@ fn of_receipt(receipt: &Receipt) -> Option<Note> {
         Outcome::Failed(_) | Outcome::Unknown(_) => (ActivityKind::Failure, sentence(reason)),
     };
     Some(Note {
-        commit: ending.commit,
+        commit: ending.commit.map(|commit| commit.to_string()),
         ..Note::new(kind, text)
     })
 }

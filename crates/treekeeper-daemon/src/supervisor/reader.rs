@@ -274,13 +274,7 @@ impl Sources {
 
     /// Returns the commit with this abbreviated id, if the daemon knows it without asking git.
     fn cached_commit(&self, id: &str) -> Option<Revision> {
-        let deployed = self
-            .snapshot
-            .borrow()
-            .report
-            .commit
-            .as_deref()
-            .and_then(Revision::parse);
+        let deployed = self.snapshot.borrow().report.commit.clone();
         let on_branch = self
             .source
             .as_ref()
@@ -292,13 +286,7 @@ impl Sources {
     fn known_newest(&self) -> Option<Revision> {
         match &self.source {
             Some(source) => source.fetched().branch.tip().cloned(),
-            None => self
-                .snapshot
-                .borrow()
-                .report
-                .target
-                .as_deref()
-                .and_then(Revision::parse),
+            None => self.snapshot.borrow().report.target.clone(),
         }
     }
 
@@ -318,7 +306,7 @@ impl Sources {
                 status.busy = published.busy.clone();
                 status.contested = published.contested.clone();
                 status.problems.clone_from(&published.problems);
-                status.git_stale_since.clone_from(&published.git_stale_since);
+                status.git_stale_since = published.git_stale_since;
                 fresh.is_published = true;
                 fresh.warnings.extend(warning);
             }

@@ -26,7 +26,10 @@ pub use secrets::keyed_hash::{HashKey, hmac};
 pub use secrets::redaction::{Redaction, is_redacted};
 pub use secrets::secret;
 pub use strings::printable::{printable, printable_json, quoted, unprintable};
-pub use strings::spelling::{from_hex, hex, listed, shell_word, utc};
+pub use strings::spelling::{
+    NAMED_BRIEF_MAX, NAMED_DETAILED_MAX, NAMED_MAX, NAMED_REVIEW_MAX, from_hex, hex, listed, shell_word, utc,
+    whole_seconds,
+};
 pub use strings::text::Text;
 pub use strings::{file_path, text_file};
 pub use values::codec::json;

@@ -254,7 +254,7 @@ impl<'a> Process<'a> {
     fn commit(&mut self, commitment: &Arc<Commitment>) -> CommitAnswer {
         let mut pipeline = Pipeline::new(Arc::clone(commitment));
         while let Some(multi) = pipeline.send() {
-            pipeline.heard(self.transact(&multi, commitment));
+            pipeline.record_reply(self.transact(&multi, commitment));
             let Some(calls) = pipeline.acl_calls() else {
                 continue;
             };

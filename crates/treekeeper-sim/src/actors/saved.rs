@@ -7,7 +7,7 @@ use std::sync::Arc;
 use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{HashKey, OnDrift, Overlay};
 use treekeeper_core::operation::Receipt;
-use treekeeper_core::plan::saved::{SavedPlan, SavedPlanMetadata, write};
+use treekeeper_core::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata, write};
 
 use super::Scene;
 
@@ -34,11 +34,13 @@ pub fn save(scene: &Rc<Scene>, receipt: &Receipt, prune_roots: bool, on_drift: O
         zookeeper: "simulator",
         revision,
         base,
-        path: ".",
-        overlay: Overlay::Merge,
-        prune_roots,
-        on_drift,
-        bump: scene.setting.bump,
+        options: SavedOptions {
+            path: ".".to_owned(),
+            overlay: Overlay::Merge,
+            prune_roots,
+            on_drift,
+            bump: scene.setting.bump,
+        },
         refused_by: &[],
         key: HashKey::new([7; 16]),
         secret_names: SecretNames::built_in(),

@@ -128,7 +128,7 @@ impl Session {
                     written(outcome)
                 }
             };
-            pipeline.heard(heard);
+            pipeline.record_reply(heard);
         }
     }
 }

@@ -285,7 +285,9 @@ impl<'a> Editor<'a> {
     /// Returns the tree that the files evaluate to, if it equals the intended tree.
     pub fn proved(&self) -> Result<DesiredTree, Reason> {
         let desired = self.copy.evaluate(&self.files).map_err(|found| {
-            let message = found.first().map(|it| it.said(&self.copy.rules.secret_names));
+            let message = found
+                .first()
+                .map(|it| it.masked_message(&self.copy.rules.secret_names));
             Reason::Inexpressible(format!(
                 "the files would be invalid: {}",
                 message.unwrap_or_default()

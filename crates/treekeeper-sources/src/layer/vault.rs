@@ -135,7 +135,8 @@ impl Vault {
     /// Names that are empty or taken without the suffix, and files with a merge conflict.
     pub fn seal_mount(
         &mut self,
-        (declared, files): &mut (DeclaredMount, Vec<MountedFile>),
+        declared: &mut DeclaredMount,
+        files: &mut [MountedFile],
         limits: &LayerLimits,
     ) -> Result<(), Vec<Diagnostic>> {
         if self.rules.is_empty() {

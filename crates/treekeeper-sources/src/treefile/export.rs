@@ -137,7 +137,7 @@ fn round_trip(
         .map(|diagnostic| {
             let line = diagnostic.place().0.saturating_sub(1);
             let id = lines.get(line.min(lines.len().saturating_sub(1)));
-            let message = diagnostic.said(SecretNames::built_in());
+            let message = diagnostic.masked_message(SecretNames::built_in());
             let text = std::str::from_utf8(&source.bytes).unwrap_or_default();
             let reason = match text.lines().nth(line).and_then(|line| read_back(line.trim())) {
                 Some(Line::Property { name, .. }) => {

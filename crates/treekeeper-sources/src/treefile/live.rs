@@ -3,13 +3,19 @@
 use super::printer::is_hidden;
 use crate::model::{LiveTree, NodeId, Properties, Text, Value, decode, write_json};
 
+/// Whether an export has the children of the root that [`super::print`] hides.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum ReservedZnodes {
+    Shown,
+    Hidden,
+}
+
 /// Returns the tree below `start` as ASCII-only JSON:
 /// `{"name":"","ephemeral":false,"properties":{...},"children":[...]}` for every node, children in the tree's order,
 /// raw data as `string_value`. An unreadable znode has `"unread":true`.
 ///
-/// Without `all`, the children of the root that [`super::print`] hides are left out. Does not recurse: a live
-/// tree may be as deep as its server allows.
-pub fn live_to_json(tree: &LiveTree, start: NodeId, all: bool) -> String {
+/// Does not recurse: a live tree may be as deep as its server allows.
+pub fn live_to_json(tree: &LiveTree, start: NodeId, reserved: ReservedZnodes) -> String {
     let mut out = Vec::new();
     let mut waiting = vec![ExportStep::Open(start, true)];
     while let Some(step) = waiting.pop() {
@@ -21,7 +27,9 @@ pub fn live_to_json(tree: &LiveTree, start: NodeId, all: bool) -> String {
                 }
                 open(tree, id, &mut out);
                 waiting.push(ExportStep::Close);
-                let shown = |child: &NodeId| id != tree.root() || all || !is_hidden(tree.name(*child));
+                let shown = |child: &NodeId| {
+                    id != tree.root() || reserved == ReservedZnodes::Shown || !is_hidden(tree.name(*child))
+                };
                 let children: Vec<NodeId> = tree.children(id).filter(shown).collect();
                 let steps = children.into_iter().enumerate();
                 waiting.extend(
@@ -85,9 +93,9 @@ mod tests {
         tree.add(first, "b\u{202e}", node(b"raw\x1b", Some(7)));
         tree.add(first, "c", node(b"", None));
         tree.add(root, "treekeeper", node(b"", None));
-        insta::assert_snapshot!(live_to_json(&tree, root, false), @r#"{"name":"","ephemeral":false,"properties":{},"children":[{"name":"a","ephemeral":false,"properties":{"n":1},"children":[{"name":"b\u202e","ephemeral":true,"properties":{"string_value":"raw\u001b"},"children":[]},{"name":"c","ephemeral":false,"properties":{},"children":[]}]}]}"#);
-        insta::assert_snapshot!(live_to_json(&tree, root, true), @r#"{"name":"","ephemeral":false,"properties":{},"children":[{"name":"a","ephemeral":false,"properties":{"n":1},"children":[{"name":"b\u202e","ephemeral":true,"properties":{"string_value":"raw\u001b"},"children":[]},{"name":"c","ephemeral":false,"properties":{},"children":[]}]},{"name":"treekeeper","ephemeral":false,"properties":{},"children":[]}]}"#);
-        insta::assert_snapshot!(live_to_json(&tree, first, false), @r#"{"name":"a","ephemeral":false,"properties":{"n":1},"children":[{"name":"b\u202e","ephemeral":true,"properties":{"string_value":"raw\u001b"},"children":[]},{"name":"c","ephemeral":false,"properties":{},"children":[]}]}"#);
+        insta::assert_snapshot!(live_to_json(&tree, root, ReservedZnodes::Hidden), @r#"{"name":"","ephemeral":false,"properties":{},"children":[{"name":"a","ephemeral":false,"properties":{"n":1},"children":[{"name":"b\u202e","ephemeral":true,"properties":{"string_value":"raw\u001b"},"children":[]},{"name":"c","ephemeral":false,"properties":{},"children":[]}]}]}"#);
+        insta::assert_snapshot!(live_to_json(&tree, root, ReservedZnodes::Shown), @r#"{"name":"","ephemeral":false,"properties":{},"children":[{"name":"a","ephemeral":false,"properties":{"n":1},"children":[{"name":"b\u202e","ephemeral":true,"properties":{"string_value":"raw\u001b"},"children":[]},{"name":"c","ephemeral":false,"properties":{},"children":[]}]},{"name":"treekeeper","ephemeral":false,"properties":{},"children":[]}]}"#);
+        insta::assert_snapshot!(live_to_json(&tree, first, ReservedZnodes::Hidden), @r#"{"name":"a","ephemeral":false,"properties":{"n":1},"children":[{"name":"b\u202e","ephemeral":true,"properties":{"string_value":"raw\u001b"},"children":[]},{"name":"c","ephemeral":false,"properties":{},"children":[]}]}"#);
     }
 
     #[test]
@@ -98,7 +106,7 @@ mod tests {
             at = tree.add(at, "x", node(b"", None));
         }
         assert_eq!(
-            live_to_json(&tree, tree.root(), false)
+            live_to_json(&tree, tree.root(), ReservedZnodes::Hidden)
                 .matches("children")
                 .count(),
             100_001

@@ -34,7 +34,7 @@ pub use file_values::{FileValues, NotReadable, directory_of, named_files, named_
 pub use json::to_json;
 pub(crate) use leftovers::{GitFilterOutput, is_conflict_marker, unresolved_conflict};
 pub use limits::ParseLimits;
-pub use live::live_to_json;
+pub use live::{ReservedZnodes, live_to_json};
 pub use parser::{parse, parse_with};
 pub use printer::{PrintOptions, print};
 pub use statements::statements;

@@ -17,7 +17,7 @@ use serde_json::{Map, Value, json};
 
 use crate::access::Role;
 use crate::model::pauses::Hold;
-use crate::model::{ZnodePath, listed, printable};
+use crate::model::{NAMED_MAX, ZnodePath, listed, printable};
 
 pub use bodies::{
     CommitBody, DrainBody, GrantBody, HealBody, HostBody, LockBody, PauseBody, RestoreBody, ResumeBody,
@@ -26,8 +26,6 @@ pub use bodies::{
 pub use overrides::Overrides;
 pub use path_text::PathText;
 
-/// The maximum number of paths in the description of an action.
-const NAMED_MAX: usize = 5;
 /// The maximum number of characters in a reason that the API accepts.
 const REASON_MAX: usize = 1_000;
 

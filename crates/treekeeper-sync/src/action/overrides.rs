@@ -5,8 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use super::NAMED_MAX;
-use crate::model::{OnDrift, listed};
+use crate::model::{NAMED_MAX, OnDrift, listed};
 
 /// The options of one sync or rollback, named as its flags.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]

@@ -101,7 +101,7 @@ impl Pipeline {
     }
 
     /// Takes the reply to the oldest unanswered transaction and returns how many changes it applied.
-    pub fn heard(&mut self, reply: ZkReply) -> usize {
+    pub fn record_reply(&mut self, reply: ZkReply) -> usize {
         debug_assert!(
             self.is_waiting(),
             "an answer belongs to a transaction that was sent"

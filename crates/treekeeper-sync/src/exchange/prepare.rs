@@ -49,7 +49,7 @@ struct Missing {
 #[derive(Debug)]
 enum PrepareStep {
     Idle,
-    Looking,
+    Checking,
     Creating,
 }
 
@@ -85,7 +85,7 @@ impl Prepare {
         let Some(next) = self.missing.front() else {
             return ExchangeStep::End(Ok(()));
         };
-        self.step = PrepareStep::Looking;
+        self.step = PrepareStep::Checking;
         ExchangeStep::repeat(ZkRequest::Stat(next.path.clone()))
     }
 
@@ -128,9 +128,9 @@ impl Exchange for Prepare {
         let path = self.missing.front().map_or("/", |next| next.path.as_str());
         match (&self.step, reply) {
             (PrepareStep::Idle, _) => self.check_next(),
-            (PrepareStep::Looking, ZkReply::Stat(None, _)) => self.absent(),
+            (PrepareStep::Checking, ZkReply::Stat(None, _)) => self.absent(),
             // Only a znode that exists has an ACL that can deny the read.
-            (PrepareStep::Looking, ZkReply::Stat(Some(_), _) | ZkReply::Refused(_, OpFault::NoAuth)) => {
+            (PrepareStep::Checking, ZkReply::Stat(Some(_), _) | ZkReply::Refused(_, OpFault::NoAuth)) => {
                 self.there()
             }
             // Created by another client meanwhile, or by our own request whose reply was lost.

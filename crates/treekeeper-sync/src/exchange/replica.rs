@@ -8,7 +8,7 @@ use super::{Client, Mode};
 use crate::model::lock_queue::CandidateOwner;
 use crate::model::{DataVersion, printable};
 use crate::reconciler::election::{self, LEADER_PATH};
-use crate::reconciler::requests::{LOOK, REQUESTS_PATH, Request};
+use crate::reconciler::requests::{POLL, REQUESTS_PATH, Request};
 use crate::reconciler::{HEALS_PATH, Heals, Moment, Role};
 
 /// One of a cluster's daemons.
@@ -102,7 +102,7 @@ impl Replica {
 
     /// Tells the leader that the branch may have moved.
     pub async fn forward<C: Client>(client: &C) -> Result<(), C::Error> {
-        create_own(client, &format!("{REQUESTS_PATH}/{LOOK}"), b"")
+        create_own(client, &format!("{REQUESTS_PATH}/{POLL}"), b"")
             .await
             .map(drop)
     }

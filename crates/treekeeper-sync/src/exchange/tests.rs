@@ -149,11 +149,11 @@ fn the_first_transaction_goes_alone_and_the_others_in_a_window() {
     let place = |multi: Option<Multi>| multi.map(|multi| multi.place().unwrap().1);
     assert_eq!(place(pipeline.send()), Some(0));
     assert_eq!(place(pipeline.send()), None);
-    assert_eq!(pipeline.heard(ZkReply::Applied(Some(Zxid(7)))), 0);
+    assert_eq!(pipeline.record_reply(ZkReply::Applied(Some(Zxid(7)))), 0);
     assert_eq!(place(pipeline.send()), Some(1));
     assert_eq!(place(pipeline.send()), Some(2));
-    assert_eq!(pipeline.heard(ZkReply::Applied(Some(Zxid(8)))), 1);
-    assert_eq!(pipeline.heard(ZkReply::Applied(Some(Zxid(9)))), 1);
+    assert_eq!(pipeline.record_reply(ZkReply::Applied(Some(Zxid(8)))), 1);
+    assert_eq!(pipeline.record_reply(ZkReply::Applied(Some(Zxid(9)))), 1);
     assert!(matches!(
         pipeline.end(),
         CommitAnswer::Applied { zxid: Some(Zxid(9)) }
@@ -164,12 +164,12 @@ fn the_first_transaction_goes_alone_and_the_others_in_a_window() {
 fn behind_bad_news_nothing_more_is_sent() {
     let mut pipeline = Pipeline::new(three());
     pipeline.send();
-    pipeline.heard(ZkReply::Applied(None));
+    pipeline.record_reply(ZkReply::Applied(None));
     pipeline.send();
     pipeline.send();
-    pipeline.heard(ZkReply::Refused(Some(1), OpFault::BadVersion));
+    pipeline.record_reply(ZkReply::Refused(Some(1), OpFault::BadVersion));
     assert!(pipeline.send().is_none() && pipeline.is_waiting());
-    pipeline.heard(ZkReply::Lost("the connection was lost".to_owned()));
+    pipeline.record_reply(ZkReply::Lost("the connection was lost".to_owned()));
     let ended = pipeline.end();
     assert!(
         matches!(
@@ -188,11 +188,11 @@ fn behind_bad_news_nothing_more_is_sent() {
 fn what_is_halted_says_how_much_was_applied() {
     let mut pipeline = Pipeline::new(three());
     pipeline.send();
-    pipeline.heard(ZkReply::Applied(None));
+    pipeline.record_reply(ZkReply::Applied(None));
     pipeline.send();
     pipeline.halt();
     assert!(pipeline.send().is_none() && pipeline.is_waiting());
-    pipeline.heard(ZkReply::Applied(None));
+    pipeline.record_reply(ZkReply::Applied(None));
     let ended = pipeline.end();
     assert!(
         matches!(ended, CommitAnswer::Halted { transactions: 2 }),
@@ -242,7 +242,7 @@ fn exchanges_hold_what_they_rest_on() {
             candidate.next(ZkReply::Created(created), SECOND);
         }),
         broken(|| {
-            Pipeline::new(small()).heard(ZkReply::Done);
+            Pipeline::new(small()).record_reply(ZkReply::Done);
         }),
         broken(|| {
             let mut pipeline = Pipeline::new(three());
@@ -252,9 +252,9 @@ fn exchanges_hold_what_they_rest_on() {
         broken(|| {
             let mut pipeline = Pipeline::new(three());
             pipeline.send();
-            pipeline.heard(ZkReply::Applied(Some(Zxid(9))));
+            pipeline.record_reply(ZkReply::Applied(Some(Zxid(9))));
             pipeline.send();
-            pipeline.heard(ZkReply::Applied(Some(Zxid(8))));
+            pipeline.record_reply(ZkReply::Applied(Some(Zxid(8))));
         }),
         broken(|| drop(ZnodePath::fixed("no path"))),
         broken(|| {

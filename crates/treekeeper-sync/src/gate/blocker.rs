@@ -1,5 +1,7 @@
 //! The reasons why a sync may not continue, with their wording, codes and remedies.
 
+use jiff::Timestamp;
+
 use super::{Absence, BranchChoice, Conflicts, Relation, TargetBranch, Withheld};
 use crate::code::Code;
 use crate::model::cluster::{FailingHost, HostsPath, LockStyle, Meaning, Pin};
@@ -14,12 +16,12 @@ use crate::solr::{BrokenConfigset, SchemaFinding};
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Blocker {
     /// An operator, or an agent, stopped the cluster.
-    #[error("the cluster is stopped{}", stop(note.as_deref(), since.as_deref()))]
+    #[error("the cluster is stopped{}", stop(note.as_deref(), *since))]
     Stopped {
         /// By whom, since when and why, if treekeeper's own `stop` was used; safe to print.
         note: Option<String>,
-        /// When `/hosts` was last written, if that was read; RFC 3339.
-        since: Option<String>,
+        /// When `/hosts` was last written, if that was read; in whole seconds.
+        since: Option<Timestamp>,
         /// The hosts that report an error, as far as they were read.
         hosts: Vec<FailingHost>,
     },
@@ -180,7 +182,7 @@ fn others(more: usize) -> String {
     }
 }
 
-fn stop(note: Option<&str>, since: Option<&str>) -> String {
+fn stop(note: Option<&str>, since: Option<Timestamp>) -> String {
     match (note, since) {
         (Some(note), _) => format!(" {note}"),
         (None, Some(since)) => format!(" since {since}, by a host or by hand"),

@@ -3,10 +3,7 @@
 use std::fmt;
 
 use crate::model::remedy::LiftBlocker;
-use crate::model::{ZnodePath, listed, printable};
-
-/// The maximum number of znodes named in the message.
-const NAMED_MAX: usize = 3;
+use crate::model::{NAMED_BRIEF_MAX, ZnodePath, listed, printable};
 
 /// The conflicts of a plan under `on_drift = "never-overwrite"`.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -30,7 +27,7 @@ impl Conflicts {
 
 impl fmt::Display for Conflicts {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let paths = listed(&self.paths, NAMED_MAX);
+        let paths = listed(&self.paths, NAMED_BRIEF_MAX);
         let paths = printable(&paths);
         if self.has_deployed {
             write!(formatter, "both git and another client changed {paths}")

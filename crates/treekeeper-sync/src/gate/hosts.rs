@@ -6,10 +6,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::model::cluster::{ClusterReading, Fleet, Host, Rollout, RosterEntry};
-use crate::model::{ClusterVersion, Revision, listed, printable};
-
-/// The maximum number of names in a message.
-const NAMED_MAX: usize = 5;
+use crate::model::{ClusterVersion, NAMED_MAX, Revision, listed, printable};
 
 /// The configured rules about hosts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -12,12 +12,9 @@ use crate::gate::Blocker;
 use crate::model::acl::{ALL, Acl, Identity, READ};
 use crate::model::acl_rules::{AclMode, SELF};
 use crate::model::cluster::ClusterReading;
-use crate::model::{LiveTree, ZnodePath, listed, printable};
+use crate::model::{LiveTree, NAMED_MAX, ZnodePath, listed, printable};
 use crate::plan::acls::{AclCheck, AclFault, AclMatcher, AclSelection, FoundAcl, Target};
 use crate::plan::{Change, Plan, WireSizes};
-
-/// The maximum number of znodes named in a warning.
-const NAMED_MAX: usize = 5;
 
 /// The session's identities and the unmanaged znodes that ACL rules may match.
 #[derive(Clone, Debug)]

@@ -2,7 +2,7 @@
 
 use super::{Goal, Mode, Operation};
 use crate::gate::Blocker;
-use crate::model::{DesiredTree, Intent, LiveTree, OnDrift, ZnodePath, listed, printable};
+use crate::model::{DesiredTree, Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, printable};
 use crate::plan::{DriftCheck, Origins, Plan};
 
 impl Operation {
@@ -87,7 +87,6 @@ impl Operation {
 
     /// Warns the reader of a plan about the znodes whose drift is unknown, because their ACLs deny reading them.
     pub(super) fn warn_of_unread(&mut self, plan: &Plan) {
-        const NAMED_MAX: usize = 5;
         let paths: Vec<_> = plan.unread.iter().map(|it| printable(it.as_str())).collect();
         if !paths.is_empty() && self.options.mode == Mode::Plan {
             let named = listed(&paths, NAMED_MAX);

@@ -8,12 +8,10 @@ use super::{Edit, EditOptions, Failure, Goal, Operation, Scope, denial};
 use crate::code::Code;
 use crate::model::remedy::Fix;
 use crate::model::{
-    LiveNode, LiveTree, NodeData, SharedBytes, Text, Value, ZnodePath, decode, encode, listed, printable,
+    LiveNode, LiveTree, NAMED_MAX, NodeData, SharedBytes, Text, Value, ZnodePath, decode, encode, listed,
+    printable,
 };
 use crate::plan::{self, Change, DiffOptions, Plan, nested_cluster_markers};
-
-/// The maximum number of top-level znodes named in the note.
-const NAMED_MAX: usize = 5;
 
 impl Operation {
     /// Adds a note if an edit changed managed znodes: the change is drift until the files have it too.

@@ -3,11 +3,8 @@
 use super::{Depth, Goal, Mode, Op, Operation};
 use crate::gate::{self, Absence, Blocker, MissingHost};
 use crate::model::cluster::{ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
-use crate::model::{ZnodePath, listed, utc};
+use crate::model::{NAMED_MAX, ZnodePath, listed, utc};
 use crate::plan::TreeDigest;
-
-/// The maximum number of names in a warning.
-const NAMED_MAX: usize = 5;
 
 impl Operation {
     /// Returns how much the gates need to read; the roster is read only if it matters.

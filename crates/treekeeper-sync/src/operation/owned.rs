@@ -2,11 +2,8 @@
 
 use super::{Goal, Mode, Operation};
 use crate::code::Code;
-use crate::model::{LiveTree, NodeId, OwnershipRule, Share, printable};
+use crate::model::{LiveTree, NAMED_REVIEW_MAX, NodeId, OwnershipRule, Share, printable};
 use crate::plan::{Plan, owned};
-
-/// The maximum number of edits that are listed.
-const NAMED_MAX: usize = 20;
 
 impl Operation {
     /// Returns whether a new commit has files whose edits only the deployed commit can show.
@@ -64,8 +61,8 @@ impl Operation {
         };
 
         let mut warnings: Vec<String> = owned::defined(&desired).into_iter().filter_map(warning).collect();
-        if let more @ 1.. = warnings.len().saturating_sub(NAMED_MAX) {
-            warnings.truncate(NAMED_MAX);
+        if let more @ 1.. = warnings.len().saturating_sub(NAMED_REVIEW_MAX) {
+            warnings.truncate(NAMED_REVIEW_MAX);
             warnings.push(format!(
                 "[ownership] keeps more edits from being applied: {more} are not shown"
             ));

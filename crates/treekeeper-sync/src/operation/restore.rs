@@ -7,7 +7,7 @@ use std::sync::Arc;
 use super::{Edit, EditOptions, Failure, Goal, Operation, Restore, Scope, denial};
 use crate::model::acl::{ADMIN, Acl, CREATE, Identity, READ};
 use crate::model::backup::OriginalZnode;
-use crate::model::{LiveTree, SecretPaths, SharedBytes, ZnodePath, listed, printable};
+use crate::model::{LiveTree, NAMED_MAX, SecretPaths, SharedBytes, ZnodePath, listed, printable};
 use crate::plan::acls::{AclChange, AclPlan, DeferredAcl, FoundAcl, SetAcl};
 use crate::plan::{Change, Plan};
 
@@ -137,7 +137,6 @@ impl Operation {
 
     /// Warns of restored znodes whose ACLs were saved without the hashes of their digests.
     pub(super) fn warn_of_masked_acls(&mut self, plan: &Plan) {
-        const NAMED_MAX: usize = 5;
         let acls = self.restored_acls(plan);
         let created = plan.parts().0.iter().map(Change::path);
         let masked = created.filter(|path| acls.get(path).is_some_and(Acl::is_masked));

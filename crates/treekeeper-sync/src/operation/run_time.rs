@@ -18,7 +18,7 @@ impl Operation {
 
         for root in owned.into_keys() {
             let path = ZnodePath::root().join(root);
-            let Some(data) = run_time_root(&path, true) else {
+            let Some(data) = run_time_root(&path) else {
                 continue;
             };
             if desired.mounted.iter().any(|mounted| mounted.at == path)

@@ -18,7 +18,7 @@ use super::{
     Batch, Change, LastWrite, Obstacle, Origin, Origins, OrphanReason, Plan, Protected, Secrets, spared_texts,
 };
 use crate::model::secret::SecretNames;
-use crate::model::{Text, Value, ZnodePath, decode, listed, utc};
+use crate::model::{NAMED_MAX, Text, Value, ZnodePath, decode, listed, utc};
 
 /// The maximum number of ACL differences of each kind that a page lists.
 const ACLS_ON_A_PAGE_MAX: usize = 200;
@@ -146,7 +146,6 @@ pub fn property_text(
 
 /// Returns a message that names the znodes whose drift is kept, if any; safe to print.
 pub fn kept_text(plan: &Plan) -> Option<String> {
-    const NAMED_MAX: usize = 5;
     let mut paths: Vec<&ZnodePath> = plan.kept_drift.iter().map(Change::path).collect();
     paths.sort_unstable();
     let paths: Vec<String> = paths.iter().map(|path| escaped(path.as_str())).collect();

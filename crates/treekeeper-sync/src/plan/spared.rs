@@ -4,9 +4,7 @@ use std::collections::HashMap;
 
 use super::spelling::escaped;
 use super::{SpareReason, Spared};
-
-/// The maximum number of znodes spared for the same reason that are named individually.
-const NAMED_MAX: usize = 3;
+use crate::model::NAMED_BRIEF_MAX;
 
 /// Returns the messages about spared znodes, safe to print. They are grouped: registered providers alone may be
 /// thousands.
@@ -17,7 +15,7 @@ pub fn spared_texts(spared: &[Spared]) -> Vec<String> {
         *counts.entry(reason(one)).or_insert(0) += 1;
     }
     let text = |one: &Spared| match counts.get(&reason(one)).copied() {
-        Some(count) if count > NAMED_MAX => {
+        Some(count) if count > NAMED_BRIEF_MAX => {
             // This message also counts the later znodes with the same reason.
             counts.remove(&reason(one));
             Some(of_many(one, count))

@@ -15,7 +15,7 @@ pub const REQUESTS_MAX: usize = 100;
 const AGE_MAX_MS: i64 = 10 * 60 * 1_000;
 
 /// The name of the request to poll the branch.
-pub const LOOK: &str = "look";
+pub const POLL: &str = "look";
 /// The name of the request to abort the running operation. The name is enough, so the leader can abort without a read.
 pub const ABORT: &str = "abort";
 /// The prefix of an action's znode name. The action's id follows it.
@@ -25,7 +25,7 @@ const ORDER: &str = "order-";
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Request {
     /// The branch may have moved.
-    Look,
+    Poll,
     /// Abort the operation that was running at the time. A replica of version 0.2.0 sends no id.
     Abort(Option<Identified>),
     /// An operator's action, and its id.
@@ -54,7 +54,7 @@ impl Request {
     /// leader's candidate.
     pub fn of(name: &str, data: &[u8], created_ms: i64, leading_since_ms: i64) -> Request {
         match (name, name.strip_prefix(ORDER)) {
-            (LOOK, _) => Request::Look,
+            (POLL, _) => Request::Poll,
             (ABORT, _) => Request::Abort(serde_json::from_slice(data).ok()),
             (_, None) => Request::Unknown,
             (_, Some(id)) => match serde_json::from_slice(data) {
@@ -83,7 +83,7 @@ mod tests {
         let data = serde_json::to_vec(&order).unwrap();
         let name = action_name("7");
         let of = |name: &str, data: &[u8], created| Request::of(name, data, created, AGE_MAX_MS);
-        assert_eq!(of(LOOK, b"", 0), Request::Look);
+        assert_eq!(of(POLL, b"", 0), Request::Poll);
         assert_eq!(of(ABORT, b"", 0), Request::Abort(None));
         let boxed = || Box::new(order.clone());
         assert_eq!(of(&name, &data, 0), Request::Action("7".to_owned(), boxed()));

@@ -8,11 +8,8 @@ use serde::Serialize;
 
 use super::cloud::SolrCloud;
 use super::layout::CONFIG_FILE;
-use crate::model::{LiveTree, ZnodePath, listed, printable};
+use crate::model::{LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
 use crate::plan::{Change, Plan};
-
-/// The maximum number of collections that a message names.
-const NAMED_MAX: usize = 20;
 
 /// The names under which Solr looks for a schema, unless `solrconfig.xml` gives another.
 pub(super) const SCHEMA_FILES: [&str; 3] = ["managed-schema.xml", "managed-schema", "schema.xml"];
@@ -137,7 +134,7 @@ impl ConfigsetUsers {
 pub fn named(collections: &[String]) -> String {
     let names: Vec<_> = collections.iter().map(|name| printable(name)).collect();
     let plural = if names.len() == 1 { "" } else { "s" };
-    format!("the collection{plural} {}", listed(&names, NAMED_MAX))
+    format!("the collection{plural} {}", listed(&names, NAMED_REVIEW_MAX))
 }
 
 impl fmt::Display for EssentialFile {

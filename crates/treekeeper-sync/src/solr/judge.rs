@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::cloud::{Collection, Replica};
 use super::response::{Reloaded, before_quotation};
 use crate::model::follow_up::StepResult;
-use crate::model::{listed, printable};
+use crate::model::{NAMED_DETAILED_MAX, listed, printable};
 
 /// The messages with which a node reports that it failed to load a core; the second is the wording of Solr 8.
 pub(super) const LOAD_FAILED: [&str; 2] = ["Unable to reload core", "Error handling 'reload' action"];
@@ -25,9 +25,6 @@ const NOT_CONFIGURATION: [&str; 12] = [
     "has been shutdown",
     "TimeoutException",
 ];
-
-/// The maximum number of replicas named in a warning.
-const NAMED_MAX: usize = 10;
 
 /// Everything that is known about the reload of a collection.
 #[derive(Clone, Debug)]
@@ -289,5 +286,8 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
 
 fn named(replicas: &[&Replica]) -> String {
     let named = |it: &&Replica| printable(&format!("{} on {}", it.core, it.node)).into_owned();
-    listed(&replicas.iter().map(named).collect::<Vec<_>>(), NAMED_MAX)
+    listed(
+        &replicas.iter().map(named).collect::<Vec<_>>(),
+        NAMED_DETAILED_MAX,
+    )
 }

@@ -80,7 +80,7 @@ pub fn perform(
     let key = random_key();
     let mut print = |event: &Event| match (event, service.syncer()) {
         (Event::Planned(plan, batches), Ok(syncer)) if shows_plan => {
-            let secrets = Secrets::Hashed(&syncer.policy.secret_names, &key);
+            let secrets = Secrets::Hashed(&syncer.policy.rules.secret_names, &key);
             printed = print_with(|mut out| {
                 write_changes(&mut out, plan, batches, PlanAnnotations::default(), secrets)
             });

@@ -115,7 +115,7 @@ impl WaitArgs {
         };
         let mut ended = block_on(async |cancel| Ok(wait.remotely(daemon.remote(), &cancel).await))?;
         ended.lines.splice(..0, entry.lines());
-        ended.commit.clone_from(&entry.commit);
+        ended.commit = Some(wait.commit);
         Ok(entry.concluded(&ended, Timestamp::now()))
     }
 }

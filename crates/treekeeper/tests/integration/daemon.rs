@@ -215,12 +215,16 @@ fn one_replica_leads_and_the_next_takes_over() {
     let second = fixture.commit_tree("/a\n  x = 2\n");
     standby.handle.hook();
     waiting::wait("the deployment", || fixture.version() == second);
-    waiting::wait("the news", || standby.report().commit.as_ref() == Some(&second));
+    waiting::wait("the news", || {
+        standby.report().commit.is_some_and(|it| it.as_str() == second)
+    });
     standby.wait_for("standby");
     // Whoever becomes the leader looks at git at once.
     let third = fixture.commit_tree("/a\n  x = 3\n");
     leader.end();
-    waiting::wait("the news", || standby.report().commit.as_ref() == Some(&third));
+    waiting::wait("the news", || {
+        standby.report().commit.is_some_and(|it| it.as_str() == third)
+    });
     standby.wait_for("in-sync");
     assert_snapshot!(standby.said(&[&first, &second, &third]), @"
     Another replica is the leader.
@@ -314,7 +318,9 @@ fn what_is_paused_waits_and_what_is_ordered_does_not() {
 
     let commit = fixture.commit_tree("/a\n  x = 2\n/b\n  x = 1\n");
     replica.handle.hook();
-    waiting::wait("the plan", || replica.report().target.as_ref() == Some(&commit));
+    waiting::wait("the plan", || {
+        replica.report().target.is_some_and(|it| it.as_str() == commit)
+    });
     assert_ne!(fixture.version(), commit);
     pause(Hold::Sync {
         until: Timestamp::now(),
@@ -414,14 +420,20 @@ fn what_is_published_is_of_one_reading() {
             }
             waiting::wait("the deployment", || fixture.version() == commit);
             deployed.insert(named().0.to_string(), named().1);
-            waiting::wait("the news", || replica.report().commit.as_ref() == Some(&commit));
+            waiting::wait("the news", || {
+                replica.report().commit.is_some_and(|it| it.as_str() == commit)
+            });
         }
         over.store(true, Ordering::Relaxed);
         reading.join().unwrap()
     });
     for report in published {
         let version = serde_json::to_string(&report.version).unwrap();
-        assert_eq!(report.version, report.commit, "{report:?}");
+        assert_eq!(
+            report.version,
+            report.commit.as_ref().map(ToString::to_string),
+            "{report:?}"
+        );
         assert_eq!(report.zxid.as_ref(), deployed.get(&version), "{report:?}");
     }
 }

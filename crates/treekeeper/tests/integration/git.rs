@@ -40,15 +40,15 @@ fn a_look_shows_the_tip_and_fetches_nothing() {
     let repository = Repository::new();
     let first = repository.commit(&[("a.zk", "/a")]);
     assert_eq!(
-        Mirror::open(options(&repository)).unwrap().look().unwrap(),
+        Mirror::open(options(&repository)).unwrap().poll_tip().unwrap(),
         None,
         "without a mirror there is nothing to leave as it is"
     );
     let mut mirror = fetched(&repository);
-    assert_eq!(mirror.look().unwrap(), Some(revision(&first)));
+    assert_eq!(mirror.poll_tip().unwrap(), Some(revision(&first)));
 
     let second = repository.commit(&[("a.zk", "/b")]);
-    assert_eq!(mirror.look().unwrap(), Some(revision(&second)));
+    assert_eq!(mirror.poll_tip().unwrap(), Some(revision(&second)));
     assert_eq!(mirror.resolve(None).unwrap(), revision(&first));
     mirror.catch_up(&revision(&first)).unwrap();
     assert_eq!(
@@ -62,13 +62,13 @@ fn a_look_shows_the_tip_and_fetches_nothing() {
     let mut other = options(&repository);
     other.branch = Some("other".to_owned());
     let mut mirror = Mirror::open(other).unwrap();
-    assert_eq!(mirror.look().unwrap(), None, "there is no such branch");
+    assert_eq!(mirror.poll_tip().unwrap(), None, "there is no such branch");
     repository.git(&["branch", "other", &first]);
     repository.git(&["branch", "an/other", &second]);
-    assert_eq!(mirror.look().unwrap(), Some(revision(&first)));
+    assert_eq!(mirror.poll_tip().unwrap(), Some(revision(&first)));
     repository.git(&["checkout", "--quiet", "--detach", &first]);
     assert_eq!(
-        Mirror::open(options(&repository)).unwrap().look().unwrap(),
+        Mirror::open(options(&repository)).unwrap().poll_tip().unwrap(),
         None,
         "a HEAD that names no branch names no tip"
     );

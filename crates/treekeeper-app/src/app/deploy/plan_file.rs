@@ -7,9 +7,9 @@ use std::path::Path;
 
 use treekeeper_core::code::Code;
 use treekeeper_core::model::remedy::FileRemedy;
-use treekeeper_core::model::{OnDrift, printable, utc};
+use treekeeper_core::model::{printable, utc};
 use treekeeper_core::operation::{Receipt, Timestamp};
-use treekeeper_core::plan::saved::{self, SavedPlan, SavedPlanMetadata};
+use treekeeper_core::plan::saved::{self, SavedOptions, SavedPlan, SavedPlanMetadata};
 use treekeeper_core::report;
 
 use super::syncer::Syncer;
@@ -20,15 +20,6 @@ use crate::app::problem::Problem;
 /// A larger file is not the plan of a tree within the limits.
 const BYTES_MAX: u64 = 1 << 30;
 
-/// The options that influenced a plan and are not in its receipt.
-#[derive(Clone, Copy, Debug)]
-pub struct PlanSettings<'a> {
-    /// The directory of the tree files in the repository.
-    pub path: &'a str,
-    pub prune_roots: bool,
-    pub on_drift: OnDrift,
-}
-
 /// Writes the plan of `receipt`, which `syncer` made, to `file`, replacing it if it exists.
 ///
 /// # Errors
@@ -37,7 +28,7 @@ pub fn write(
     file: &Path,
     receipt: &Receipt,
     syncer: &Syncer,
-    shape: PlanSettings<'_>,
+    options: SavedOptions,
     now: Timestamp,
 ) -> Result<(), Problem> {
     let no_plan = || Problem::error("there is no plan to save");
@@ -64,14 +55,10 @@ pub fn write(
         zookeeper: &syncer.connection.connect,
         revision,
         base,
-        path: shape.path,
-        overlay: syncer.policy.rules.overlay,
-        prune_roots: shape.prune_roots,
-        on_drift: shape.on_drift,
-        bump: syncer.policy.bump,
+        options,
         refused_by: &refused_by,
         key: random_key(),
-        secret_names: &syncer.policy.secret_names,
+        secret_names: &syncer.policy.rules.secret_names,
     };
 
     let mut text = String::new();

@@ -12,7 +12,6 @@ use treekeeper_core::model::acl_rules::AclPolicy;
 use treekeeper_core::model::backup::BACKUP_BYTES_MAX;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{
     Bump, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, SyncGrants, ZnodePath, printable,
 };
@@ -37,15 +36,13 @@ pub struct SyncPolicy {
     pub rules: Rules,
     /// Which commits change the version in `/hosts`.
     pub bump: Bump,
-    /// Property names that look secret, in addition to the built-in ones.
-    pub secret_names: SecretNames,
     delete_budget: DeleteBudget,
     take_over: Vec<ZnodePath>,
     allowed_roots: Vec<ZnodePath>,
     protect: Vec<Glob>,
     batch_limits: BatchLimits,
-    any_history: bool,
-    prune_roots: bool,
+    /// The grants that the configuration gives to every sync.
+    grants: SyncGrants,
     repair: bool,
     pub hosts: HostRules,
     on_drift: Option<OnDrift>,
@@ -92,7 +89,6 @@ impl SyncPolicy {
             lock_wait,
             rules,
             bump: config.bump,
-            secret_names: config.secrets.clone(),
             delete_budget: DeleteBudget {
                 znodes_max: config.delete.znodes_max,
                 percent_max: config.delete.percent_max,
@@ -104,8 +100,11 @@ impl SyncPolicy {
                     .with_code(Code::CONFIGURATION)
             })?,
             batch_limits: batch_limits(&config.limits, wire),
-            any_history: config.git.history == HistoryKey::Any,
-            prune_roots: config.delete.prune_roots,
+            grants: SyncGrants {
+                rewind: config.git.history == HistoryKey::Any,
+                prune_roots: config.delete.prune_roots,
+                ..SyncGrants::default()
+            },
             repair: config.repair,
             hosts: host_rules(&config.hosts)?,
             on_drift: config.on_drift,
@@ -159,9 +158,13 @@ impl SyncPolicy {
         request.on_drift.or(configured)
     }
 
-    /// Returns whether roots are pruned, by request or by configuration.
-    pub fn prunes_roots(&self, requested: bool) -> bool {
-        requested || self.prune_roots
+    /// Returns the requested grants together with the configured ones.
+    pub fn grants(&self, requested: SyncGrants) -> SyncGrants {
+        SyncGrants {
+            rewind: requested.rewind || self.grants.rewind,
+            prune_roots: requested.prune_roots || self.grants.prune_roots,
+            ..requested
+        }
     }
 
     /// Returns the identity and limits of one operation by `actor`.
@@ -172,7 +175,7 @@ impl SyncPolicy {
             lock_wait: self.lock_wait,
             delete_budget: self.delete_budget,
             protect: self.protect.clone(),
-            secrets: self.secret_names.clone(),
+            secrets: self.rules.secret_names.clone(),
             hosts: self.hosts.clone(),
             backup: self.backup,
             before_sync: self.before_sync.clone(),
@@ -184,11 +187,7 @@ impl SyncPolicy {
 
     /// Returns the options of a sync, from a request and this policy. The repository's settings are added later.
     pub fn options(&self, request: &SyncRequest, clearance: &Clearance) -> SyncOptions {
-        let grants = SyncGrants {
-            rewind: clearance.grants.rewind || self.any_history,
-            prune_roots: self.prunes_roots(clearance.grants.prune_roots),
-            ..clearance.grants
-        };
+        let grants = self.grants(clearance.grants);
         SyncOptions {
             mode: request.mode,
             policy: Policy {

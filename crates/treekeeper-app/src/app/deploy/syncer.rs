@@ -5,7 +5,7 @@ use treekeeper_core::promotion::OnFailure;
 
 use super::hooks::HookEnvironment;
 use super::policy::SyncPolicy;
-use crate::app::repository::memory::GenerationRecord;
+use crate::app::repository::memory::{GenerationOrigin, GenerationRecord};
 use crate::engine::{ConnectionOptions, Job, RepositorySource};
 use crate::solr::Solr;
 use crate::zk::SessionOptions;
@@ -57,11 +57,14 @@ impl Syncer {
 
     /// Records the receipt's generation, and adds a warning if the cluster was rewound since an earlier command.
     pub fn remember(&self, receipt: &mut Receipt) {
-        let is_deployed = matches!(receipt.outcome, Outcome::Applied);
+        let origin = match receipt.outcome {
+            Outcome::Applied => GenerationOrigin::Written,
+            _ => GenerationOrigin::Read,
+        };
         if let (Some(memory), Some(generation)) = (&self.memory, receipt.generation) {
             receipt
                 .warnings
-                .extend(memory.note_generation(generation, is_deployed));
+                .extend(memory.note_generation(generation, origin));
         }
     }
 }

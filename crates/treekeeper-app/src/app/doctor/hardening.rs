@@ -3,15 +3,13 @@
 use treekeeper_core::model::acl::{CREATE, DELETE, READ, WRITE};
 use treekeeper_core::model::cluster::{LockStyle, OWN_PATH};
 use treekeeper_core::model::hardening::{Hardening, HardeningArea};
-use treekeeper_core::model::{ZnodePath, listed, printable};
+use treekeeper_core::model::{NAMED_MAX, ZnodePath, listed, printable};
 use treekeeper_core::report::findings::Finding;
 
 use crate::app::operate::harden::Hardener;
 use crate::zk::{OwnZnode, Session, ZkError};
 
 const SUBJECT: &str = "hardening";
-/// The maximum number of znodes that a finding lists.
-const NAMED_MAX: usize = 5;
 
 /// Adds the topmost znodes that anyone can change, unless one above them is listed.
 pub(super) fn add_open(open: &mut Vec<ZnodePath>, own: &[OwnZnode]) {

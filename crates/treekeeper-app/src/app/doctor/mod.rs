@@ -26,7 +26,7 @@ use treekeeper_core::report::remedies::{Command, sentence, sentences};
 
 use super::problem::Problem;
 use super::repository::Repository;
-use crate::app::repository::memory::GenerationRecord;
+use crate::app::repository::memory::{GenerationOrigin, GenerationRecord};
 use crate::git;
 use crate::solr::{self, Solr};
 use crate::zk::{self, Session, SessionOptions, ZkError};
@@ -225,7 +225,7 @@ async fn check_on_session(
 
     if let Some(memory) = &subject.memory
         && let Some(state) = cluster.state.state()
-        && let Some(warning) = memory.note_generation(state.generation, false)
+        && let Some(warning) = memory.note_generation(state.generation, GenerationOrigin::Read)
     {
         findings.push(cluster::rewound(warning));
     }

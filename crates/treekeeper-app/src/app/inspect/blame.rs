@@ -9,7 +9,6 @@ use treekeeper_core::layer::{self, DeclaredMount, Leaf, NodeOrigins, Origin, Rul
 use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::history::Entry;
 use treekeeper_core::model::remedy::Inspect;
-use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{
     DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath,
     decode, file_path, printable, utc,
@@ -29,13 +28,6 @@ use crate::engine::{RepositorySettings, RepositorySource};
 use crate::git::{BlamedCommit, escape};
 use crate::zk::ZkError;
 
-/// The rules for reading the files, and the property names to mask.
-pub struct BlameOptions<'a> {
-    pub rules: &'a Rules,
-    /// Property names that look secret, in addition to the built-in ones.
-    pub secret_names: &'a SecretNames,
-}
-
 /// Returns where the znode or its property comes from, in the files of a source that names a commit.
 ///
 /// # Errors
@@ -44,19 +36,19 @@ pub fn blame(
     input: &BlameInput,
     source: RepositorySource,
     key: Option<&str>,
-    reading: &BlameOptions<'_>,
+    rules: &Rules,
 ) -> Result<BlameReport, Problem> {
     let path = &input.path;
     let mut repository = source.with_quick_fetch();
     let (revision, _) = repository.fetch(&KnownCommits::default())?;
-    let (files, desired, mounts) = parsed(reading.rules, &mut repository, &revision)?;
+    let (files, desired, mounts) = parsed(rules, &mut repository, &revision)?;
     let owner = desired.ownership.at(path).rule().map(OwnerReport::of);
     input.check_readable(&desired.ownership)?;
 
-    let Some(found) = layer::origins(&files, reading.rules, path) else {
+    let Some(found) = layer::origins(&files, rules, path) else {
         return match mount_of(path, &desired, &mounts) {
             Some(mount) if key.is_none() => {
-                of_mount(input, &desired, mount, reading.rules, &revision, &mut repository)
+                of_mount(input, &desired, mount, rules, &revision, &mut repository)
             }
             _ => not_in_files(input, &revision, owner),
         };
@@ -87,7 +79,7 @@ pub fn blame(
         others.insert(0, std::mem::replace(&mut place_of_value, value));
     }
 
-    let both = ZnodeComparison::new(input, &desired, live, reading.secret_names);
+    let both = ZnodeComparison::new(input, &desired, live, &rules.secret_names);
     Ok(BlameReport::Defined(Box::new(DefinedReport {
         deployed: deployed(&input.cluster, &input.history, &mut repository, &blamed)?,
         live: both.compared(text_key.as_ref()),
@@ -102,8 +94,8 @@ pub fn blame(
         },
         path: path.as_str().to_owned(),
         key: property.as_ref().map(|(key, _)| key.to_str_lossy().into_owned()),
-        commit: revision.as_str().to_owned(),
-        revision: revision.as_str().to_owned(),
+        commit: revision.clone(),
+        revision: revision.clone(),
         defined: true,
         place: place_of_value,
         others,
@@ -257,8 +249,8 @@ fn of_mount(
         besides: ZnodeComparison::new(input, desired, live, &rules.secret_names).besides(|_| false, &place),
         path: path.as_str().to_owned(),
         key: None,
-        commit: revision.as_str().to_owned(),
-        revision: revision.as_str().to_owned(),
+        commit: revision.clone(),
+        revision: revision.clone(),
         defined: true,
         place,
         others: Vec::new(),
@@ -306,7 +298,7 @@ fn deployed(
     }
 
     let deployed_by = |commit: &Revision, by: &str, at: &str| DeployedReport {
-        commit: commit.to_string(),
+        commit: commit.clone(),
         by: escape(by),
         at: escape(at),
     };
@@ -398,7 +390,7 @@ fn change_report(blamed: &BlamedCommit) -> ChangeReport {
     let time = Timestamp::from_second(blamed.seconds);
     let date = time.map_or_else(|_| "at an invalid time".to_owned(), utc);
     ChangeReport {
-        commit: blamed.commit.as_str().to_owned(),
+        commit: blamed.commit.clone(),
         author: blamed.author.clone(),
         date,
         subject: blamed.subject.clone(),

@@ -20,7 +20,9 @@ use treekeeper_core::model::{LiveTree, NodeId, SharedBytes, Value, ZnodePath, pr
 use treekeeper_core::operation::Scope;
 use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_core::report::exposure::Exposure;
-use treekeeper_core::treefile::{Exported, LeftOut, ParseLimits, PrintOptions, export, live_to_json, print};
+use treekeeper_core::treefile::{
+    Exported, LeftOut, ParseLimits, PrintOptions, ReservedZnodes, export, live_to_json, print,
+};
 
 use super::problem::Problem;
 use crate::zk::{self, ReadMethod, Session, ZkError};
@@ -183,7 +185,12 @@ impl Subtree {
 
     /// Returns the subtree as JSON; with `all`, including reserved znodes.
     pub fn to_json(&self, all: bool) -> String {
-        live_to_json(&self.tree, self.node(), all)
+        let reserved = if all {
+            ReservedZnodes::Shown
+        } else {
+            ReservedZnodes::Hidden
+        };
+        live_to_json(&self.tree, self.node(), reserved)
     }
 
     fn node(&self) -> NodeId {

@@ -7,7 +7,7 @@ use treekeeper_core::model::backup::BACKUPS_PATH;
 use treekeeper_core::model::cluster::{LockStyle, OWN_PATH};
 use treekeeper_core::model::hardening::{AGENT_DIRECTORIES, Hardening, HardeningArea, PRINCIPALS_PATH};
 use treekeeper_core::model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
-use treekeeper_core::model::{ZnodePath, listed, printable};
+use treekeeper_core::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use treekeeper_core::operation::{Depth, Timestamp};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
@@ -23,8 +23,6 @@ const PASSES_MAX: usize = 4;
 
 /// The start of the warning about hosts that may be locked out.
 const LOCKOUT: &str = "each host that is online";
-/// The hosts that it names.
-const NAMED_MAX: usize = 10;
 
 /// The hardening of one cluster, on one session.
 pub struct Hardener<'a> {
@@ -132,7 +130,8 @@ impl<'a> Hardener<'a> {
             &audit::new_id(),
             Timestamp::now(),
             actor,
-            ("harden", "acl harden"),
+            "harden",
+            "acl harden",
             None,
         );
         let conclusion = match failure(&report) {
@@ -237,7 +236,7 @@ impl<'a> Hardener<'a> {
             format!(
                 "{LOCKOUT} ({}) loses access unless its identity is among the agents; it then counts as missing, and \
                  cannot report a failed deploy",
-                listed(&online, NAMED_MAX)
+                listed(&online, NAMED_DETAILED_MAX)
             )
         });
 

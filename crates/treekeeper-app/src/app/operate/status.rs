@@ -17,7 +17,7 @@ pub fn ahead(cluster: &ClusterReading, repository: &Repository) -> Option<AheadR
     let ahead = repository.source(None).ahead(&cluster.deployed()?).ok()??;
     Some(AheadReport {
         commits: ahead.commits,
-        target: ahead.tip.to_string(),
+        target: ahead.tip,
         asked_ms: milliseconds(ahead.asked),
     })
 }

@@ -4,7 +4,7 @@ use futures_util::stream::{self, StreamExt};
 use treekeeper_core::action::Action;
 use treekeeper_core::code::Code;
 use treekeeper_core::model::secret::masked_text;
-use treekeeper_core::model::{Revision, listed, quoted};
+use treekeeper_core::model::{NAMED_MAX, Revision, listed, quoted};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::promotion::{
     ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage,
@@ -21,9 +21,6 @@ use crate::zk::{Session, SessionOptions};
 
 /// The shortest abbreviation of a commit id that is accepted.
 pub const DIGITS_MIN: usize = 7;
-
-/// The maximum number of clusters that a message lists.
-const NAMED_MAX: usize = 5;
 
 /// An action on a commit, as it was requested.
 #[derive(Clone, Copy, Debug)]
@@ -166,16 +163,16 @@ pub async fn store_decision(
 ) -> AuditEntry {
     let ruling = ruling(request, facts);
     let described = described(request, facts);
-    let action = (request.action.into_str(), &described[..]);
     let entry = AuditEntry::new(
         &audit::new_id(),
         Timestamp::now(),
         &request.by,
-        action,
+        request.action.into_str(),
+        &described,
         request.reason.as_deref(),
     );
     let conclude = |ended: Conclusion| {
-        let commit = Some(request.commit.to_string());
+        let commit = Some(request.commit.clone());
         entry
             .clone()
             .concluded(&Conclusion { commit, ..ended }, Timestamp::now())

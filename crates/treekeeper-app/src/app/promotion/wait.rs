@@ -233,7 +233,8 @@ fn failed(exit: Exit, code: Code, text: String) -> Conclusion {
 
 /// Waits until a commit has passed a stage or cannot pass it, and returns its last progress and the conclusion.
 pub async fn for_stage(
-    (mut progress, stage): (CommitProgress, &str),
+    mut progress: CommitProgress,
+    stage: &str,
     timeout: Duration,
     poll: impl AsyncFn(&Revision) -> Result<CommitProgress, Problem>,
     cancel: &CancellationToken,
@@ -297,9 +298,15 @@ mod tests {
         };
         for (later, exit) in [("passed", Exit::Done), ("stopped", Exit::Stopped)] {
             let poll = async |_: &Revision| Ok(progress(later));
-            let first = (progress("waiting"), "prod");
-            let (_, ended) =
-                for_stage(first, Duration::from_secs(600), poll, &CancellationToken::new()).await;
+            let first = progress("waiting");
+            let (_, ended) = for_stage(
+                first,
+                "prod",
+                Duration::from_secs(600),
+                poll,
+                &CancellationToken::new(),
+            )
+            .await;
             assert_eq!(ended.exit, exit);
         }
     }

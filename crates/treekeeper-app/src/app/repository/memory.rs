@@ -28,6 +28,15 @@ pub struct GenerationRecord {
     cluster: String,
 }
 
+/// How a command has learned the generation of a cluster.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum GenerationOrigin {
+    /// The command has only read the state.
+    Read,
+    /// The command has applied a plan.
+    Written,
+}
+
 impl GenerationRecord {
     /// Returns the record beside `mirror` for the cluster with this connection string.
     pub fn beside(mirror: &Path, cluster: &str) -> GenerationRecord {
@@ -51,12 +60,12 @@ impl GenerationRecord {
     ///
     /// The warning repeats until a sync has written a new state. If the file can't be read or written, only the warning
     /// is lost.
-    pub fn note_generation(&self, generation: u64, is_deployed: bool) -> Option<String> {
+    pub fn note_generation(&self, generation: u64, origin: GenerationOrigin) -> Option<String> {
         let mut seen = read::<u64>(&self.file);
         let before = seen.get(&self.cluster).copied().unwrap_or(0);
         // A cluster without a sync is a new one at the same address.
         let went_back = 0 < generation && generation < before;
-        if generation > before || (generation < before && is_deployed) {
+        if generation > before || (generation < before && origin == GenerationOrigin::Written) {
             seen.insert(self.cluster.clone(), generation);
             write(&self.file, &seen);
         }
@@ -147,21 +156,25 @@ mod tests {
         let mirror = place.path().join("mirror");
         let one = GenerationRecord::beside(&mirror, "zk1/a");
         let other = GenerationRecord::beside(&mirror, "zk1/b");
-        assert_eq!(one.note_generation(3, true), None);
-        assert_eq!(one.note_generation(7, false), None);
-        assert_eq!(other.note_generation(1, false), None, "another cluster");
-        for _ in 0..2 {
-            assert!(one.note_generation(4, false).is_some());
-        }
-        assert!(one.note_generation(4, true).is_some());
-        assert_eq!(one.note_generation(4, false), None);
+        assert_eq!(one.note_generation(3, GenerationOrigin::Written), None);
+        assert_eq!(one.note_generation(7, GenerationOrigin::Read), None);
         assert_eq!(
-            one.note_generation(0, true),
+            other.note_generation(1, GenerationOrigin::Read),
+            None,
+            "another cluster"
+        );
+        for _ in 0..2 {
+            assert!(one.note_generation(4, GenerationOrigin::Read).is_some());
+        }
+        assert!(one.note_generation(4, GenerationOrigin::Written).is_some());
+        assert_eq!(one.note_generation(4, GenerationOrigin::Read), None);
+        assert_eq!(
+            one.note_generation(0, GenerationOrigin::Written),
             None,
             "a new cluster at the same address"
         );
-        assert_eq!(one.note_generation(1, false), None);
+        assert_eq!(one.note_generation(1, GenerationOrigin::Read), None);
         fs::write(place.path().join("mirror.seen"), "damaged").unwrap();
-        assert_eq!(one.note_generation(1, false), None);
+        assert_eq!(one.note_generation(1, GenerationOrigin::Read), None);
     }
 }

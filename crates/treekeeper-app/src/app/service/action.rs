@@ -132,8 +132,15 @@ impl ClusterService {
     ) -> Result<ActionResult, Problem> {
         self.check_saved(&saved, overrides.on_drift)?;
         let request = sync_request(Intent::Deploy, None, overrides)?;
-        let described = ("apply", &format!("apply of a saved plan{overrides}")[..]);
-        let entry = AuditEntry::new(&audit::new_id(), Timestamp::now(), &self.actor, described, reason);
+        let described = format!("apply of a saved plan{overrides}");
+        let entry = AuditEntry::new(
+            &audit::new_id(),
+            Timestamp::now(),
+            &self.actor,
+            "apply",
+            &described,
+            reason,
+        );
 
         let apply = async |run: &mut Run<'_>| {
             let apply = async |run: &mut Run<'_>| Box::pin(self.apply_saved(&saved, request, run)).await;
@@ -447,7 +454,7 @@ impl ClusterService {
             let text = "The cluster is not stopped.";
             return Ok(ActionResult::of(
                 Conclusion::done(text),
-                &interventions::said(text.to_owned()),
+                &interventions::text_reply(text.to_owned()),
             ));
         }
 

@@ -15,7 +15,7 @@ use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::history::{Commits, HistoryReport, KnownDeployment};
 use treekeeper_core::report::hosts::HostsReport;
 use treekeeper_core::report::lock::LockReport;
-use treekeeper_core::report::masked_plan::MaskedPlan;
+use treekeeper_core::report::masked_plan::{MaskedPlan, MessageOptions};
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::status::{ClusterStatus, MonitorReport, Observations};
 use treekeeper_core::report::subjects::Subjects;
@@ -191,6 +191,10 @@ impl Answer {
             exit: Exit::Done,
         };
 
+        let options = MessageOptions {
+            is_text,
+            quiet: view.quiet,
+        };
         let empty = |text: &str| vec![Line::Text(text.to_owned())];
         match self {
             Answer::Plan(plan, _) => {
@@ -200,14 +204,14 @@ impl Answer {
                 if is_text && let Some(line) = plan.accepted() {
                     output.footer = line + "\n";
                 }
-                output.messages = plan.messages(is_text, view.quiet);
+                output.messages = plan.messages(options);
                 output.exit = plan.exit(view.exit_code);
             }
             Answer::Deployment(report, plan, _) => {
                 if is_text {
                     output.footer.push_str(&report.closing_lines());
                 }
-                output.heading = plan.messages(is_text, view.quiet);
+                output.heading = plan.messages(options);
             }
             Answer::Status(StatusAnswer {
                 status,

@@ -227,7 +227,8 @@ impl Service for ClusterService {
 
     async fn run_steps(
         &self,
-        (session, updates): (&Session, &Updates),
+        session: &Session,
+        updates: &Updates,
         owed: &Owed,
         cluster: &ClusterReading,
         receipt: &mut Receipt,

@@ -6,7 +6,7 @@ use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::{Service, deploy};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
-use treekeeper_core::model::{Revision, utc};
+use treekeeper_core::model::whole_seconds;
 use treekeeper_core::operation::{Depth, Mode, Timestamp};
 use treekeeper_core::promotion::SyncTarget;
 use treekeeper_core::report::drift::{Compared, Drift, UnknownDrift};
@@ -65,7 +65,7 @@ impl ClusterService {
             is_complete: true,
             ..Observations::default()
         };
-        let at = utc(Timestamp::now());
+        let at = whole_seconds(Timestamp::now());
         let mut reading = match unless(run.cancel, self.read_cluster(run.connection.session())).await {
             Ok(reading) => reading,
             Err(problem) => return Ok(StatusAnswer::unreachable(problem)),
@@ -88,7 +88,7 @@ impl ClusterService {
         };
 
         let (drift, warnings) = self.measure(reading.reading(), &mut limited).await;
-        known.drift_at = matches!(drift, Drift::Known(_)).then(|| at.clone());
+        known.drift_at = matches!(drift, Drift::Known(_)).then_some(at);
         reading.drift = match drift {
             Drift::Unknown(UnknownDrift::Failed(_))
                 if cancel.is_cancelled() && !run.cancel.is_cancelled() =>
@@ -186,7 +186,7 @@ impl ClusterService {
         let is_rolled_back =
             cluster.pin().is_some() || reading.verdict.as_ref().is_some_and(|it| it.commit != current);
         let is_outdated = match &ahead {
-            Some(ahead) => ahead.commits == 0 && (is_rolled_back || ahead.target != current.as_str()),
+            Some(ahead) => ahead.commits == 0 && (is_rolled_back || ahead.target != current),
             None => is_rolled_back || self.stage().is_some(),
         };
         if !is_outdated || fetch == Fetch::First || self.newest.is_some() {
@@ -197,7 +197,7 @@ impl ClusterService {
         if matches!(reading.drift, Drift::Known(_)) && self.resolve(None, run.cancel).await.is_ok() {
             return noted().await;
         }
-        ahead.filter(|ahead| ahead.target == current.as_str())
+        ahead.filter(|ahead| ahead.target == current)
     }
 
     /// Records the commit that a sync would deploy, and its blockers.
@@ -207,7 +207,7 @@ impl ClusterService {
         known: &mut Observations,
         run: &mut Run<'_>,
     ) {
-        let noted = ahead.as_ref().and_then(|ahead| Revision::parse(&ahead.target));
+        let noted = ahead.as_ref().map(|ahead| ahead.target.clone());
         let mut tip = self.newest.clone().or(noted);
         // The first commit, too, can wait for its stage.
         let is_empty = known
@@ -224,9 +224,9 @@ impl ClusterService {
         let polled_at = ahead
             .as_ref()
             .and_then(|ahead| Timestamp::from_millisecond(ahead.asked_ms).ok());
-        let at = utc(polled_at.unwrap_or_else(Timestamp::now));
+        let at = whole_seconds(polled_at.unwrap_or_else(Timestamp::now));
         known.behind = ahead.map(|ahead| ahead.commits);
-        known.note_newest(tip.as_str(), &at);
+        known.note_newest(&tip, at);
 
         // In a stage, the promotion rules choose the next commit, which need not be the tip.
         let mut target = SyncTarget {
@@ -256,7 +256,7 @@ impl ClusterService {
             else {
                 return;
             };
-            known.note_newest(next.commit.as_str(), &at);
+            known.note_newest(&next.commit, at);
             target = next;
         }
 
@@ -272,7 +272,7 @@ impl ClusterService {
             // The ACL rules would lock a reader out, which does not block the cluster's syncers.
             let poll = Ending::of(&receipt);
             if !(poll.codes.contains(&Code::ACL_LOCKOUT) && zk::is_reader(run.connection.session()).await) {
-                known.record_poll(poll, &at);
+                known.record_poll(poll, at);
             }
         }
     }

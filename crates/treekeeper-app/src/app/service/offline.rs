@@ -5,6 +5,7 @@ use std::path::Path;
 use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::model::{Intent, Revision};
 use treekeeper_core::operation::{Event, Mode, Timestamp};
+use treekeeper_core::plan::saved::SavedOptions;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::snapshot::SnapshotReport;
 use treekeeper_core::snapshot::Snapshot;
@@ -13,7 +14,7 @@ use super::ClusterService;
 use super::answer::Answer;
 use super::query::SyncPreview;
 use crate::app::actor::actor;
-use crate::app::deploy::plan_file::{self, PlanSettings};
+use crate::app::deploy::plan_file;
 use crate::app::deploy::sync;
 use crate::app::files::private_file::random_key;
 use crate::app::inspect::places::SourceLines;
@@ -66,15 +67,17 @@ impl ClusterService {
         };
 
         let request = sync_request(Intent::Deploy, None, &preview.overrides)?;
-        let shape = PlanSettings {
-            path: self.repository()?.path(),
+        let options = SavedOptions {
+            path: self.repository()?.path().to_owned(),
+            overlay: syncer.policy.rules.overlay,
+            bump: syncer.policy.bump,
             on_drift: syncer
                 .policy
                 .on_drift(&request, plan.unmasked().repository_on_drift),
-            prune_roots: syncer.policy.prunes_roots(preview.overrides.prune_roots),
+            prune_roots: syncer.policy.grants(request.grants).prune_roots,
         };
         if plan.is_made() {
-            plan_file::write(file, plan.unmasked(), syncer, shape, Timestamp::now())?;
+            plan_file::write(file, plan.unmasked(), syncer, options, Timestamp::now())?;
         }
         Ok(plan.is_made())
     }

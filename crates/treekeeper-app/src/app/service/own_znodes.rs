@@ -35,7 +35,7 @@ pub(super) async fn write(
                 at: Timestamp::now(),
             };
             let text = pause::pause(session, &added).await?;
-            ActionResult::of(Conclusion::done(&text), &interventions::said(text))
+            ActionResult::of(Conclusion::done(&text), &interventions::text_reply(text))
         }
         Action::Drain(body @ DrainBody { host, end }) => {
             let changed = hosts::drain(session, host, (!end).then_some(by)).await?;

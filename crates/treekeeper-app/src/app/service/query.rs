@@ -21,7 +21,7 @@ use super::observe::Fetch;
 use super::{ClusterService, Run, blocking};
 use crate::app::deploy::{restore, sync};
 use crate::app::files::private_file::random_key;
-use crate::app::inspect::blame::{BlameInput, BlameOptions, blame};
+use crate::app::inspect::blame::{BlameInput, blame};
 use crate::app::inspect::places::{SourceLines, places};
 use crate::app::inspect::{browse, history};
 use crate::app::operate::hosts::{count_commits_behind, hosts};
@@ -322,15 +322,15 @@ impl ClusterService {
             Query::Deployment(number) => self.deployment(*number, session).await?,
             Query::Change(before, commit) => self.change(before.clone(), commit.clone(), session).await?,
             Query::Level(path, after) => Answer::Level(browse::level(session, path, after).await?),
-            Query::Values(paths) => {
-                Answer::Values(browse::values(session, paths, &self.syncer()?.policy.secret_names).await?)
-            }
+            Query::Values(paths) => Answer::Values(
+                browse::values(session, paths, &self.syncer()?.policy.rules.secret_names).await?,
+            ),
             Query::Collections => Answer::Collections(browse::collections(session).await?),
             Query::Znode(path) => {
                 let policy = &self.syncer()?.policy;
                 let repository = self.repository()?;
                 let ownership = |commit: &_| repository.source(None).cached_ownership(commit, &policy.rules);
-                Answer::Znode(browse::znode(session, path, &policy.secret_names, ownership).await?)
+                Answer::Znode(browse::znode(session, path, &policy.rules.secret_names, ownership).await?)
             }
             Query::Blame { path, key, revision } => {
                 let input = BlameInput::read(session, path).await?;
@@ -346,22 +346,12 @@ impl ClusterService {
                     source
                 };
 
-                let reading = move || {
-                    blame(
-                        &input,
-                        source,
-                        key.as_deref(),
-                        &BlameOptions {
-                            rules: &rules,
-                            secret_names: &rules.secret_names,
-                        },
-                    )
-                };
+                let reading = move || blame(&input, source, key.as_deref(), &rules);
                 Answer::Blame(blocking(reading).await?)
             }
-            Query::Search(text) => {
-                Answer::Search(browse::search(session, text, &self.syncer()?.policy.secret_names).await?)
-            }
+            Query::Search(text) => Answer::Search(
+                browse::search(session, text, &self.syncer()?.policy.rules.secret_names).await?,
+            ),
             Query::Status { .. } | Query::Monitor | Query::Plan(_) | Query::Drift(_) => {
                 unreachable!("it runs operations")
             }

@@ -24,7 +24,7 @@ const FORGE: &str = "commit-status";
 pub struct Recipient {
     /// The recipient's name and the events that it subscribes to.
     pub sink: Sink,
-    pub way: Channel,
+    pub channel: Channel,
 }
 
 /// The channel that delivers notifications to a recipient. Its contents must never be printed.
@@ -89,7 +89,7 @@ pub(in crate::app) fn recipients(
         let interest = Subscription::Events(events);
         recipients.push(Recipient {
             sink: Sink { name, interest },
-            way: channel,
+            channel,
         });
     }
 
@@ -99,7 +99,7 @@ pub(in crate::app) fn recipients(
                 name: FORGE.to_owned(),
                 interest: Subscription::Commits(commit_status.success),
             },
-            way: Channel::Forge(forge(kind, commit_status, repository)?),
+            channel: Channel::Forge(forge(kind, commit_status, repository)?),
         });
     }
     Ok(recipients)

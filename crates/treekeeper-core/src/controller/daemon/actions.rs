@@ -117,7 +117,7 @@ impl<P: Process> Daemon<P> {
         let cluster = connection.session().read_cluster(Depth::Permitted).await?;
         if let Some(commit) = queued.deployed(&cluster) {
             return Ok(Conclusion {
-                commit: Some(commit.to_string()),
+                commit: Some(commit.clone()),
                 ..Conclusion::done(format!("Completed at {commit:.12} by the previous leader."))
             });
         }

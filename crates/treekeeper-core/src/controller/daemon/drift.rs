@@ -146,7 +146,7 @@ impl<P: Process> Daemon<P> {
             !poll.reasons.is_empty() && matches!(poll.outcome, OutcomeWord::Planned | OutcomeWord::Refused)
         };
         if self.known.poll.as_ref().is_some_and(is_gated) {
-            self.handle_event(Event::LookBy(self.now()));
+            self.handle_event(Event::PollBy(self.now()));
         }
     }
 

@@ -15,6 +15,7 @@ use crate::operation::Timestamp;
 use crate::promotion::{ClusterDecision, SyncTarget};
 use crate::reconciler::{Event, Role};
 use crate::report::problem::Problem;
+use crate::report::status::GitFailure;
 
 use super::{Daemon, Notice};
 
@@ -107,8 +108,8 @@ impl FleetSubscription {
 impl<P: Process> Daemon<P> {
     /// Handles new fetch results and stage decisions, and schedules a poll if they affect this cluster.
     pub(super) async fn handle_fleet_updates(&mut self) {
-        let newest = self.known.newest.as_ref().map(|newest| &newest.commit[..]);
-        let is_at_newest = newest.is_some() && newest == self.current().as_ref().map(Revision::as_str);
+        let newest = self.known.newest.as_ref().map(|newest| &newest.commit);
+        let is_at_newest = newest.is_some() && newest == self.current().as_ref();
         let Some(following) = &mut self.following else {
             return;
         };
@@ -139,7 +140,7 @@ impl<P: Process> Daemon<P> {
         };
 
         if std::mem::take(&mut following.is_deferred) || is_other {
-            self.handle_event(Event::LookBy(self.now()));
+            self.handle_event(Event::PollBy(self.now()));
         }
         if in_stage.is_stop_due {
             self.handle_event(Event::CoordinationChanged);
@@ -157,7 +158,10 @@ impl<P: Process> Daemon<P> {
                 self.handle_event(Event::CoordinationChanged);
             }
             self.known.fetched_at = fetched.at;
-            self.known.git_failure = fetched.failure.map(|(since, failure)| (since, failure.message));
+            self.known.git_failure = fetched.failure.map(|(since, failure)| GitFailure {
+                since,
+                reason: failure.message,
+            });
             self.known.behind = self.behind_source();
         }
 

@@ -41,7 +41,8 @@ use crate::admission::ServiceRules;
 use crate::exchange::Replica;
 use crate::exchange::agent::first;
 use crate::intervention::Command;
-use crate::model::{Revision, ZnodePath, utc};
+use crate::model::{Revision, ZnodePath, whole_seconds};
+use crate::operation::Timestamp;
 use crate::reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
 use crate::report::drift::Compared;
 use crate::report::status::Observations;
@@ -75,8 +76,8 @@ pub struct Daemon<P: Process> {
     /// The connection, while there is a session.
     connection: Option<ConnectionOf<P>>,
     known: Observations,
-    /// A time up to which the running task has accounted for every write to the tree; RFC 3339.
-    accounted_at: Option<String>,
+    /// A time up to which the running task has accounted for every write to the tree.
+    accounted_at: Option<Timestamp>,
     /// The commit that the known drift is measured against.
     compared: Option<Compared>,
     /// The commit that the running task has deployed.
@@ -336,8 +337,8 @@ impl<P: Process> Daemon<P> {
         self.runtime.since(self.started)
     }
 
-    /// Returns the wall-clock time in RFC 3339 format.
-    fn time(&self) -> String {
-        utc(self.runtime.time())
+    /// Returns the wall-clock time in whole seconds.
+    fn time(&self) -> Timestamp {
+        whole_seconds(self.runtime.time())
     }
 }

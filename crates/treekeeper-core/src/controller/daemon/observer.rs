@@ -17,7 +17,8 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::store::status;
 use crate::exchange::agent::first;
-use crate::model::utc;
+use crate::model::{utc, whole_seconds};
+use crate::operation::Timestamp;
 use crate::reconciler::Work;
 use crate::report::drift::{Drift, UnknownDrift};
 use crate::report::problem::Problem;
@@ -46,8 +47,8 @@ pub trait ObserverTask<P: Process> {
 /// Keeps the status current during one task of the daemon.
 pub struct Observer<P: Process> {
     pub(super) work: Work,
-    /// When the task began; RFC 3339.
-    pub(super) since: String,
+    /// When the task began.
+    pub(super) since: Timestamp,
     pub(super) publisher: Arc<StatusPublisher<P>>,
     pub(super) service: P::Service,
     /// The watches of the daemon's session, if the servers support them.
@@ -68,7 +69,7 @@ impl<P: Process> Observer<P> {
     /// Runs until `ended` is cancelled.
     pub async fn run(self) {
         let ended = &self.ended;
-        let since = self.since.clone();
+        let since = utc(self.since);
         let (known, edition) = self.publisher.known();
         let mut session = None;
         let busy = async {
@@ -151,7 +152,7 @@ impl<P: Process> Observer<P> {
             Some(connection) => connection.session(),
             none => none.insert(self.service.connect().await?).session(),
         };
-        let at = utc(self.runtime().time());
+        let at = whole_seconds(self.runtime().time());
         let refresh = self.refreshes.newest();
         let mut observation =
             Membership::observe(self.membership.as_ref(), session, &self.service.rules()).await?;
@@ -178,7 +179,7 @@ impl<P: Process> Observer<P> {
                 // The task has deployed a commit, but has not finished yet.
                 _ => {
                     if let Some(commit) = &read.commit {
-                        known.note_newest(commit, &at);
+                        known.note_newest(commit, at);
                     }
                     known.poll = None;
                     known.behind = None;
@@ -227,7 +228,7 @@ impl<P: Process> Observer<P> {
             }
 
             let began = self.runtime().now();
-            let at = utc(self.runtime().time());
+            let at = whole_seconds(self.runtime().time());
             let slow = async {
                 self.runtime().sleep(COMPARED_WITHIN).await;
                 mark_unverified();
@@ -289,7 +290,7 @@ impl<P: Process> Observer<P> {
             .until_cancelled(ended, status::deployed(connection.session()))
             .await?
             .ok()?;
-        if before.commit.as_deref() != Some(deployed.revision.as_str()) {
+        if before.commit.as_ref() != Some(&deployed.revision) {
             return None;
         }
 

@@ -17,6 +17,7 @@ use crate::operation::{self, Mode, Outcome, Receipt};
 use crate::reconciler::{Ending, Event, Moment};
 use crate::report::ending;
 use crate::report::problem::Problem;
+use crate::report::status::GitFailure;
 use futures_util::{FutureExt, StreamExt};
 
 use super::{Daemon, HEARTBEAT, Notice, observer};
@@ -92,7 +93,7 @@ impl<P: Process> Daemon<P> {
             .await;
         if let Some(target) = target {
             // ALL STOP ends a sync before it resolves its commit.
-            self.known.note_newest(target.commit.as_str(), &self.time());
+            self.known.note_newest(&target.commit, self.time());
             self.note_ending(&receipt);
         }
         Ok(ending::ended(&receipt))
@@ -147,9 +148,9 @@ impl<P: Process> Daemon<P> {
 
     fn note_ending(&mut self, receipt: &Receipt) {
         if matches!(receipt.outcome, Outcome::LockHeld(_)) {
-            self.handle_event(Event::LookBy(self.now() + LOCK_RETRY));
+            self.handle_event(Event::PollBy(self.now() + LOCK_RETRY));
         }
-        self.known.record_poll(ending::Ending::of(receipt), &self.time());
+        self.known.record_poll(ending::Ending::of(receipt), self.time());
     }
 
     /// Resolves the newest commit with git. An operator can abort this.
@@ -165,7 +166,7 @@ impl<P: Process> Daemon<P> {
         match &resolved {
             _ if self.runtime.is_cancelled(cancel) => {}
             Ok(newest) => {
-                self.known.note_newest(newest.as_str(), &self.time());
+                self.known.note_newest(newest, self.time());
                 self.git_answered();
             }
             Err(problem) => self.git_failed(problem.message()),
@@ -182,14 +183,17 @@ impl<P: Process> Daemon<P> {
             .known
             .git_failure
             .take()
-            .map_or_else(|| self.time(), |(since, _)| since);
-        self.known.git_failure = Some((since, why.to_owned()));
+            .map_or_else(|| self.time(), |failure| failure.since);
+        self.known.git_failure = Some(GitFailure {
+            since,
+            reason: why.to_owned(),
+        });
     }
 
     /// Returns how many commits the deployed commit is behind the newest, as of the last fetch.
     pub(super) async fn behind(&self, cluster: &ClusterReading) -> Option<usize> {
         let target = self.known.newest.as_ref().map(|newest| newest.commit.clone());
-        if target.is_some() && target == cluster.deployed().map(|deployed| deployed.to_string()) {
+        if target.is_some() && target == cluster.deployed() {
             return Some(0);
         }
         self.service.behind(cluster).await
@@ -282,7 +286,7 @@ impl<P: Process> Daemon<P> {
             if let Some(commit) = commit {
                 let edition = self.publisher.known().1;
                 self.publisher
-                    .amend(edition, |known| known.note_fetched(commit.as_str(), &self.time()));
+                    .amend(edition, |known| known.note_fetched(&commit, self.time()));
             }
             fetched.changed().await;
         }

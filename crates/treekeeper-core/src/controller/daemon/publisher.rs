@@ -8,7 +8,7 @@ use crate::code::Code;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::Signal;
-use crate::model::{Observed, Revision, ZnodePath};
+use crate::model::{Observed, ZnodePath};
 use crate::promotion::{ClusterBlocker, ClusterHealth};
 use crate::reconciler::Syncing;
 use crate::report::status::Observations;
@@ -107,11 +107,11 @@ impl<P: Process> StatusPublisher<P> {
 
 /// Adds the reasons why the daemon's polls do not deploy the newest commit, which no znode shows.
 fn add_poll_blockers(health: &mut ClusterHealth, known: &Observations, syncing: Syncing) {
-    let current = health.ledger.current.as_ref().map(Revision::as_str);
+    let current = health.ledger.current.as_ref();
     if known
         .newest
         .as_ref()
-        .is_none_or(|newest| Some(&newest.commit[..]) == current)
+        .is_none_or(|newest| Some(&newest.commit) == current)
     {
         return;
     }

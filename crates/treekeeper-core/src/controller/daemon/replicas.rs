@@ -7,9 +7,9 @@ use futures_util::future::join;
 use super::process::{Process, Progress, SessionOf};
 use crate::controller::runtime::Runtime;
 use crate::exchange::{Client, Elected};
-use crate::model::ClusterVersion;
 use crate::model::pauses::Hold;
 use crate::model::pauses::Pause;
+use crate::model::{ClusterVersion, utc};
 use crate::observation::ClusterObservation;
 use crate::operation::{Failure, Timestamp};
 use crate::reconciler::requests::Request;
@@ -30,9 +30,12 @@ impl<P: Process> Daemon<P> {
         observation: &ClusterObservation,
     ) -> Result<(), Problem> {
         let data = self.process.identity(&self.rules.actor);
-        let electing = self
-            .replica
-            .elect(session, data.as_bytes(), self.known.git_failure.as_ref());
+        let git_failure = self
+            .known
+            .git_failure
+            .as_ref()
+            .map(|failure| (utc(failure.since), failure.reason.clone()));
+        let electing = self.replica.elect(session, data.as_bytes(), git_failure.as_ref());
         let (elected, ()) = join(electing, self.process.read_shared(session)).await;
         let elected = match elected {
             // A replica with read-only access never leads.
@@ -123,7 +126,7 @@ impl<P: Process> Daemon<P> {
                     self.actions.push_back(queued(id, request));
                     continue;
                 }
-                Request::Look => self.fetch_soon(),
+                Request::Poll => self.fetch_soon(),
                 Request::Expired(id, request) => {
                     let expired =
                         Problem::error("the action expired: no leader picked it up within ten minutes");

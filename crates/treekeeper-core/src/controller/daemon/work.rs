@@ -10,7 +10,7 @@ use crate::controller::service::Service;
 use crate::controller::store::records;
 use crate::exchange::Replica;
 use crate::observation::ClusterObservation;
-use crate::operation::Mode;
+use crate::operation::{Mode, Timestamp};
 use crate::reconciler::{Ending, Event, HealScope, Work};
 use crate::report::drift::Compared;
 use crate::report::problem::Problem;
@@ -83,7 +83,7 @@ impl<P: Process> Daemon<P> {
 
         // A server reports earlier writes before it answers a read.
         let reported_until = match self.watching {
-            Some(_) => self.known.cluster.as_ref().map(|(_, read_at)| read_at.clone()),
+            Some(_) => self.known.cluster.as_ref().map(|(_, read_at)| *read_at),
             None => Some(self.time()),
         };
         let watching = if work == Work::CheckChangedZnodes {
@@ -139,7 +139,7 @@ impl<P: Process> Daemon<P> {
         let is_quiet =
             |watching: &WatchesOf<P>| !watching.is_interrupted() && !watching.peek().may_affect_tree();
         if is_scanned && self.watching.as_deref().is_some_and(is_quiet) {
-            self.accounted_at = Some(read_at.clone());
+            self.accounted_at = Some(read_at);
         }
 
         let observation = self.record_observation(observation, read_at);
@@ -262,7 +262,11 @@ impl<P: Process> Daemon<P> {
     }
 
     /// Makes an observation the current one, and tells the reconciler if another client has deployed.
-    fn record_observation(&mut self, observation: ClusterObservation, at: String) -> Arc<ClusterObservation> {
+    fn record_observation(
+        &mut self,
+        observation: ClusterObservation,
+        at: Timestamp,
+    ) -> Arc<ClusterObservation> {
         let compared = Compared::of(&observation.cluster).ok();
         let is_other = std::mem::replace(&mut self.compared, compared.clone()) != compared;
         let synced = self.synced.take();

@@ -177,7 +177,7 @@ impl<S: Service> Steps<'_, S> {
             };
         }
         self.service
-            .run_steps((self.session, self.updates), owed, cluster, receipt)
+            .run_steps(self.session, self.updates, owed, cluster, receipt)
             .await
     }
 }

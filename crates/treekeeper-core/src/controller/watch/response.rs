@@ -266,7 +266,8 @@ impl<S: Service> Watch<'_, S> {
             &self.service.runtime().new_id(),
             now,
             &self.settings.actor,
-            (action, description),
+            action,
+            description,
             Some(&failed.sentence()),
         );
         audit::record_or_warn(

@@ -4,18 +4,16 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::capture::{Capture, DriftedZnode};
-use crate::model::{file_path, listed, printable};
+use crate::model::{NAMED_REVIEW_MAX, Revision, file_path, listed, printable};
 use crate::report::counted;
 use crate::report::line::Line;
-
-/// The most znodes that one warning names.
-const NAMED_MAX: usize = 20;
 
 /// The result of a capture. File paths are relative to the top of the clone.
 #[derive(Clone, Debug, Serialize, JsonSchema)]
 pub struct CaptureReport {
     /// The deployed commit that the live tree was compared with.
-    pub revision: String,
+    #[schemars(with = "String")]
+    pub revision: Revision,
     /// Whether no file was written.
     pub dry_run: bool,
     pub captured: Vec<CapturedZnode>,
@@ -73,7 +71,7 @@ impl CaptureReport {
         capture: &Capture,
         drift: &[DriftedZnode],
         directory: &str,
-        revision: String,
+        revision: Revision,
     ) -> CaptureReport {
         let name = |file: &String| file_path::below(directory, file);
         let word = |znode: &DriftedZnode| match (&znode.deployed, &znode.live) {
@@ -184,8 +182,9 @@ impl CaptureReport {
             ),
         ];
         let owned = owned.into_iter().filter(|(paths, _)| !paths.is_empty());
-        let owned = owned
-            .map(|(paths, what)| printable(&format!("{what}: {}", listed(paths, NAMED_MAX))).into_owned());
+        let owned = owned.map(|(paths, what)| {
+            printable(&format!("{what}: {}", listed(paths, NAMED_REVIEW_MAX))).into_owned()
+        });
 
         secrets
             .chain(ignored)

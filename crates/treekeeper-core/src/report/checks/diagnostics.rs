@@ -39,7 +39,7 @@ pub fn reports<'a>(
             file: diagnostic.primary.source.name.clone(),
             line,
             column,
-            message: diagnostic.said(secrets).into_owned(),
+            message: diagnostic.masked_message(secrets).into_owned(),
             help: diagnostic.masked_help(secrets).map(str::to_owned),
         }
     };
@@ -67,6 +67,6 @@ pub fn in_one_line(found: &Diagnostic, secrets: &SecretNames) -> String {
     format!(
         "{}:{line}:{column}: {}",
         found.primary.source.name,
-        found.said(secrets)
+        found.masked_message(secrets)
     )
 }

@@ -7,11 +7,8 @@ use serde::Serialize;
 
 use crate::model::acl::{ADMIN, Acl, CREATE, DELETE, Identity, READ, letters};
 use crate::model::hardening::{Hardening, HardeningArea};
-use crate::model::{ZnodePath, listed, printable};
+use crate::model::{NAMED_MAX, ZnodePath, listed, printable};
 use crate::report::counted;
-
-/// The most identities or znodes that a line names.
-const NAMED_MAX: usize = 5;
 
 /// The hardening of one cluster; safe to print.
 #[derive(Debug, Serialize, JsonSchema)]

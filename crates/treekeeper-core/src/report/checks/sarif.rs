@@ -55,8 +55,8 @@ fn result(
     uri_of: &impl Fn(&Label) -> String,
 ) -> Value {
     let message = match diagnostic.masked_help(secrets) {
-        Some(help) => format!("{}; help: {help}", diagnostic.said(secrets)),
-        None => diagnostic.said(secrets).into_owned(),
+        Some(help) => format!("{}; help: {help}", diagnostic.masked_message(secrets)),
+        None => diagnostic.masked_message(secrets).into_owned(),
     };
 
     let place = |label: &Label| physical(&uri_of(label), label, secrets);

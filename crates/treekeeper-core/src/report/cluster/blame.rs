@@ -38,7 +38,8 @@ pub enum LayerWord {
 /// The last change of a line.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct ChangeReport {
-    pub commit: String,
+    #[schemars(with = "String")]
+    pub commit: Revision,
     pub author: String,
     /// RFC 3339.
     pub date: String,
@@ -50,7 +51,8 @@ pub struct ChangeReport {
 /// The deployment that introduced the line; all fields are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct DeployedReport {
-    pub commit: String,
+    #[schemars(with = "String")]
+    pub commit: Revision,
     pub by: String,
     pub at: String,
 }
@@ -119,10 +121,12 @@ pub struct DefinedReport {
     /// The property, if one was asked for.
     pub key: Option<String>,
     /// The commit whose files were read.
-    pub commit: String,
+    #[schemars(with = "String")]
+    pub commit: Revision,
     /// Deprecated: the name that 0.1.0 had for `commit`.
     #[schemars(extend("deprecated" = true))]
-    pub revision: String,
+    #[schemars(with = "String")]
+    pub revision: Revision,
     /// Always true.
     pub defined: bool,
     /// The line that takes effect.
@@ -152,10 +156,12 @@ pub struct DefinedReport {
 pub struct UndefinedZnode {
     pub path: String,
     /// The commit whose files were read.
-    pub commit: String,
+    #[schemars(with = "String")]
+    pub commit: Revision,
     /// Deprecated: the name that 0.1.0 had for `commit`.
     #[schemars(extend("deprecated" = true))]
-    pub revision: String,
+    #[schemars(with = "String")]
+    pub revision: Revision,
     /// Always false.
     pub defined: bool,
     pub why: UndefinedWord,
@@ -192,10 +198,12 @@ pub struct UndefinedProperty {
     pub path: String,
     pub key: String,
     /// The commit whose files were read.
-    pub commit: String,
+    #[schemars(with = "String")]
+    pub commit: Revision,
     /// Deprecated: the name that 0.1.0 had for `commit`.
     #[schemars(extend("deprecated" = true))]
-    pub revision: String,
+    #[schemars(with = "String")]
+    pub revision: Revision,
     /// Always false.
     pub defined: bool,
     /// Always `extra`.
@@ -207,8 +215,8 @@ impl UndefinedZnode {
     pub fn of(path: &str, revision: &Revision, why: UndefinedWord, session: Option<i64>) -> UndefinedZnode {
         UndefinedZnode {
             path: path.to_owned(),
-            commit: revision.as_str().to_owned(),
-            revision: revision.as_str().to_owned(),
+            commit: revision.clone(),
+            revision: revision.clone(),
             defined: false,
             why,
             owner: None,
@@ -223,8 +231,8 @@ impl UndefinedProperty {
         UndefinedProperty {
             path: path.to_owned(),
             key: key.to_owned(),
-            commit: revision.as_str().to_owned(),
-            revision: revision.as_str().to_owned(),
+            commit: revision.clone(),
+            revision: revision.clone(),
             defined: false,
             why: UndefinedWord::Extra,
         }

@@ -9,11 +9,8 @@ use strum::{IntoStaticStr, VariantArray};
 
 use crate::convergence::rollout::{self, RolloutCondition};
 use crate::model::cluster::{ClusterReading, Fleet, Host, RosterEntry};
-use crate::model::{ClusterVersion, listed, printable, utc};
+use crate::model::{ClusterVersion, NAMED_MAX, listed, printable, whole_seconds};
 use crate::report::counted;
-
-/// The most names in one sentence.
-const NAMED_MAX: usize = 5;
 
 /// The hosts of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -101,7 +98,8 @@ pub struct RolloutReport {
     pub failed: Vec<String>,
     pub soak_seconds: u64,
     /// When the other hosts may deploy the version, once all canaries run it; RFC 3339.
-    pub opens_at: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub opens_at: Option<Timestamp>,
     /// How many other hosts do not run the version yet.
     pub left: usize,
 }
@@ -307,19 +305,14 @@ pub fn skipped_text(canaries: &[String]) -> Option<String> {
 
 /// Returns the hosts in the roster that are offline and not drained, sorted by name.
 pub fn missing(cluster: &ClusterReading) -> Vec<MissingReport> {
-    let entry = |name: &str| cluster.fleet.as_ref()?.entry(name);
-    let report = |host: HostRow| MissingReport {
-        deploying: entry(&host.name).and_then(|it| it.unfinished_commit().map(str::to_owned)),
-        absence: host.absence,
-        name: host.name,
-    };
-    let gone = gone(cluster).into_iter();
-    gone.filter(|host| host.drained.is_none()).map(report).collect()
-}
-
-/// Returns whether one of the missing hosts went offline while it deployed this version.
-pub(crate) fn has_vanished(missing: &[MissingReport], version: Option<&String>) -> bool {
-    version.is_some() && missing.iter().any(|host| host.deploying.as_ref() == version)
+    cluster
+        .missing_hosts()
+        .map(|(name, entry)| MissingReport {
+            name: name.clone(),
+            absence: entry.absence(),
+            deploying: entry.unfinished_commit().map(str::to_owned),
+        })
+        .collect()
 }
 
 /// Returns the hosts in the roster that are offline.
@@ -376,7 +369,7 @@ impl RolloutReport {
             failed: pending.iter().filter(fails).cloned().collect(),
             pending,
             soak_seconds: rollout.soak_seconds,
-            opens_at: opens.map(utc),
+            opens_at: opens.map(whole_seconds),
             left,
         })
     }
@@ -398,8 +391,7 @@ impl RolloutReport {
             let pending = listed(&self.pending, NAMED_MAX);
             return format!("waiting for the canary {pending}{}", others(", then ", ""));
         }
-        let is_later = |at: &&String| at.parse::<Timestamp>().is_ok_and(|at| at > now);
-        let from = self.opens_at.as_ref().filter(is_later);
+        let from = self.opens_at.filter(|at| *at > now);
         let from = from.map_or_else(String::new, |at| format!(" from {at}"));
         format!(
             "the canaries have converged{}",

@@ -21,7 +21,7 @@ use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase};
 use crate::model::lock_queue::Queue;
 use crate::model::pauses::Pause;
-use crate::model::{ClusterVersion, RecordFault, Zxid, printable};
+use crate::model::{ClusterVersion, RecordFault, Revision, Zxid, printable};
 use crate::observation::ClusterObservation;
 use crate::promotion::{Ledger, Verdict, VerdictState};
 use crate::report::remedies::Command;
@@ -36,7 +36,8 @@ pub struct ReadingReport {
     /// One sentence.
     pub status: String,
     /// The deployed commit.
-    pub commit: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub commit: Option<Revision>,
     /// The version that hosts should run, if `/hosts` can be read.
     pub version: Option<String>,
     /// Whether ALL STOP is set.
@@ -97,7 +98,8 @@ pub struct ReadingReport {
 pub struct AheadReport {
     pub commits: usize,
     /// The newest commit of the branch.
-    pub target: String,
+    #[schemars(with = "String")]
+    pub target: Revision,
     /// When the branch was last fetched, in milliseconds since 1970.
     pub asked_ms: i64,
 }
@@ -163,7 +165,7 @@ impl ReadingReport {
         let failed = failed_deploy(&observation, None);
         ReadingReport {
             status: sentence(cluster, failed.as_ref()),
-            commit: cluster.deployed().map(|commit| commit.to_string()),
+            commit: cluster.deployed(),
             version: version.as_ref().ok().map(ToString::to_string),
             stopped: version == Ok(ClusterVersion::Stop),
             stop: cluster.stop_note().map(|note| StopReport {
@@ -201,7 +203,7 @@ impl ReadingReport {
     /// Adds how far the branch is ahead.
     pub fn with_ahead(self, ahead: Option<AheadReport>) -> ReadingReport {
         let newer = ahead.as_ref().filter(|ahead| ahead.commits > 0);
-        let failed_deploy = self.failed_deploy_before(newer.map(|ahead| &ahead.target[..]));
+        let failed_deploy = self.failed_deploy_before(newer.map(|ahead| &ahead.target));
         ReadingReport {
             ahead,
             failed_deploy,
@@ -210,8 +212,16 @@ impl ReadingReport {
     }
 
     /// Returns the failed deploy, where `newest` is the tip of the branch.
-    pub(crate) fn failed_deploy_before(&self, newest: Option<&str>) -> Option<FailedDeployReport> {
-        failed_deploy(&self.observation, newest)
+    pub(crate) fn failed_deploy_before(&self, newest: Option<&Revision>) -> Option<FailedDeployReport> {
+        failed_deploy(&self.observation, newest.map(Revision::as_str))
+    }
+
+    /// Returns whether a host went offline while it deployed the current version.
+    pub(crate) fn has_vanished_hosts(&self) -> bool {
+        let Some(version) = &self.version else {
+            return false;
+        };
+        self.reading().vanished_hosts(version).next().is_some()
     }
 
     /// Returns the verdicts and approvals, if the cluster is watched and they are known.

@@ -8,12 +8,9 @@ use crate::gate::Blocker;
 use crate::model::cluster::{ClusterReading, FailedDeploy};
 use crate::model::pauses::Hold;
 use crate::model::pauses::Pause;
-use crate::model::{ClusterVersion, Revision, listed, printable, shell_word, short_version};
+use crate::model::{ClusterVersion, NAMED_MAX, Revision, listed, printable, shell_word, short_version};
 use crate::promotion::Wait;
 use crate::report::remedies::{Command, SyncCommand};
-
-/// The most hosts that a sentence names.
-const NAMED_MAX: usize = 5;
 
 /// A commit whose deploy has failed on hosts, or whose failed verdict has stopped the cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -5,22 +5,24 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::reading::ReadingReport;
-use crate::model::{printable, utc};
+use crate::model::{printable, whole_seconds};
 
 /// The times of a commit's milestones, as far as they are known; RFC 3339.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct Times {
     /// When the newest commit was first seen.
-    pub seen: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub seen: Option<Timestamp>,
     /// When the deployed commit was deployed; safe to print.
     pub deployed: Option<String>,
     /// When the last host reported the version that all of them run.
-    pub converged: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub converged: Option<Timestamp>,
 }
 
 impl Times {
     /// Returns the times of a cluster whose newest commit was first seen at `seen`.
-    pub(crate) fn of(seen: Option<String>, cluster: Option<&ReadingReport>) -> Times {
+    pub(crate) fn of(seen: Option<Timestamp>, cluster: Option<&ReadingReport>) -> Times {
         let deployed = cluster.filter(|cluster| cluster.commit.is_some());
         let deployed = deployed.and_then(|cluster| cluster.state.as_ref());
         Times {
@@ -31,7 +33,7 @@ impl Times {
     }
 }
 
-fn converged_at(cluster: &ReadingReport) -> Option<String> {
+fn converged_at(cluster: &ReadingReport) -> Option<Timestamp> {
     let is_unproven = cluster.hosts_unknown.is_some() || cluster.hosts.iter().any(|host| host.behind);
     if cluster.stopped || cluster.paused || is_unproven {
         return None;
@@ -43,5 +45,5 @@ fn converged_at(cluster: &ReadingReport) -> Option<String> {
         .iter()
         .filter_map(|host| host.modified_ms);
     let last = Timestamp::from_millisecond(reports.max()?).ok()?;
-    Some(utc(last))
+    Some(whole_seconds(last))
 }

@@ -85,7 +85,8 @@ impl AuditEntry {
         id: &str,
         at: Timestamp,
         by: &str,
-        (action, request): (&str, &str),
+        action: &str,
+        request: &str,
         reason: Option<&str>,
     ) -> AuditEntry {
         AuditEntry {
@@ -106,8 +107,15 @@ impl AuditEntry {
 
     /// Returns the pending entry of a request.
     pub fn of(id: &str, at: Timestamp, request: &ActionRequest) -> AuditEntry {
-        let described = (request.action.audit_name(), &request.action.to_string()[..]);
-        AuditEntry::new(id, at, &request.by, described, request.reason.as_deref())
+        let described = request.action.to_string();
+        AuditEntry::new(
+            id,
+            at,
+            &request.by,
+            request.action.audit_name(),
+            &described,
+            request.reason.as_deref(),
+        )
     }
 
     /// Adds the outcome of the action.
@@ -131,7 +139,7 @@ impl AuditEntry {
             result: cut(&conclusion.result),
             finished_at: Some(utc(at)),
             exit_code: Some(conclusion.exit as u8),
-            commit: conclusion.commit.clone(),
+            commit: conclusion.commit.as_ref().map(ToString::to_string),
             messages,
             ..self
         }
@@ -311,7 +319,8 @@ mod tests {
             "7",
             at,
             "ada",
-            ("stop", "stop"),
+            "stop",
+            "stop",
             Some("\u{1b} leaked password=hunter2"),
         );
         let lines = vec![Line::Text("x".repeat(5_000)); 20];

@@ -5,6 +5,7 @@ use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
 use crate::intervention::Ending;
+use crate::model::Revision;
 use crate::operation::{Outcome, Receipt};
 use crate::report::exit::Exit;
 use crate::report::{Command, Line, ending, follow_up, interventions, summary};
@@ -32,7 +33,7 @@ pub struct Conclusion {
     pub result: String,
     pub lines: Vec<Line>,
     /// The commit that the action deployed, or tried to deploy.
-    pub commit: Option<String>,
+    pub commit: Option<Revision>,
 }
 
 impl Conclusion {
@@ -100,7 +101,7 @@ impl Conclusion {
         if command == Command::Rollback {
             ended.lines.extend(summary::pin(receipt));
         }
-        ended.commit = receipt.revision.as_ref().map(ToString::to_string);
+        ended.commit.clone_from(&receipt.revision);
         ended
     }
 

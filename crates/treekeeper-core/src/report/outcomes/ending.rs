@@ -72,13 +72,16 @@ pub struct Ending {
     #[serde(skip_serializing_if = "Option::is_none")]
     pub backup: Option<Backup>,
     /// The commit, once it was resolved.
-    pub commit: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub commit: Option<Revision>,
     /// Deprecated: the name that 0.1.0 had for `commit`.
     #[schemars(extend("deprecated" = true))]
-    pub revision: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub revision: Option<Revision>,
     /// The deployed commit, if `/hosts` stays at it.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub stays_at: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub stays_at: Option<Revision>,
     /// The commit's branch, unless the commit was named.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
@@ -145,10 +148,10 @@ impl Ending {
                 .and_then(|it| it.revision.clone()),
             restricted: receipt.restricted.clone(),
             backup: receipt.backup.clone(),
-            commit: receipt.revision.as_ref().map(ToString::to_string),
-            revision: receipt.revision.as_ref().map(ToString::to_string),
+            commit: receipt.revision.clone(),
+            revision: receipt.revision.clone(),
             branch: receipt.branch.clone(),
-            stays_at: receipt.stays_at.as_ref().map(ToString::to_string),
+            stays_at: receipt.stays_at.clone(),
             check: receipt.server_check.as_ref().map(ServerCheck::of),
             holder: match &receipt.outcome {
                 Outcome::LockHeld(held) => held.holder.as_ref().map(CandidateReport::of),

@@ -48,7 +48,7 @@ pub fn reply(ending: &Ending, after: &[Line]) -> Reply<InterventionReport> {
 }
 
 /// Returns the JSON output of an intervention that set no version.
-pub fn said(text: String) -> Reply<InterventionReport> {
+pub fn text_reply(text: String) -> Reply<InterventionReport> {
     let (messages, codes) = Messages::of(&[Line::Text(text)]);
     let report = InterventionReport {
         version: None,
@@ -139,10 +139,10 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
 fn redeploying(failed: &FailedDeploy) -> [Line; 2] {
     let mut failed = FailedDeployReport::of(failed, None);
     failed.await_fix();
-    let ways: Vec<String> = failed.next_steps.iter().map(NextStep::sentence).collect();
+    let steps: Vec<String> = failed.next_steps.iter().map(NextStep::sentence).collect();
     [
         Line::Warning(format!("this redeploys {}", failed.sentence())),
-        Line::Hint(format!("if the commit is the cause, {}", ways.join("; or "))),
+        Line::Hint(format!("if the commit is the cause, {}", steps.join("; or "))),
     ]
 }
 

@@ -1,11 +1,8 @@
 //! Progress messages that explain each step of an operation.
 
-use crate::model::{ZnodePath, listed, printable};
+use crate::model::{NAMED_MAX, ZnodePath, listed, printable};
 use crate::operation::{Commitment, Depth, KnownCommits, Request, Scope};
 use crate::report::counted;
-
-/// The most top-level znodes that a message names.
-const NAMED_MAX: usize = 5;
 
 /// Describes the next step and its reason, as a sentence without a full stop; safe to print.
 pub fn step(request: &Request) -> String {

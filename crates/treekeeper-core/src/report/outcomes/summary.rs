@@ -1,6 +1,6 @@
 //! The summary that a command prints when it finishes.
 
-use crate::model::{listed, printable};
+use crate::model::{NAMED_MAX, listed, printable};
 use crate::operation::{Outcome, Receipt};
 use crate::plan::display::{conflict_texts, escaped, kept_text};
 use crate::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
@@ -11,9 +11,6 @@ use crate::report::{and_acls, counted, follow_up};
 
 /// The most ACLs that are reported; more would hide the result.
 const ACLS_SHOWN_MAX: usize = 5;
-
-/// The most orphans that are named.
-const ORPHANS_NAMED_MAX: usize = 5;
 
 /// The most changed znodes that are listed, unless all are requested.
 pub const CHANGES_SHOWN_MAX: usize = 10;
@@ -130,7 +127,7 @@ fn orphans(orphans: &[Orphan]) -> Vec<Line> {
         _ => ("are no longer in the files, but are kept", "them"),
     };
     let prune_note = (!prunable.is_empty()).then(|| {
-        let named = listed(&prunable, ORPHANS_NAMED_MAX);
+        let named = listed(&prunable, NAMED_MAX);
         format!("note: {named} {verb}; `treekeeper plan --prune-roots` shows how to delete {them}")
     });
     reasons.chain(prune_note).map(Line::Text).collect()

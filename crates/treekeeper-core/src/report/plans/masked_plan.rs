@@ -57,6 +57,15 @@ pub struct ListedChange<'a> {
     pub origin: Option<Origin>,
 }
 
+/// The options that select the messages after a plan.
+#[derive(Clone, Copy, Debug)]
+pub struct MessageOptions {
+    /// Whether the plan is printed as text.
+    pub is_text: bool,
+    /// Whether summaries are left out.
+    pub quiet: bool,
+}
+
 impl MaskedPlan {
     /// Returns the plan of a receipt. `key` must be random.
     pub fn new(receipt: Receipt, kind: PlanKind, key: HashKey) -> MaskedPlan {

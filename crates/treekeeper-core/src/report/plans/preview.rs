@@ -1,6 +1,6 @@
 //! The messages and the exit code that accompany a plan, whether a command or a daemon has made it.
 
-use super::masked_plan::{MaskedPlan, PlanKind};
+use super::masked_plan::{MaskedPlan, MessageOptions, PlanKind};
 use crate::model::{Revision, printable};
 use crate::operation::Outcome;
 use crate::report::exit::Exit;
@@ -47,8 +47,9 @@ impl MaskedPlan {
         found.filter(|found| found.refusal.is_none()).map(check::accepted)
     }
 
-    /// Returns the messages after the plan; `quiet` leaves out the summaries.
-    pub fn messages(&self, is_text: bool, quiet: bool) -> Vec<Line> {
+    /// Returns the messages after the plan.
+    pub fn messages(&self, options: MessageOptions) -> Vec<Line> {
+        let MessageOptions { is_text, quiet } = options;
         let receipt = &self.receipt;
         let command = self.command();
         let mut lines = Vec::new();

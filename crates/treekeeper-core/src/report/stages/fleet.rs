@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{Revision, listed, printable};
+use crate::model::{NAMED_BRIEF_MAX, Revision, listed, printable};
 use crate::promotion::{
     ClusterBlocker, Decision, Facts, Member, StageView, SyncTarget, Unavailable, VerdictState, Wait,
 };
@@ -16,9 +16,6 @@ use crate::report::hint::Invocation;
 pub use crate::report::status::ClusterCondition;
 use crate::report::status::{ClusterStatus, Health, HealthReason, SyncStatus};
 use crate::report::subjects::Subjects;
-
-/// The most clusters that a headline names.
-const NAMED_MAX: usize = 3;
 
 /// The note about a cluster that a fleet-wide stop has not reached yet.
 pub(crate) const STOP_DUE: &str = "a stop is stored for it, which is applied before its next sync";
@@ -156,7 +153,7 @@ impl FleetReport {
             )),
         };
         let reasons: Vec<String> = ((!troubled.is_empty())
-            .then(|| listed(&troubled, NAMED_MAX))
+            .then(|| listed(&troubled, NAMED_BRIEF_MAX))
             .into_iter())
         .chain(self.stages.iter().filter_map(of_stage))
         .chain((!self.problems.is_empty()).then(|| "the status is incomplete".to_owned()))
@@ -418,7 +415,7 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
         (Some(open), Some(commit), _) => format!("Waiting for an approval of {commit:.12}, and for {open}"),
         (Some(open), ..) => format!("Waiting for {open}"),
         (_, Some(commit), _) => format!("Waiting for an approval of {commit:.12}"),
-        (_, _, None) if !stopped.is_empty() => format!("Stopped in {}", listed(&stopped, NAMED_MAX)),
+        (_, _, None) if !stopped.is_empty() => format!("Stopped in {}", listed(&stopped, NAMED_BRIEF_MAX)),
         _ if decision.commit.as_ref() == Some(tip) => format!("Up to date at {tip:.12}"),
         (_, _, Some(rejection)) => format!("Waiting for a new commit: {tip:.12} {rejection}"),
         _ => match stage.checked_sub(1) {

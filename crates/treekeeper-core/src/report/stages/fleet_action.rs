@@ -4,15 +4,12 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::ActionKind;
-use crate::model::{listed, printable};
+use crate::model::{NAMED_MAX, listed, printable};
 use crate::report::audit::AuditEntry;
 use crate::report::exit::Exit;
 use crate::report::hint::Invocation;
 use crate::report::reply::{Messages, OutcomeWord, Reply};
 use crate::report::{Line, Word, counted};
-
-/// The most clusters that a message names.
-const NAMED_MAX: usize = 5;
 
 /// One action on several clusters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -168,7 +168,7 @@ impl PlanGroup {
 
         PlanGroup {
             clusters,
-            commit: ending.commit,
+            commit: ending.commit.map(|commit| commit.to_string()),
             changes: is_planned.then(|| plan.count()),
             text,
             markdown: plan.markdown(),

@@ -11,7 +11,7 @@ mod word;
 use std::sync::Arc;
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 
 use super::drift::{Drift, UnknownDrift};
 use super::hosts::{HostState, MissingReport, RolloutReport};
@@ -25,9 +25,10 @@ use crate::code::Code;
 use crate::gate::Conflicts;
 use crate::model::Revision;
 use crate::model::pauses::Pause;
+use crate::operation::Timestamp;
 use crate::promotion::{StageEvents, Verdict};
 
-pub use observations::{Busy, HeldBack, Newest, Observations, Rewind};
+pub use observations::{Busy, GitFailure, HeldBack, Newest, Observations, Rewind};
 pub use parts::{Condition, Health, HealthReason, HealthState, SyncReason, SyncState, SyncStatus};
 pub use sentence::{HEAL_WITHHELD, capitalized};
 pub use views::{LocalStatus, MonitorReport};
@@ -49,13 +50,16 @@ pub struct ClusterStatus {
     /// One sentence.
     pub sentence: String,
     /// The deployed commit.
-    pub commit: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub commit: Option<Revision>,
     /// The newest commit, as it was last resolved.
-    pub target: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub target: Option<Revision>,
     /// The version that hosts should run.
     pub version: Option<String>,
     /// When the cluster was read; RFC 3339.
-    pub observed_at: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub observed_at: Option<Timestamp>,
     /// A transaction that the reading includes; it may include later ones.
     pub zxid: Option<i64>,
     /// How many commits the deployed commit is behind the newest, if known.
@@ -88,7 +92,8 @@ pub struct ClusterStatus {
     /// The temporary pauses, each of which expires automatically.
     pub pauses: Vec<Pause>,
     /// Since when git has been unreachable, if it is; RFC 3339.
-    pub git_stale_since: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub git_stale_since: Option<Timestamp>,
     /// The hosts in the roster that are offline and not drained.
     pub missing: Vec<MissingReport>,
     /// The progress of the rollout, if canaries deploy the version first and some hosts lack it.
@@ -131,16 +136,19 @@ pub struct ClusterStatus {
 }
 
 /// When facts were last observed; RFC 3339.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
 #[serde(default)]
 #[schemars(rename = "Observed")]
 pub struct ObservationTimes {
     /// The deployed commit, the version, hosts, holds and the leader.
-    pub cluster: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub cluster: Option<Timestamp>,
     /// Drift and contested znodes: every earlier write is accounted for.
-    pub drift: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub drift: Option<Timestamp>,
     /// The newest commit and its blockers.
-    pub git: Option<String>,
+    #[schemars(with = "Option<String>")]
+    pub git: Option<Timestamp>,
 }
 
 impl ClusterStatus {
@@ -154,7 +162,7 @@ impl ClusterStatus {
 
         let mut failed_deploy = cluster
             .as_ref()
-            .and_then(|cluster| cluster.failed_deploy_before(target.as_deref()));
+            .and_then(|cluster| cluster.failed_deploy_before(target.as_ref()));
         let of_reading = cluster
             .as_mut()
             .and_then(|cluster| cluster.failed_deploy.as_mut());
@@ -185,9 +193,9 @@ impl ClusterStatus {
             conflicts: poll.and_then(|poll| poll.conflicts.clone()),
             target,
             observed: ObservationTimes {
-                cluster: observed_at.clone(),
-                drift: known.drift_at.clone(),
-                git: newest.map(|newest| known.fetched_at.as_ref().unwrap_or(&newest.observed_at).clone()),
+                cluster: observed_at,
+                drift: known.drift_at,
+                git: newest.map(|newest| known.fetched_at.unwrap_or(newest.observed_at)),
             },
             holds: cluster.iter().flat_map(|cluster| cluster.holds.clone()).collect(),
             verdict: cluster.as_ref().and_then(|cluster| cluster.verdict.clone()),
@@ -217,14 +225,14 @@ impl ClusterStatus {
                 .map(|cluster| cluster.missing.clone())
                 .unwrap_or_default(),
             rollout: cluster.as_ref().and_then(|cluster| cluster.rollout.clone()),
-            times: Times::of(newest.map(|newest| newest.seen_at.clone()), cluster.as_ref()),
+            times: Times::of(newest.map(|newest| newest.seen_at), cluster.as_ref()),
             waits_for_hosts: poll.is_some_and(|poll| poll.waits_for_hosts),
             hosts_unknown: cluster.as_ref().and_then(|cluster| cluster.hosts_unknown.clone()),
             hosts: cluster.map(|cluster| cluster.hosts).unwrap_or_default(),
             is_leader: !known.is_standby && known.outage.is_none(),
             leader: known.leader.clone(),
             pauses: known.pauses().to_vec(),
-            git_stale_since: known.git_failure.clone().map(|(since, _)| since),
+            git_stale_since: known.git_failure.as_ref().map(|failure| failure.since),
         }
     }
 
@@ -241,7 +249,7 @@ fn problems(known: &Observations) -> Vec<String> {
     let git = known
         .git_failure
         .as_ref()
-        .map(|(since, why)| format!("git fetch has been failing since {since}: {why}"));
+        .map(|GitFailure { since, reason }| format!("git fetch has been failing since {since}: {reason}"));
     let heal = known
         .heal_failure
         .as_ref()

@@ -11,23 +11,26 @@ use crate::model::Revision;
 use crate::model::cluster::ClusterState;
 use crate::model::pauses::{Hold, Pause};
 use crate::observation::ClusterObservation;
+use crate::operation::Timestamp;
 use crate::promotion::{ClusterDecision, StageEvents, SyncTarget, Wait};
 use crate::report::ending::Ending;
 use crate::report::reading::ReadingReport;
 
 /// The facts about a cluster, as a command or a daemon has last observed them.
+///
+/// All times are in whole seconds, because reports compare and print them unchanged.
 #[derive(Clone, Debug, Default)]
 pub struct Observations {
-    /// The cluster, and when it was read; RFC 3339.
-    pub cluster: Option<(ReadingReport, String)>,
+    /// The cluster, and when it was read.
+    pub cluster: Option<(ReadingReport, Timestamp)>,
     /// The outcome of the last poll of the newest commit.
     pub poll: Option<Ending>,
     /// The newest commit, as git last reported it.
     pub newest: Option<Newest>,
-    /// When git last responded, if polls use the result of a shared fetch; RFC 3339.
-    pub fetched_at: Option<String>,
-    /// Up to when the drift is known; RFC 3339.
-    pub drift_at: Option<String>,
+    /// When git last responded, if polls use the result of a shared fetch.
+    pub fetched_at: Option<Timestamp>,
+    /// Up to when the drift is known.
+    pub drift_at: Option<Timestamp>,
     /// Whether the tree may have changed unseen since then, so that a comparison is due.
     pub is_unverified: bool,
     /// The long-running task that the daemon is busy with.
@@ -60,8 +63,8 @@ pub struct Observations {
     pub is_standby: bool,
     /// The leader; safe to print.
     pub leader: Option<String>,
-    /// Since when git has been unreachable, as RFC 3339, and why.
-    pub git_failure: Option<(String, String)>,
+    /// Since when git has been unreachable, and why.
+    pub git_failure: Option<GitFailure>,
     /// The same for the leader, if this replica is a standby.
     pub leader_git_failure: Option<(String, String)>,
     pub rewind: Option<Rewind>,
@@ -69,11 +72,20 @@ pub struct Observations {
     pub rollback_blockers: Vec<Blocker>,
 }
 
+/// A series of failed fetches.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct GitFailure {
+    /// The time of the first failure.
+    pub since: Timestamp,
+    /// The message of the last failure.
+    pub reason: String,
+}
+
 /// A restore of ZooKeeper from an older copy.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Rewind {
-    /// RFC 3339.
-    pub noticed_at: String,
+    /// When the daemon noticed the restore.
+    pub noticed_at: Timestamp,
     /// The cluster's commit before the restore.
     pub before: Option<Revision>,
     /// The commit in the copy.
@@ -104,13 +116,13 @@ impl fmt::Display for Rewind {
 /// The tip of the branch.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Newest {
-    pub commit: String,
+    pub commit: Revision,
     /// The deployed commit, if that has the same tree and stays.
-    pub stays_at: Option<String>,
-    /// When git first reported the commit; RFC 3339.
-    pub seen_at: String,
-    /// When git last reported the commit; RFC 3339.
-    pub observed_at: String,
+    pub stays_at: Option<Revision>,
+    /// When git first reported the commit.
+    pub seen_at: Timestamp,
+    /// When git last reported the commit.
+    pub observed_at: Timestamp,
 }
 
 /// A commit that a stage does not deploy to the cluster yet.
@@ -138,21 +150,20 @@ impl Observations {
     }
 
     /// Records the newest commit that git has reported.
-    pub fn note_newest(&mut self, commit: &str, at: &str) {
-        let same = self.newest.take().filter(|newest| newest.commit == commit);
-        let (stays_at, seen_at) =
-            same.map_or_else(|| (None, at.to_owned()), |same| (same.stays_at, same.seen_at));
+    pub fn note_newest(&mut self, commit: &Revision, at: Timestamp) {
+        let same = self.newest.take().filter(|newest| newest.commit == *commit);
+        let (stays_at, seen_at) = same.map_or((None, at), |same| (same.stays_at, same.seen_at));
         self.newest = Some(Newest {
-            commit: commit.to_owned(),
+            commit: commit.clone(),
             stays_at,
             seen_at,
-            observed_at: at.to_owned(),
+            observed_at: at,
         });
     }
 
     /// Records the commit of a poll that is still running. The last poll's result for another commit becomes obsolete.
-    pub fn note_fetched(&mut self, commit: &str, at: &str) {
-        if self.newest.as_ref().is_none_or(|newest| newest.commit != commit) {
+    pub fn note_fetched(&mut self, commit: &Revision, at: Timestamp) {
+        if self.newest.as_ref().is_none_or(|newest| newest.commit != *commit) {
             self.poll = None;
             self.behind = None;
         }
@@ -160,7 +171,7 @@ impl Observations {
     }
 
     /// Records the outcome of a poll of the newest commit.
-    pub fn record_poll(&mut self, poll: Ending, at: &str) {
+    pub fn record_poll(&mut self, poll: Ending, at: Timestamp) {
         if let Some(commit) = &poll.commit {
             self.note_newest(commit, at);
             self.newest
@@ -244,7 +255,7 @@ impl Observations {
 
         let current = reading.reading().current();
         newest.stays_at.as_ref().or(Some(&newest.commit)) != reading.commit.as_ref()
-            && current.is_none_or(|current| current.as_str() != newest.commit)
+            && current.is_none_or(|current| current != newest.commit)
     }
 
     /// Returns the pause of automatic syncs.

@@ -6,10 +6,8 @@ use strum::{IntoStaticStr, VariantArray};
 
 use super::observations::Observations;
 use crate::code::Code;
-use crate::model::short_version;
 use crate::promotion::{Verdict, VerdictState, Wait};
 use crate::report::drift::{Drift, UnknownDrift};
-use crate::report::hosts::has_vanished;
 use crate::report::reading::ReadingReport;
 use crate::report::reply::OutcomeWord;
 
@@ -201,7 +199,7 @@ pub(super) fn judge(known: &Observations) -> (SyncStatus, Health, Condition) {
     }
 
     let is_converging = reading.hosts.iter().any(|host| host.behind)
-        || has_vanished(&reading.missing, reading.version.as_ref())
+        || reading.has_vanished_hosts()
         || reading.after_sync.owed.is_some();
     let condition = match sync.reason {
         _ if reading.stopped => Condition::Stopped,
@@ -234,7 +232,7 @@ fn commit_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncRe
         .newest
         .as_ref()
         .map_or("the newest commit".to_owned(), |newest| {
-            short_version(&newest.commit)
+            format!("{:.12}", newest.commit)
         });
 
     let poll = known.obstacle();
@@ -396,7 +394,7 @@ fn health_fault(known: &Observations, reading: &ReadingReport) -> Option<(Health
         (
             HealthReason::Converging,
             when(
-                late > 0 || has_vanished(&reading.missing, reading.version.as_ref()),
+                late > 0 || reading.has_vanished_hosts(),
                 "hosts have not converged",
             )
             .or(steps.owed.clone()),

@@ -12,7 +12,7 @@ use crate::report::ending::Ending;
 const DEPLOYED: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEWER: &str = "feed1234feed1234feed1234feed1234feed1234";
 
-fn cluster(version: &str, drift: Drift) -> Option<(ReadingReport, String)> {
+fn cluster(version: &str, drift: Drift) -> Option<(ReadingReport, Timestamp)> {
     let data = format!("{{\"version\":{version}}}");
     let reading = ClusterReading {
         hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
@@ -28,10 +28,10 @@ fn cluster(version: &str, drift: Drift) -> Option<(ReadingReport, String)> {
         drift,
         Timestamp::UNIX_EPOCH,
     );
-    Some((report, "2026-01-02T03:04:05Z".to_owned()))
+    Some((report, "2026-01-02T03:04:05Z".parse().unwrap()))
 }
 
-fn look(revision: &str, outcome: Outcome) -> Ending {
+fn poll(revision: &str, outcome: Outcome) -> Ending {
     let receipt = Receipt {
         outcome,
         revision: Revision::parse(revision),
@@ -61,9 +61,9 @@ fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
                 drift(0),
                 Timestamp::UNIX_EPOCH,
             ),
-            String::new(),
+            Timestamp::UNIX_EPOCH,
         )),
-        poll: Some(look("", Outcome::Failed(Failure::new("git is away")))),
+        poll: Some(poll("", Outcome::Failed(Failure::new("git is away")))),
         ..Observations::default()
     };
     insta::assert_snapshot!(said(&known), @"observing: Never synced: /hosts does not exist. No commit is known yet: git is away.");
@@ -77,16 +77,19 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
     known.outage = Some("no server answers".to_owned());
     insta::assert_snapshot!(said(&known), @"unknown: The cluster cannot be read: no server answers.");
     known.cluster = cluster(&deployed, drift(0));
-    known.record_poll(look(DEPLOYED, Outcome::InSync), "");
+    known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
     assert!(said(&known).starts_with("unknown: The cluster cannot be read: no server answers."));
     assert!(!ClusterStatus::of(&known).is_leader);
     known.outage = None;
     insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def.");
     known.cluster = cluster(&deployed, drift(2));
     insta::assert_snapshot!(said(&known), @"drifted: The tree has drifted: 2 changed, 0 missing, 0 extra.");
-    known.record_poll(look(NEWER, Outcome::Planned), "");
+    known.record_poll(poll(NEWER, Outcome::Planned), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"pending: feed1234feed is planned and waiting for a sync.");
-    known.record_poll(look(NEWER, Outcome::Failed(Failure::new("git is away"))), "");
+    known.record_poll(
+        poll(NEWER, Outcome::Failed(Failure::new("git is away"))),
+        Timestamp::UNIX_EPOCH,
+    );
     insta::assert_snapshot!(said(&known), @"pending: feed1234feed is not deployed yet: git is away.");
     let unchanged = Receipt {
         outcome: Outcome::InSync,
@@ -96,7 +99,7 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
     };
     known.cluster = cluster(&deployed, drift(0));
     let failed = known.poll.clone();
-    known.record_poll(Ending::of(&unchanged), "");
+    known.record_poll(Ending::of(&unchanged), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def.");
     (known.poll, known.is_stalled) = (failed, true);
     insta::assert_snapshot!(said(&known), @"stalled: No successful reconciliation for ten minutes: git is away.");
@@ -113,7 +116,7 @@ fn a_deployed_commit_that_cannot_be_evaluated_is_not_in_sync() {
         ),
         ..Observations::default()
     };
-    known.record_poll(look(DEPLOYED, Outcome::InSync), "");
+    known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"unknown: Drift is unknown: the deployed commit cannot be planned.");
 }
 
@@ -124,7 +127,7 @@ fn a_tree_that_may_have_changed_unseen_is_not_in_sync() {
         is_unverified: true,
         ..Observations::default()
     };
-    known.record_poll(look(DEPLOYED, Outcome::InSync), "");
+    known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"observing: At version 0defaced0def. The tree is being compared with the deployed commit.");
     known.is_standby = true;
     assert_eq!(ClusterStatus::of(&known).state, Condition::Observing);
@@ -142,13 +145,13 @@ fn a_blocker_goes_with_its_cause_and_a_bad_commit_is_blocked() {
         None,
     );
     let blockers: Vec<Blocker> = stopped.into_iter().collect();
-    known.record_poll(look(NEWER, Outcome::Refused(blockers)), "");
+    known.record_poll(poll(NEWER, Outcome::Refused(blockers)), Timestamp::UNIX_EPOCH);
     assert_eq!(ClusterStatus::of(&known).codes, [Code::STOPPED]);
     known.cluster = cluster(&format!("\"{DEPLOYED}\""), drift(0));
     let report = ClusterStatus::of(&known);
     assert_eq!((report.state, report.blockers.len()), (Condition::Pending, 0));
     let too_large = Failure::new("a file is too large").with_code(Code::TOO_MUCH_TEXT);
-    known.record_poll(look(NEWER, Outcome::Failed(too_large)), "");
+    known.record_poll(poll(NEWER, Outcome::Failed(too_large)), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"blocked: feed1234feed is not deployed: a file is too large.");
 }
 
@@ -161,7 +164,7 @@ fn the_sync_status_and_the_health_are_independent() {
             is_complete: true,
             ..Observations::default()
         };
-        known.note_newest(newest, "");
+        known.note_newest(&Revision::parse(newest).unwrap(), Timestamp::UNIX_EPOCH);
         let status = ClusterStatus::of(&known);
         (status.sync.status, status.health.status, status.exit() as u8)
     };

@@ -9,9 +9,8 @@ use super::{
     SyncStatus,
 };
 use crate::convergence::monitor::{self, Finding, Level};
-use crate::model::{listed, printable};
+use crate::model::{Revision, listed, printable};
 use crate::report::exit::Exit;
-use crate::report::hosts::has_vanished;
 use crate::report::reading::ReadingReport;
 use crate::report::recovery::FailedDeployReport;
 use crate::report::reply::{OutcomeWord, Reply};
@@ -94,8 +93,11 @@ impl Condition {
 impl ClusterStatus {
     /// Returns the exit code of `status --exit-code`.
     pub fn exit(&self) -> Exit {
-        let awaits_hosts =
-            self.hosts.iter().any(|host| host.behind) || has_vanished(&self.missing, self.version.as_ref());
+        let awaits_hosts = self.hosts.iter().any(|host| host.behind)
+            || self
+                .reading
+                .as_deref()
+                .is_some_and(ReadingReport::has_vanished_hosts);
         let is_reloading = self.state == Condition::Converging && !awaits_hosts;
         if is_reloading {
             Exit::Unknown
@@ -106,10 +108,11 @@ impl ClusterStatus {
 
     /// Returns the ids of the commits that the text names by their subjects.
     pub fn commits(&self) -> Vec<String> {
-        let held_back = self.held_back.iter().map(|held| held.commit.to_string());
+        let held_back = self.held_back.iter().map(|held| &held.commit);
         held_back
-            .chain(self.commit.clone())
-            .chain(self.target.clone())
+            .chain(&self.commit)
+            .chain(&self.target)
+            .map(ToString::to_string)
             .collect()
     }
 
@@ -127,7 +130,7 @@ impl ClusterStatus {
             sync: &self.sync,
             health: &self.health,
             held_back: &self.held_back,
-            target: self.target.as_deref(),
+            target: self.target.as_ref().map(Revision::as_str),
             behind: self.behind,
             blockers: &self.blockers,
             problems: &self.problems,
@@ -233,7 +236,7 @@ impl ClusterStatus {
             .zxid
             .map(|zxid| format!(", transaction 0x{zxid:x}"))
             .unwrap_or_default();
-        for (at, what) in [(&self.observed_at, &zxid[..]), (&self.observed.drift, ", drift")] {
+        for (at, what) in [(self.observed_at, &zxid[..]), (self.observed.drift, ", drift")] {
             if has_times && let Some(at) = at {
                 lines.push(row("read at", &format!("{at}{what}")));
             }
@@ -247,7 +250,7 @@ impl ClusterStatus {
 
     /// Returns the row that says how far the branch is ahead of the cluster, and when it was fetched.
     fn branch_row(&self, subjects: &Subjects, now: Timestamp) -> Option<String> {
-        let Some(fetched) = &self.observed.git else {
+        let Some(fetched) = self.observed.git else {
             let is_compared = self
                 .reading
                 .as_ref()
@@ -256,10 +259,9 @@ impl ClusterStatus {
                 .then(|| "branch    not fetched yet; --fetch looks for newer commits".to_owned());
         };
 
-        let fetched: Timestamp = fetched.parse().ok()?;
         let tip = self.held_back.last().map(|it| it.commit.as_str());
         let target = if self.is_behind {
-            self.target.as_deref()
+            self.target.as_ref().map(Revision::as_str)
         } else {
             None
         };

@@ -95,7 +95,7 @@ impl ClusterStatus {
         let is_held_back = self
             .held_back
             .iter()
-            .any(|held| Some(held.commit.as_str()) == self.target.as_deref());
+            .any(|held| Some(&held.commit) == self.target.as_ref());
         let aspects = [
             (Is::Stopped, self.is_stopped),
             (

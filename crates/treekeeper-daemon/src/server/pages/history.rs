@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_core::action::ActionKind;
-use treekeeper_core::model::printable;
+use treekeeper_core::model::{Revision, printable};
 use treekeeper_core::report::history::{Commits, Deployment, KnownDeployment, SavedZnode, took};
 use treekeeper_core::report::status::ClusterStatus;
 
@@ -119,13 +119,13 @@ pub(crate) async fn history(
     };
 
     let status = context.handle.snapshot().report;
-    let mut deployed = status.commit.clone();
+    let mut deployed = status.commit.as_ref().map(Revision::as_str);
     let mut rows = Vec::new();
     let mut unreadable = Vec::new();
     for deployment in &report.deployments {
         match deployment {
             Deployment::Known(known) => {
-                rows.push(Row::new(known, commits, &status, deployed.as_deref()));
+                rows.push(Row::new(known, commits, &status, deployed));
                 // An earlier deployment of the same commit is not the current one.
                 if known.is_deployment() {
                     deployed = None;
@@ -208,7 +208,12 @@ pub(crate) async fn deployment(
         from: params.from,
     };
     let status = context.handle.snapshot().report;
-    let row = Row::new(known, commits, &status, status.commit.as_deref());
+    let row = Row::new(
+        known,
+        commits,
+        &status,
+        status.commit.as_ref().map(Revision::as_str),
+    );
 
     // The button stays if the plan takes long, because its form plans again.
     let mut may_go_back = may(&context, &caller, ActionKind::Rollback.role());

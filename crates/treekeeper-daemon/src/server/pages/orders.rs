@@ -13,7 +13,7 @@ use serde::Deserialize;
 use serde_json::{Map, Value};
 use treekeeper_core::access::Role;
 use treekeeper_core::action::ActionKind;
-use treekeeper_core::model::{shell_word, short_version};
+use treekeeper_core::model::{Revision, shell_word, short_version};
 use treekeeper_core::operation::Timestamp;
 
 use super::changes::ChangeRange;
@@ -313,21 +313,21 @@ pub(crate) async fn show_form(
         None
     };
     let id = match act.name {
-        "sync" | "heal" if !params.commit.is_empty() => Some(&params.commit),
-        "sync" | "unpin" => report.target.as_ref(),
-        "heal" => report.commit.as_ref(),
-        "rollback" => Some(&params.target),
+        "sync" | "heal" if !params.commit.is_empty() => Some(params.commit.as_str()),
+        "sync" | "unpin" => report.target.as_ref().map(Revision::as_str),
+        "heal" => report.commit.as_ref().map(Revision::as_str),
+        "rollback" => Some(params.target.as_str()),
         _ => None,
     };
     let cluster = (!context.fleet.sources.is_empty()).then(|| format!("/clusters/{}", context.cluster.name));
     let api = format!("{}/api/v1{}", context.url, cluster.unwrap_or_default());
     let page = ActionFormPage {
-        commit: Commit::read(&context, id.map_or("", String::as_str)).await,
+        commit: Commit::read(&context, id.unwrap_or_default()).await,
         frame: Frame::new(&context, &caller, "", act.title),
         command: match review {
             Some(review) if review.overrides.overrides_anything() => review.command.clone(),
             _ => {
-                act.command(&api, &params, report.commit.as_deref().unwrap_or_default())
+                act.command(&api, &params, report.commit.as_ref().map_or("", Revision::as_str))
                     + if params.force { " --force" } else { "" }
             }
         },
@@ -358,9 +358,9 @@ async fn planned(
     };
     if let Some(commit) = plan.ending().commit {
         if act.kind == ActionKind::Rollback {
-            params.target = commit;
+            params.target = commit.to_string();
         } else {
-            params.commit = commit;
+            params.commit = commit.to_string();
         }
     }
 

@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_core::access::Role;
-use treekeeper_core::model::short_version;
+use treekeeper_core::model::{Revision, short_version, utc};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::drift::Drift;
@@ -67,7 +67,7 @@ struct Overview {
     outage: String,
     /// The outcome of the action that was just submitted.
     answers: Vec<Note>,
-    road: [DeliveryStep; 4],
+    delivery_steps: [DeliveryStep; 4],
     blockers: Vec<String>,
     /// Both sides of each conflict.
     conflict_lines: Vec<String>,
@@ -181,10 +181,18 @@ async fn commits(context: &RequestContext, report: &ClusterStatus) -> Vec<(&'sta
     } else {
         report.target.clone()
     };
-    let known = commit::read(context, newest.iter().chain(&report.commit).cloned().collect()).await;
+    let known = commit::read(
+        context,
+        newest
+            .iter()
+            .chain(&report.commit)
+            .map(ToString::to_string)
+            .collect(),
+    )
+    .await;
     let labelled = [("newest", &newest), ("deployed", &report.commit)].into_iter();
     labelled
-        .filter_map(|(label, id)| Some((label, Commit::new(id.as_ref()?, &known))))
+        .filter_map(|(label, id)| Some((label, Commit::new(id.as_ref()?.as_str(), &known))))
         .collect()
 }
 
@@ -251,10 +259,10 @@ fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
         sentence,
         details,
         commits: Vec::new(),
-        read_at: report.observed_at.clone().unwrap_or_default(),
+        read_at: report.observed_at.map(utc).unwrap_or_default(),
         outage: snapshot.outage.clone().unwrap_or_default(),
         answers: Vec::new(),
-        road: delivery_steps(report),
+        delivery_steps: delivery_steps(report),
         blockers: some(&reasons),
         conflict_lines,
         hints: report.hints.iter().map(|hint| capitalized(hint)).collect(),
@@ -275,8 +283,8 @@ fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
             _ => None,
         },
         busy: report.busy.clone(),
-        drift_at: report.observed.drift.clone().unwrap_or_default(),
-        git_at: report.observed.git.clone().unwrap_or_default(),
+        drift_at: report.observed.drift.map(utc).unwrap_or_default(),
+        git_at: report.observed.git.map(utc).unwrap_or_default(),
         rollout: report
             .rollout
             .as_ref()
@@ -298,8 +306,13 @@ fn converged(report: &ClusterStatus) -> usize {
 
 /// Returns the steps from git to the hosts.
 fn delivery_steps(report: &ClusterStatus) -> [DeliveryStep; 4] {
-    let or_none = |commit: &Option<String>| commit.as_deref().map(short_version).unwrap_or_default();
-    let at = |time: &Option<String>| time.clone().unwrap_or_default();
+    let or_none = |commit: &Option<Revision>| {
+        commit
+            .as_ref()
+            .map(|commit| format!("{commit:.12}"))
+            .unwrap_or_default()
+    };
+    let at = |time: Option<Timestamp>| time.map(utc).unwrap_or_default();
     let newest = report
         .held_back
         .last()
@@ -358,7 +371,7 @@ fn delivery_steps(report: &ClusterStatus) -> [DeliveryStep; 4] {
         _ => String::new(),
     };
     [
-        step("Git", seen, target.clone(), at(&report.times.seen), "/history"),
+        step("Git", seen, target.clone(), at(report.times.seen), "/history"),
         step(
             "Plan",
             (planned.0, planned.1.to_owned()),
@@ -366,8 +379,14 @@ fn delivery_steps(report: &ClusterStatus) -> [DeliveryStep; 4] {
             String::new(),
             "/plan",
         ),
-        step("Tree", applied, commit, at(&report.times.deployed), "/drift"),
-        step("Hosts", hosts, version, at(&report.times.converged), "/hosts"),
+        step(
+            "Tree",
+            applied,
+            commit,
+            report.times.deployed.clone().unwrap_or_default(),
+            "/drift",
+        ),
+        step("Hosts", hosts, version, at(report.times.converged), "/hosts"),
     ]
 }
 

@@ -8,6 +8,7 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
+use treekeeper_core::model::Revision;
 use treekeeper_core::report::follow_up::planned_reloads;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::status::capitalized;
@@ -159,7 +160,11 @@ async fn page(
         root: &params.root,
         from: params.from,
     };
-    let commit = Commit::read(context, &plan.ending().commit.unwrap_or_default()).await;
+    let commit = Commit::read(
+        context,
+        plan.ending().commit.as_ref().map_or("", Revision::as_str),
+    )
+    .await;
     let outline = Outline::of(plan, places, part);
     let review = outline.review.as_ref();
     let button = if is_drift {

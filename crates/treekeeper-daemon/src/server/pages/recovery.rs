@@ -15,7 +15,7 @@ use crate::server::gate::Caller;
 /// A failed deploy, and the steps that replace its commit.
 pub(super) struct Recovery {
     pub(super) sentence: String,
-    pub(super) ways: Vec<RecoveryStep>,
+    pub(super) steps: Vec<RecoveryStep>,
 }
 
 /// A button and its equivalent command.
@@ -42,7 +42,7 @@ impl Recovery {
         let mut recovery = Recovery::new(failed, may(context, caller, Role::Admin));
 
         let mut checks = Vec::new();
-        for (recovery_step, step) in recovery.ways.iter_mut().zip(&failed.next_steps) {
+        for (recovery_step, step) in recovery.steps.iter_mut().zip(&failed.next_steps) {
             checks.push(recovery_step.hide_if_refused(context, step));
         }
         futures_util::future::join_all(checks).await;
@@ -52,7 +52,7 @@ impl Recovery {
     fn new(failed: &FailedDeployReport, may_force: bool) -> Recovery {
         Recovery {
             sentence: failed.sentence(),
-            ways: failed
+            steps: failed
                 .next_steps
                 .iter()
                 .map(|step| RecoveryStep::of_step(step, may_force))

@@ -21,7 +21,7 @@ use crate::server::gate::Caller;
 struct Refused {
     frame: Frame,
     status: u16,
-    said: RefusalDetails,
+    details: RefusalDetails,
     /// Whether a token would help.
     needs_token: bool,
     /// Whether the error is temporary.
@@ -65,7 +65,7 @@ pub(crate) async fn for_people(
         status: status.as_u16(),
         needs_token: status == StatusCode::UNAUTHORIZED,
         is_passing: status.is_server_error() || status == StatusCode::TOO_MANY_REQUESTS,
-        said: details,
+        details,
     };
 
     let mut shown = show(status, &page);

@@ -6,7 +6,7 @@ use std::time::Duration;
 use serde_json::{Value, json};
 use treekeeper_core::access::Role;
 use treekeeper_core::action::Overrides;
-use treekeeper_core::model::printable_json;
+use treekeeper_core::model::{Revision, printable_json};
 use treekeeper_core::report::masked_plan::MaskedPlan;
 
 use crate::app::service::{Answer, Query};
@@ -18,7 +18,7 @@ const OPTIONAL_READ_MAX: Duration = Duration::from_secs(2);
 
 /// An action that would be accepted.
 pub(super) struct Review {
-    commit: String,
+    commit: Revision,
     pub(super) overrides: Overrides,
     /// The effects of the overrides, as the words after "to"; empty if nothing blocks the action.
     pub(super) consequences: String,
@@ -77,7 +77,7 @@ impl Review {
 
         Button {
             title,
-            address: address("/orders/sync", &[("commit", &self.commit)]),
+            address: address("/orders/sync", &[("commit", self.commit.as_str())]),
             role: if is_override { Role::Admin } else { Role::Operator },
             is_override,
         }
@@ -90,7 +90,7 @@ impl Review {
         }
         Some(Button::new(
             "Heal",
-            &address("/orders/heal", &[("commit", &self.commit)]),
+            &address("/orders/heal", &[("commit", self.commit.as_str())]),
             Role::Admin,
         ))
     }

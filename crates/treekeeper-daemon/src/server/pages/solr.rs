@@ -1,7 +1,7 @@
 //! The overview's table of Solr collections. A record that cannot be read is shown as unknown.
 
 use treekeeper_core::model::follow_up::{FollowUpStep, FollowUps, Reload};
-use treekeeper_core::model::{ZnodePath, listed};
+use treekeeper_core::model::{NAMED_MAX, ZnodePath, listed};
 use treekeeper_core::report::status::ClusterStatus;
 
 use super::review::read_optional;
@@ -9,9 +9,6 @@ use super::{BAD, GOOD, ROWS_MAX, WAIT};
 use crate::app::service::{Answer, Query};
 use crate::server::RequestContext;
 use crate::server::form::address;
-
-/// The most unreadable znodes that a message names.
-const NAMED_MAX: usize = 5;
 
 /// The collections of a cluster; those that need attention come first.
 #[derive(Default)]

@@ -383,14 +383,14 @@ fn defined(found: &DefinedReport) -> Files {
         differs: found.live != LiveWord::Same && found.owner.is_none(),
         place: place(&found.place),
         change: Some((
-            short_version(&change.commit),
+            short_version(change.commit.as_str()),
             change.subject.clone(),
             change.author.clone(),
             change.date.clone(),
         )),
         deployed: found.deployed.as_ref().map(|deployed| {
             (
-                short_version(&deployed.commit),
+                short_version(deployed.commit.as_str()),
                 deployed.by.clone(),
                 deployed.at.clone(),
             )

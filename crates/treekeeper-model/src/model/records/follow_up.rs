@@ -12,7 +12,7 @@ use serde::{Deserialize, Serialize};
 
 use super::history::Kind;
 use super::skipped::SkippedReplicas;
-use crate::model::{Observed, RecordFault, Revision, ZnodePath, listed, printable};
+use crate::model::{NAMED_BRIEF_MAX, Observed, RecordFault, Revision, ZnodePath, listed, printable};
 
 /// The path prefix of all follow-up znodes.
 pub const FOLLOW_UP_PREFIX: &str = "/treekeeper/follow-up-";
@@ -31,8 +31,6 @@ const SYNC_IDS_MAX: usize = 8;
 const FAILURES_MAX: usize = 100;
 /// How often the steps of a rollback are refused before the daemon stops retrying them.
 const REFUSALS_MAX: u32 = 6;
-/// The maximum number of steps that a message names.
-const NAMED_MAX: usize = 3;
 
 /// The pending steps of one or more operations.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -353,7 +351,7 @@ impl FollowUps {
         });
         Some(format!(
             "{} {verb} owed{}",
-            listed(&names, NAMED_MAX),
+            listed(&names, NAMED_BRIEF_MAX),
             why.unwrap_or_default()
         ))
     }

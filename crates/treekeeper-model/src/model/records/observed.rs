@@ -6,10 +6,7 @@ use std::fmt;
 
 use serde::de::DeserializeOwned;
 
-use crate::model::{ZnodePath, listed, printable};
-
-/// The most denied znodes that a message names.
-const NAMED_MAX: usize = 3;
+use crate::model::{NAMED_BRIEF_MAX, ZnodePath, listed, printable};
 
 /// A stored record as it was read. An absent znode is a known value.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -142,7 +139,7 @@ impl RecordFault {
         denied.dedup();
         Some(format!(
             "no permission to read {}",
-            printable(&listed(&denied, NAMED_MAX))
+            printable(&listed(&denied, NAMED_BRIEF_MAX))
         ))
     }
 }

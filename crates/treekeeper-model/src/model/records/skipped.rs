@@ -7,12 +7,10 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{ZnodePath, listed, printable};
+use crate::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 
 /// The znode of [`SkippedReplicas`].
 pub const SKIPPED_PATH: &str = "/treekeeper/follow-up-skipped";
-/// The most replicas of one configset that a message names.
-const NAMED_MAX: usize = 10;
 
 /// The node of each core, by the name of the core.
 pub type Cores = BTreeMap<String, String>;
@@ -83,7 +81,7 @@ impl SkippedReplicas {
                 .collect();
             printable(&format!(
                 "{} missed the reload for {configset}; {outlook}",
-                listed(&names, NAMED_MAX)
+                listed(&names, NAMED_DETAILED_MAX)
             ))
             .into_owned()
         };

@@ -28,6 +28,13 @@ pub fn utc(time: Timestamp) -> String {
     time.strftime("%Y-%m-%dT%H:%M:%SZ").to_string()
 }
 
+/// Drops the fraction of a second, so that a time compares, prints and serializes like its [`utc`] text.
+pub fn whole_seconds(time: Timestamp) -> Timestamp {
+    // Before 1970, the fraction is negative.
+    let second = time.as_second() - i64::from(time.subsec_nanosecond() < 0);
+    Timestamp::from_second(second).unwrap_or(time)
+}
+
 /// Quotes a word for a shell, unless it needs no quotes.
 pub fn shell_word(word: &str) -> String {
     let is_plain = |character: char| character.is_ascii_alphanumeric() || "/._-:".contains(character);
@@ -37,6 +44,15 @@ pub fn shell_word(word: &str) -> String {
         format!("'{}'", word.replace('\'', r"'\''"))
     }
 }
+
+/// The most items that a headline, or a clause of a longer message, names.
+pub const NAMED_BRIEF_MAX: usize = 3;
+/// The most items that an ordinary message names.
+pub const NAMED_MAX: usize = 5;
+/// The most items that a message names if the operator must attend to each of them.
+pub const NAMED_DETAILED_MAX: usize = 10;
+/// The most items that a message names if the operator reviews a change by them.
+pub const NAMED_REVIEW_MAX: usize = 20;
 
 /// Returns the first items of a list, at most `shown_max`, and how many more there are: `a, b and 3 more`.
 pub fn listed<T: Display>(items: &[T], shown_max: usize) -> String {
@@ -68,6 +84,10 @@ mod tests {
     fn times_are_in_utc() {
         let time = "2026-12-24T03:02:03.9+02:00".parse().expect("a time");
         assert_eq!(utc(time), "2026-12-24T01:02:03Z");
+        for milliseconds in [-1_500, 0, 1_999] {
+            let time = Timestamp::from_millisecond(milliseconds).unwrap();
+            assert_eq!(whole_seconds(time).to_string(), utc(time));
+        }
     }
 
     #[test]

@@ -42,10 +42,10 @@ pub static RUN_TIME_ROOTS: LazyLock<[ZnodePath; 10]> = LazyLock::new(|| {
     .map(ZnodePath::fixed)
 });
 
-/// Returns the root of a known system's runtime state that is at or above this path, or below it if the mount `trims`.
-pub fn run_time_root(at: &ZnodePath, trims: bool) -> Option<&'static str> {
+/// Returns the root of a known system's runtime state that is at, above or below this path.
+pub fn run_time_root(at: &ZnodePath) -> Option<&'static str> {
     let mut roots = RUN_TIME_ROOTS.iter();
-    let found = roots.find(|root| at.is_within(root) || (trims && root.is_within(at)));
+    let found = roots.find(|root| at.is_within(root) || root.is_within(at));
     found.map(ZnodePath::as_str)
 }
 
@@ -167,7 +167,12 @@ impl Mount {
 
     /// Returns the znode with the run-time data of a known system that the mount would write or delete.
     pub fn run_time_root(&self) -> Option<&'static str> {
-        run_time_root(&self.at, self.trim)
+        if self.trim {
+            return run_time_root(&self.at);
+        }
+        // A mount that deletes nothing is harmless above such a znode.
+        let found = RUN_TIME_ROOTS.iter().find(|root| self.at.is_within(root));
+        found.map(ZnodePath::as_str)
     }
 
     /// Returns whether the mount ignores a file, given by its path relative to `from`.

@@ -131,7 +131,7 @@ async fn live(fleet: &Rc<Fleet>) {
         let fetching = async {
             if let Some(source) = &source {
                 join(
-                    source.run((&clock, &promoter), |known| fetch(scene, known), end),
+                    source.run(&clock, &promoter, |known| fetch(scene, known), end),
                     promoter.run(&clock),
                 )
                 .await;

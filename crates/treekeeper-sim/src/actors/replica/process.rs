@@ -47,7 +47,7 @@ struct Life {
     /// The status, if the notifier is to see it.
     status: Signal<Option<ClusterStatus>>,
     /// A bug's: the first reading.
-    first_reading: RefCell<Option<(ReadingReport, String)>>,
+    first_reading: RefCell<Option<(ReadingReport, Timestamp)>>,
 }
 
 impl Drop for Life {
@@ -193,15 +193,11 @@ impl daemon::Process for Process {
         if self.has_bug(Bug::WaitsForHostsAlone) && !status.blockers.is_empty() {
             clock.stopped_at.set(clock.stopped_at.get().or(Some(world.now())));
         }
-        let drift_at = status
-            .observed
-            .drift
-            .as_ref()
-            .and_then(|at| at.parse::<Timestamp>().ok());
+        let drift_at = status.observed.drift;
         let published = Published {
             state: status.state.into_str(),
-            commit: status.commit.clone(),
-            target: status.target.clone(),
+            commit: status.commit.as_ref().map(ToString::to_string),
+            target: status.target.as_ref().map(ToString::to_string),
             reasons: status.blockers.clone(),
             is_locked_out: known
                 .poll

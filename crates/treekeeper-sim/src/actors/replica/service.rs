@@ -415,7 +415,8 @@ impl controller::Service for Service {
 
     async fn run_steps(
         &self,
-        _: (&Session, &()),
+        _: &Session,
+        (): &(),
         owed: &Owed,
         _: &ClusterReading,
         receipt: &mut Receipt,

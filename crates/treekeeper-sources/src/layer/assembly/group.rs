@@ -108,7 +108,10 @@ impl MountGroup {
             .layers
             .iter()
             .map(|it| (it.declared.clone(), it.file.clone()));
-        let sealed = layers.map(|mut layer| vault.seal_mount(&mut layer, limits).ok().map(|()| layer));
+        let sealed = layers.map(|(mut declared, mut files)| {
+            vault.seal_mount(&mut declared, &mut files, limits).ok()?;
+            Some((declared, files))
+        });
         let empty = DesiredTree::new(Tree::new(DesiredNode::default()), Arc::default());
         let (mut alone, _) = mount(empty, sealed.collect::<Option<_>>()?, limits).ok()?;
         let Mounted { at, warnings, .. } = alone.mounted.pop()?;
@@ -127,15 +130,15 @@ impl Layer {
         for path in &edit.removed {
             self.remove(vault.plain_path(&self.declared, path))?;
         }
-        let mut sealed = (self.declared.clone(), edit.written);
-        vault.seal_mount(&mut sealed, limits).ok()?;
-        let at = &sealed.0.mount.at;
+        let mut declared = self.declared.clone();
+        let mut files = edit.written;
+        vault.seal_mount(&mut declared, &mut files, limits).ok()?;
+        let at = &declared.mount.at;
         let above = at.parent()?;
         let above = above.names().fold(self.tree.root(), |id, name| {
             self.tree.child_or(id, name, Part::AncestorOnly)
         });
-        sealed
-            .1
+        files
             .into_iter()
             .try_for_each(|file| self.add(above, at.name(), file))?;
         self.tree.tidy();

@@ -3,9 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use crate::model::{listed, printable};
-
-const NAMED_MAX: usize = 10;
+use crate::model::{NAMED_DETAILED_MAX, listed, printable};
 
 /// Returns one warning for those `files` that lie beside a mounted file of their kind, or beside a mounted configset.
 pub fn unmounted_warning<'a>(mounted: &[&str], files: impl Iterator<Item = &'a str>) -> Option<String> {
@@ -32,7 +30,7 @@ pub fn unmounted_warning<'a>(mounted: &[&str], files: impl Iterator<Item = &'a s
     (!found.is_empty()).then(|| {
         format!(
             "no mount covers {}; add a [[mount]] for what should be synced",
-            printable(&listed(&found, NAMED_MAX))
+            printable(&listed(&found, NAMED_DETAILED_MAX))
         )
     })
 }

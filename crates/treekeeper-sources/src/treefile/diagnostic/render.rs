@@ -105,7 +105,7 @@ impl Diagnostic {
 
         let level = self.level();
         let code = self.code.as_str();
-        let mut out = format!("{level}[{code}]: {}\n", escape(&self.said(secrets)));
+        let mut out = format!("{level}[{code}]: {}\n", escape(&self.masked_message(secrets)));
         primary.render("-->", '^', &self.primary, secrets, &margin, &mut out);
         if let Some((label, line)) = &secondary {
             line.render(":::", '-', label, secrets, &margin, &mut out);
@@ -121,7 +121,7 @@ impl Diagnostic {
     }
 
     /// Returns the message, or a substitute if it is about the value of a secret.
-    pub fn said(&self, secrets: &SecretNames) -> Cow<'_, str> {
+    pub fn masked_message(&self, secrets: &SecretNames) -> Cow<'_, str> {
         match self.shows_value(secrets) {
             Some(key) => {
                 format!("the value of {key} is invalid; details are hidden because it may be a secret").into()

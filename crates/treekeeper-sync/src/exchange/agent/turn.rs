@@ -16,11 +16,10 @@ use crate::exchange::agent_locks::{self, AgentLock, Position};
 use crate::exchange::roster::entry_path;
 use crate::exchange::slots::{Slot, free_slots_of};
 use crate::model::cluster::{Fleet, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
-use crate::model::{ClusterVersion, Observed, RecordFault, Revision, Value, ZnodePath, listed, printable};
+use crate::model::{
+    ClusterVersion, NAMED_MAX, Observed, RecordFault, Revision, Value, ZnodePath, listed, printable,
+};
 use crate::operation::Scope;
-
-/// The maximum number of names in a message.
-const NAMED_MAX: usize = 5;
 
 /// The locks and slots held during a deploy. All hosts acquire them in this order, which prevents deadlock.
 #[derive(Default)]

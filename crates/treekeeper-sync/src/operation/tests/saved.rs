@@ -4,7 +4,7 @@ use super::lost::{barrier_answered, lost, rejected};
 use super::*;
 use crate::model::HashKey;
 use crate::model::secret::SecretNames;
-use crate::plan::saved::{SavedPlan, SavedPlanMetadata};
+use crate::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};
 
 /// Returns the plan that the world makes now, as a file would bring it back.
 fn saved(world: &mut World) -> Arc<SavedPlan> {
@@ -20,17 +20,19 @@ fn saved(world: &mut World) -> Arc<SavedPlan> {
     };
     let base = receipt.base.unwrap();
     let saving = SavedPlanMetadata {
-        on_drift: Default::default(),
         treekeeper: "0",
         at: "then",
         by: "ada",
         zookeeper: "",
         revision: &receipt.revision.unwrap(),
         base: &base,
-        path: ".",
-        overlay: Overlay::Merge,
-        prune_roots: false,
-        bump: Bump::Commit,
+        options: SavedOptions {
+            on_drift: Default::default(),
+            path: ".".to_owned(),
+            overlay: Overlay::Merge,
+            prune_roots: false,
+            bump: Bump::Commit,
+        },
         refused_by: &[],
         key: HashKey::new([1; 16]),
         secret_names: SecretNames::built_in(),

@@ -3,7 +3,7 @@
 use crate::code::Code;
 use crate::model::acl::letters;
 use crate::model::remedy::LiftBlocker;
-use crate::model::{ZnodePath, listed, printable, quoted};
+use crate::model::{NAMED_BRIEF_MAX, ZnodePath, listed, printable, quoted};
 
 /// A reason to refuse a plan because of an ACL; `Display` is safe to print.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -41,13 +41,12 @@ pub enum AclFault {
 }
 
 fn excess(entries: &[String]) -> String {
-    const NAMED_MAX: usize = 3;
     if entries.is_empty() {
         return "cannot be read".to_owned();
     }
     format!(
         "grants more than its [[acl.rule]]: {}",
-        listed(entries, NAMED_MAX)
+        listed(entries, NAMED_BRIEF_MAX)
     )
 }
 

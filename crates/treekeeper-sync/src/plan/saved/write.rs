@@ -3,10 +3,10 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
-use super::{Canonical, DIGEST, KIND, PlanBase, SCHEMA};
+use super::{Canonical, DIGEST, KIND, PlanBase, SCHEMA, SavedOptions};
 use crate::model::acl::Acl;
 use crate::model::secret::{SecretNames, first_release};
-use crate::model::{Bump, HashKey, OnDrift, Overlay, Revision, Text, Value, ZnodePath, Zxid, decode};
+use crate::model::{HashKey, OnDrift, Revision, Text, Value, ZnodePath, Zxid, decode};
 use crate::plan::json::{orphan, spared, string, text, write_item, write_value};
 use crate::plan::secrets::value_bytes;
 use crate::plan::{Change, Plan, Secrets};
@@ -25,15 +25,8 @@ pub struct SavedPlanMetadata<'a> {
     /// The commit that the plan deploys.
     pub revision: &'a Revision,
     pub base: &'a PlanBase,
-    /// The directory of the tree files in the repository.
-    pub path: &'a str,
-    /// How overlays are layered.
-    pub overlay: Overlay,
-    /// `--prune-roots`.
-    pub prune_roots: bool,
-    /// Which commits bump the version of `/hosts`.
-    pub bump: Bump,
-    pub on_drift: OnDrift,
+    /// The options that influenced the plan.
+    pub options: SavedOptions,
     /// The blockers at the time when the plan was made, safe to print.
     pub refused_by: &'a [String],
     /// A random key for the hashes.
@@ -108,16 +101,16 @@ fn head(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) -> fm
     field(out, "commit", saving.revision.as_str())?;
 
     out.write_str(",\n\"options\":{\"path\":")?;
-    string(out, saving.path)?;
+    string(out, &saving.options.path)?;
     write!(
         out,
         ",\"overlay\":\"{}\",\"prune_roots\":{},\"bump\":\"{}\"",
-        saving.overlay.into_str(),
-        saving.prune_roots,
-        saving.bump.into_str()
+        saving.options.overlay.into_str(),
+        saving.options.prune_roots,
+        saving.options.bump.into_str()
     )?;
-    if saving.on_drift != OnDrift::Overwrite {
-        write!(out, ",\"on_drift\":\"{}\"", saving.on_drift.into_str())?;
+    if saving.options.on_drift != OnDrift::Overwrite {
+        write!(out, ",\"on_drift\":\"{}\"", saving.options.on_drift.into_str())?;
     }
     out.write_str("}")?;
     field(out, "key", &saving.key.hex())?;

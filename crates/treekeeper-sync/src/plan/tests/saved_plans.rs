@@ -47,17 +47,19 @@ fn usual() -> ClusterReading {
 fn text(plan: &Plan, cluster: &ClusterReading) -> String {
     let mut text = String::new();
     let saving = SavedPlanMetadata {
-        on_drift: Default::default(),
         treekeeper: "0.2.0",
         at: "2026-01-02T03:04:05Z",
         by: "ada@ops-1",
         zookeeper: "zk1:2181/prod",
         revision: &revision(COMMIT),
         base: &PlanBase::new(revision(ROOT), cluster),
-        path: ".",
-        overlay: Overlay::Merge,
-        prune_roots: false,
-        bump: Bump::Commit,
+        options: SavedOptions {
+            on_drift: Default::default(),
+            path: ".".to_owned(),
+            overlay: Overlay::Merge,
+            prune_roots: false,
+            bump: Bump::Commit,
+        },
         refused_by: &["the cluster is stopped".to_owned()],
         key: HashKey::new([7; 16]),
         secret_names: &names(),

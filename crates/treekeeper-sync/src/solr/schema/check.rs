@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::changes;
 use super::definition::Schema;
 use super::field::Family;
-use super::finding::{Effect, FindingKind, Holders, NAMED_MAX, SchemaChange, SchemaFinding};
+use super::finding::{Effect, FINDING_NAMES_MAX, FindingKind, Holders, SchemaChange, SchemaFinding};
 use super::form::Form;
 use super::index::{Index, Indexes};
 use crate::code::Code;
@@ -210,7 +210,7 @@ impl SchemaCheck {
             let evidence = (indexes.is_some() && effect.depends_on_index()).then_some(&holders);
             let message = format!(
                 "{}: {change}. {}.",
-                listed(&fields, NAMED_MAX),
+                listed(&fields, FINDING_NAMES_MAX),
                 effect.sentence(fields.len(), evidence, users)
             );
             findings.push(SchemaFinding {
@@ -243,7 +243,7 @@ impl SchemaCheck {
         let names = if self.is_secret {
             "the new fields".to_owned()
         } else {
-            listed(&added, NAMED_MAX)
+            listed(&added, FINDING_NAMES_MAX)
         };
         Some(
             printable(&format!(

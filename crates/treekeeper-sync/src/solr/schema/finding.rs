@@ -8,7 +8,7 @@ use serde::Serialize;
 use crate::model::listed;
 
 /// The most fields and collections that a message names.
-pub(super) const NAMED_MAX: usize = 8;
+pub(super) const FINDING_NAMES_MAX: usize = 8;
 
 /// A change of a Solr configset that can do harm although Solr loads it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -119,7 +119,7 @@ impl Effect {
     pub fn sentence(self, subjects: usize, holders: Option<&Holders>, users: &[String]) -> String {
         let them = if subjects == 1 { "it" } else { "them" };
         let collections = holders.map(Holders::all).filter(|all| !all.is_empty());
-        let names = listed(collections.as_deref().unwrap_or(users), NAMED_MAX);
+        let names = listed(collections.as_deref().unwrap_or(users), FINDING_NAMES_MAX);
         let harm = match self {
             Effect::Duplicates => {
                 "Solr could duplicate old documents instead of updating them, and fail to delete them"
@@ -155,12 +155,12 @@ impl Effect {
         if !known.is_empty() {
             sentences.push(format!(
                 "{} {} {data}, so {harm}",
-                listed(&Vec::from_iter(known), NAMED_MAX),
+                listed(&Vec::from_iter(known), FINDING_NAMES_MAX),
                 hold(known.len())
             ));
         }
         if let Some(why) = possible.values().next() {
-            let names = listed(&Vec::from_iter(possible.keys()), NAMED_MAX);
+            let names = listed(&Vec::from_iter(possible.keys()), FINDING_NAMES_MAX);
             sentences.push(format!(
                 "If {names} {} {data}, {harm}, and the index cannot be checked: {why}",
                 hold(possible.len())

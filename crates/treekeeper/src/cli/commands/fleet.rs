@@ -110,7 +110,8 @@ fn follow(global: &Global, options: &FleetArgs, revision: &str) -> Result<Exit, 
         // Follow the resolved commit, because a branch can move during the wait.
         let poll = async |commit: &Revision| read_progress(commit.as_str(), &cancel).await;
         let (last, ended) = for_stage(
-            (first, stage),
+            first,
+            stage,
             options.wait_timeout.unwrap_or(WAIT_TIMEOUT),
             poll,
             &cancel,

@@ -171,12 +171,7 @@ impl Checkout {
             write::files(&base, &copy.files, &capture.files)?;
         }
 
-        let mut report = CaptureReport::new(
-            &capture,
-            drift,
-            &self.directory,
-            self.deployed.revision.to_string(),
-        );
+        let mut report = CaptureReport::new(&capture, drift, &self.directory, self.deployed.revision.clone());
         report.dry_run = writing == Writing::Nothing;
         let written = report.files.iter().filter(|it| !it.deleted);
         let ignored = git::ignored(&self.top, written.map(|it| it.file.as_str()));

@@ -127,7 +127,7 @@ async fn run(
             }
             _ => error.to_string(),
         };
-        let why = syncer.policy.secret_names.mask(&why);
+        let why = syncer.policy.rules.secret_names.mask(&why);
         let why: String = why.chars().take(REASON_MAX).collect();
         (error, printable(&format!("{} {why}", hook.run[0])).into_owned())
     })

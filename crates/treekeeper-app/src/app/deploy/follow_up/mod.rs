@@ -54,7 +54,7 @@ impl Steps<'_> {
     fn configsets(&self, cluster: &ClusterReading) -> LiveConfigsets<'_> {
         LiveConfigsets {
             session: self.session,
-            secret_names: &self.syncer.policy.secret_names,
+            secret_names: &self.syncer.policy.rules.secret_names,
             decrypted: cluster.state.decrypted(),
             is_in_stage: self.syncer.is_in_stage,
             progress: self.updates.progress(),

@@ -3,7 +3,7 @@
 //! A host's znode below `/hosts` disappears with its agent's session. The roster entry persists, so that a missing host
 //! can be detected.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde::{Deserialize, Serialize};
 
@@ -97,14 +97,18 @@ impl super::ClusterReading {
             .collect()
     }
 
-    /// Returns the hosts that went offline while they deployed a commit, and are not drained.
-    pub fn vanished_hosts<'a>(&'a self, commit: &'a str) -> impl Iterator<Item = &'a String> {
+    /// Returns the hosts in the roster that are offline and not drained, sorted by name.
+    pub fn missing_hosts(&self) -> impl Iterator<Item = (&String, &RosterEntry)> {
+        let online: BTreeSet<&String> = self.hosts.iter().map(|host| &host.name).collect();
         let roster = self.fleet.iter().flat_map(Fleet::entries);
-        let unfinished =
-            roster.filter(move |(_, it)| it.drained.is_none() && it.unfinished_commit() == Some(commit));
-        unfinished
+        roster.filter(move |(name, entry)| entry.drained.is_none() && !online.contains(name))
+    }
+
+    /// Returns the missing hosts that went offline while they deployed a commit.
+    pub fn vanished_hosts<'a>(&'a self, commit: &'a str) -> impl Iterator<Item = &'a String> {
+        self.missing_hosts()
+            .filter(move |(_, entry)| entry.unfinished_commit() == Some(commit))
             .map(|(name, _)| name)
-            .filter(|name| self.hosts.iter().all(|host| host.name != **name))
     }
 }
 

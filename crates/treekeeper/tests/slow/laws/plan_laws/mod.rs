@@ -21,7 +21,7 @@ use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{Bump, HashKey};
 use treekeeper_core::operation::{Mode, Outcome, Receipt};
 use treekeeper_core::plan::display::write_plan;
-use treekeeper_core::plan::saved::{SavedPlan, SavedPlanMetadata};
+use treekeeper_core::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};
 use treekeeper_core::plan::{DisplayOptions, Plan};
 use world::{Case, Cluster};
 
@@ -40,17 +40,19 @@ fn seeds() -> Vec<u64> {
 fn saved(receipt: &Receipt, case: &Case) -> SavedPlan {
     let mut text = String::new();
     let saving = SavedPlanMetadata {
-        on_drift: case.on_drift,
         treekeeper: "0",
         at: "then",
         by: "a test",
         zookeeper: "",
         revision: receipt.revision.as_ref().unwrap(),
         base: receipt.base.as_ref().unwrap(),
-        path: ".",
-        overlay: case.overlay,
-        prune_roots: case.prune_roots,
-        bump: Bump::Commit,
+        options: SavedOptions {
+            on_drift: case.on_drift,
+            path: ".".to_owned(),
+            overlay: case.overlay,
+            prune_roots: case.prune_roots,
+            bump: Bump::Commit,
+        },
         refused_by: &[],
         key: HashKey::new([3; 16]),
         secret_names: SecretNames::built_in(),

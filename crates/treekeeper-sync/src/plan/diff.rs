@@ -183,11 +183,8 @@ impl Differ<'_> {
     fn compare(&mut self, base: NodeId) {
         let mut stack = Vec::new();
         self.push_children(self.desired.tree.root(), base, None, &mut stack);
-        self.compare_apart(stack);
-    }
 
-    /// Compares subtrees, counting the losses of each separately.
-    fn compare_apart(&mut self, mut stack: Vec<DiffStep>) {
+        // The delete budget applies to each subtree, so their losses are counted separately.
         while let Some(step) = stack.pop() {
             match step {
                 // The losses of a mount below this znode are counted separately.

@@ -277,6 +277,8 @@ impl ClusterReport {
             None
         };
         let next = target.map(|SyncTarget { commit, wait }| match wait {
+            // An older commit that is already approved can come first.
+            Some(wait @ Wait::Approval { .. }) => (Is::Waiting, format!("{commit:.12} is held back: {wait}")),
             Some(wait) => (Is::Waiting, format!("{commit:.12} is next, but {wait}")),
             None => (Is::Pending, format!("{commit:.12} is not deployed yet")),
         });

@@ -366,7 +366,8 @@ fn a_daemon_decrypts_each_blob_once_heals_it_and_shows_it_nowhere() {
     // This one stays: the same change is healed again only after a pause.
     keeper.set("/spring/greeting", b"Pl4nt3d by hand");
     let routes = "/ /plan /drift /history/1 /history/2 /activity /api/v1/plan?back_to=1&text=true /api/v1/drift?text=true \
-                  /api/v1/history/2?text=true /api/v1/plan?restore=3&text=true /api/v1/search?text=two";
+                  /api/v1/history/2?text=true /api/v1/plan?restore=3&text=true /api/v1/search?text=two \
+                  /tree?path=/ /tree?path=/spring /tree?path=/solr";
     let views = [
         "/tree?path=",
         "/tree?tab=files&path=",

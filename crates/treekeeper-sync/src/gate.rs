@@ -105,12 +105,14 @@ pub fn blockers(
         });
     }
 
+    // The sync must match the recorded repository, branch, settings for reading the files (the "meaning"),
+    // lock style and hosts znode.
     if let Observed::Known(StateNode::Present(state, _)) = &reading.state {
         if let Some(recorded) = &state.repository
             && !is_of(recorded, target)
             && !policy.grants.adopt
         {
-            // Another repository has no history in common; saying so twice would hide the reason.
+            // Another repository has no history in common, so a history blocker would hide the cause.
             blockers.retain(|blocker| !matches!(blocker, Blocker::History { .. }));
             blockers.push(Blocker::OtherRepository {
                 recorded: recorded.clone(),
@@ -226,10 +228,10 @@ pub fn has_converged(reading: &ClusterReading, rules: &HostRules, now: Timestamp
         && rules.absences(reading, now).is_empty()
 }
 
-/// Returns the hosts that are not at the version of `/hosts`, or not there, unless the version is False or `--force` was
-/// given.
+/// Returns blockers for the hosts that are missing or not at the version of `/hosts`. There are none if the
+/// cluster is paused or stopped, or with `--force`.
 ///
-/// A repair waits for nobody: hosts that still deploy the version need its tree now.
+/// A repair of the deployed commit waits for no host: hosts that still deploy it need its tree now.
 fn unconverged(
     reading: &ClusterReading,
     target: &Revision,

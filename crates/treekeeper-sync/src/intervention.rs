@@ -265,10 +265,12 @@ impl Intervention {
             (InterventionStep::Writing, Answer::Lost) => {
                 self.request(InterventionStep::Pausing, Request::Wait(PAUSE))
             }
+            // The write may have been applied, so read the outcome on a new session.
             (InterventionStep::Writing, Answer::Failed(_)) => {
                 self.request(InterventionStep::Reopening, Request::Reopen(self.depth))
             }
             (InterventionStep::Reopening, Answer::Cluster(cluster)) => self.reopened(&cluster),
+            // A stop must work even if the state is unreadable, so read again and skip denied znodes.
             (InterventionStep::Reading, Answer::Failed(failure))
                 if failure.code == Some(Code::DENIED)
                     && self.depth == Depth::Versions
@@ -344,6 +346,7 @@ impl Intervention {
         self.sent = None;
         if let Command::StopFailed { .. } = self.command {
             match cause {
+                // An agent's stop after a failed deploy checks that its host's znode still exists.
                 OpFault::NoNode => return self.end(Ending::Refused(Refusal::Unregistered)),
                 // Agents may write `/hosts`, and need not be allowed to say why in the state.
                 OpFault::NoAuth if !self.leaves_state => {

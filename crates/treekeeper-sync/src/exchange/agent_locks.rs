@@ -58,6 +58,7 @@ impl AgentLock {
             }
         }
 
+        // The candidate is named as in kazoo's lock recipe, for compatibility with zc.zkdeployment.
         let id = format!("{:032x}", client.id());
         let prefix = format!("{directory}/{}", Queue::Kazoo.prefix(&id));
         let data = format!("{machine} ({host})");

@@ -165,6 +165,8 @@ impl TreeCache {
 
         // Parents come before their children.
         for path in nodes {
+            // A znode that was unreadable, or whose parent is not cached yet, is not settled, and is marked
+            // as written so that it is read again. For an ignored znode, only its existence is cached.
             let is_settled = self.put(&path, read);
             if self.ignored.ignores(&path) {
                 if let Some(id) = self.tree.find(&path) {
@@ -179,7 +181,8 @@ impl TreeCache {
             if !is_first {
                 self.graft(&path, read);
             }
-            // No watch reports that a znode has become readable.
+            // A subtree with unreadable znodes is read again each time, because no watch reports that a znode
+            // has become readable.
             if is_all_read
                 || read
                     .find(&path)

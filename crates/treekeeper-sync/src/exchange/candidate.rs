@@ -179,7 +179,9 @@ impl Exchange for NewCandidate {
                 );
                 ExchangeStep::End(Ok(created))
             }
+            // The candidate may exist, so look for our id in the queue before creating a second one.
             (CandidateStep::Creating, ZkReply::Lost(_)) => self.list(),
+            // The queue's directory is missing and has to be created first.
             (CandidateStep::Creating, ZkReply::Refused(_, OpFault::NoNode)) => {
                 self.prepare(Prepare::queue(self.queue), ZkReply::Nothing, now)
             }
@@ -192,6 +194,7 @@ impl Exchange for NewCandidate {
                 Some(Found::Absent) => self.create(now),
                 other => ExchangeStep::End(Err(Fault::unexpected("listing", directory, &other))),
             },
+            // A listed znode with our id is our candidate only if this session owns it.
             (CandidateStep::Judging(left), ZkReply::Stat(stat, session)) => {
                 self.judged(left, stat, session, now)
             }

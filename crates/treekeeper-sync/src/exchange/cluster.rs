@@ -139,6 +139,8 @@ impl ReadCluster {
             .hosts_node
             .as_ref()
             .is_some_and(|node| node.version == Ok(ClusterVersion::Stop));
+        // `names` are the registered hosts, and the fleet is the roster and the rollout. `Need` says which
+        // failures are tolerated: none (`Must`), denials (`Permitted`) or all (`May`).
         match self.depth {
             _ if self.own.names.is_empty() && !self.reads_fleet() => self.end(),
             Depth::Hosts | Depth::Fleet => self.ask_hosts(Need::Must),
@@ -197,6 +199,7 @@ impl ReadCluster {
             };
 
             let version = properties.get("version").map(ClusterVersion::from_value);
+            // The key `version =>` is a property link: the version is in another znode, which `follow` reads.
             let is_linked = version.is_none() && properties.get("version =>").is_some();
             self.hosts.push(Host {
                 name,
@@ -326,7 +329,7 @@ impl OwnNodes {
             (ROOTS_PATH, Found::Data(data, stat)) => self.roots = Some((data, stat.data_version())),
             (HISTORY_PATH, Found::Children(names)) => self.history = numbers(&names),
             (EDITS_PATH, Found::Children(names)) => self.edits = numbers(&names),
-            // No sync depends on that ring.
+            // No sync depends on the history of edits, so it may be unreadable.
             (EDITS_PATH, Found::Refused(OpFault::NoAuth)) => {}
             (_, Found::Refused(cause)) => return Err(Fault::refused(read.action(), path, cause)),
             (_, other) => return Err(Fault::unexpected(read.action(), path, &other)),
@@ -357,7 +360,10 @@ impl Exchange for ReadCluster {
             }
             (ReadClusterStep::Own, ZkReply::Found(found)) => self.own_found(found),
             (ReadClusterStep::Hosts, ZkReply::Tree(live)) => self.hosts_found(&live, now),
+            // The hosts were optional (`Need::May`), so the reading ends without them.
             (ReadClusterStep::Hosts, ZkReply::Lost(_)) => self.end(),
+            // A nested exchange resolves the linked version of the host at `place`. `Err` holds its next step
+            // while it is unfinished.
             (ReadClusterStep::Links(place, mut link, linked), reply) => match link.next(reply, now).ended() {
                 Err(step) => {
                     self.step = ReadClusterStep::Links(place, link, linked);

@@ -33,6 +33,7 @@ pub async fn claim_host<C: Client>(client: &C, path: &ZnodePath, data: &[u8]) ->
             continue;
         };
         let at = old.stat.data_version();
+        // A persistent znode, such as one that an operator created, is replaced by our ephemeral one.
         if old.stat.ephemeral_owner == 0 {
             let request = ZkRequest::Replace(path.clone(), data.to_vec(), at);
             // Not repeated: another agent of this name may have created the node again, at the same data version.

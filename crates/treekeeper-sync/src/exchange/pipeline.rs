@@ -109,6 +109,7 @@ impl Pipeline {
 
         let transaction = self.answered;
         self.answered += 1;
+        // The first failure decides the result; the later transactions are chained to fail after it.
         if self.end.is_some() {
             return 0;
         }
@@ -120,6 +121,7 @@ impl Pipeline {
                     "transactions apply in order"
                 );
                 self.last_zxid = zxid.or(self.last_zxid);
+                // The first transaction is sent alone. Once it is applied, several may be in flight.
                 self.window = self.commitment.in_flight_max().max(1);
                 return self.commitment.transactions()[transaction].changes.len();
             }

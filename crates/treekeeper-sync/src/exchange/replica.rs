@@ -43,7 +43,7 @@ impl Replica {
         git_failure: Option<&(String, String)>,
     ) -> Result<Elected, C::Error> {
         if self.candidate.replace(client.id()) != Some(client.id()) {
-            // Another daemon may have led meanwhile, also if the session was replaced within an operation.
+            // The session is new, so another daemon may have led meanwhile. Drop the cached heal history.
             self.heals = None;
         }
 
@@ -66,6 +66,7 @@ impl Replica {
             None => None,
         };
 
+        // The leader publishes its git failure when that changes, and the standbys return it.
         let stored = leader
             .as_ref()
             .and_then(|leader| serde_json::from_slice(&leader.data).ok());

@@ -45,6 +45,7 @@ pub async fn remember_host<C: Client>(
                     ZkReply::Refused(_, OpFault::NoNode) if create_directory(client, ROSTER_PATH).await? => {
                         false
                     }
+                    // `/treekeeper` is missing too: a cluster that was never synced has no roster.
                     ZkReply::Refused(_, OpFault::NoNode) => return Ok(RosterUpdate::Nothing),
                     reply => return Err(refusal(client, &request, reply)),
                 }

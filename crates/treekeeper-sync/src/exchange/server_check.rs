@@ -125,6 +125,7 @@ impl ServerCheck {
         cause: OpFault,
         now: Duration,
     ) -> ExchangeStep<ServerCheckAnswer> {
+        // The first transaction begins by creating those of the cluster's own znodes that are missing.
         let before = if self.transaction == 0 {
             self.absent.len()
         } else {
@@ -132,6 +133,7 @@ impl ServerCheck {
         };
         let planned = self.transactions[self.transaction].len();
         ExchangeStep::End(Ok(match operation {
+            // Only the deliberately failing check was rejected, so this transaction would be accepted.
             Some(operation) if operation == before + planned => {
                 return self.ask_about(self.transaction + 1, now);
             }
@@ -152,8 +154,10 @@ impl Exchange for ServerCheck {
 
     fn next(&mut self, reply: ZkReply, now: Duration) -> ExchangeStep<ServerCheckAnswer> {
         match reply {
+            // The pause after a lost reply is over. Resending is safe, because nothing is ever applied.
             ZkReply::Nothing if self.tries > 0 => self.send(),
             ZkReply::Nothing => self.check_next(now),
+            // The exchange first finds out which of the cluster's own znodes a sync would have to create.
             ZkReply::Stat(stat, _) => {
                 let node = self.unchecked.pop();
                 if stat.is_none() {
@@ -161,6 +165,7 @@ impl Exchange for ServerCheck {
                 }
                 self.check_next(now)
             }
+            // Every transaction ends with a check that must fail, so a correct server never applies one.
             ZkReply::Applied(_) => ExchangeStep::End(Err(Fault::ServerUntrustworthy)),
             // Only a znode that exists has an ACL that can deny the read.
             ZkReply::Refused(_, OpFault::NoAuth) if !self.unchecked.is_empty() => {

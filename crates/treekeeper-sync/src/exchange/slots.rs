@@ -80,7 +80,7 @@ impl Slot {
                 continue;
             }
 
-            // Hosts wait for different slots: otherwise a free one would wake them all, for one to get it.
+            // Each host watches one slot, chosen by its name, so that a freed slot does not wake all hosts.
             let watched = directory.join(&(spread(&holder.host) % slots).to_string());
             let (found, watch) = client.watch(watched.as_str()).await?;
             if !matches!(found, Found::Absent) {
@@ -92,6 +92,7 @@ impl Slot {
             }
         }
 
+        // Other hosts won every race, so the caller retries after a short pause.
         Ok(Err(SlotsFull {
             hosts: Vec::new(),
             watch: None,
@@ -120,6 +121,9 @@ impl Slot {
         is_over: impl Fn(&ReadNode) -> bool,
     ) -> Result<bool, C::Error> {
         let path = self.directory.join(&self.name);
+        // If the slot can expire before our request arrives, another host may recreate it at the same data
+        // version. Such changes are fenced: each also rewrites the directory at the version that it read
+        // first, so only one of two competing changes succeeds.
         let may_expire = || client.now() + client.timeout() * TIMEOUTS_IN_FLIGHT_MAX >= self.until;
         let mut may_fence = true;
         let mut replaces = false;
@@ -164,7 +168,7 @@ impl Slot {
                 ZkReply::Applied(_) => return Ok(true),
                 // Agents of 0.2.0 need no WRITE on the directory, so it may not be granted.
                 ZkReply::Refused(_, OpFault::NoAuth) if is_fenced => may_fence = false,
-                // The slot of another host that could not name us in its ACL.
+                // The ACL of another host's slot may not let us write it, so delete and recreate the slot.
                 ZkReply::Refused(_, OpFault::NoAuth) if data.is_some() && !replaces => {
                     replaces = true;
                     may_fence = true;

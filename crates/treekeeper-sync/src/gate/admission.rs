@@ -76,6 +76,7 @@ impl Admission {
             };
         }
 
+        // The cluster already has this commit, so only a repair of it can be refused.
         if current.as_ref() == Some(commit) {
             return match (&self.unrepairable, intent) {
                 (Some(why), Intent::Repair) => Some(Withheld {
@@ -86,6 +87,8 @@ impl Admission {
             };
         }
 
+        // A new commit is refused if the cluster is closed to all commits, if this one is withheld, or if it
+        // has the tree of a failed commit. `lift` selects the remedy that the operator is shown.
         if intent != Intent::Rollback {
             let closed = self.closed.as_ref().map(|(why, lift)| Withheld {
                 lift: lift.clone(),
@@ -110,6 +113,7 @@ impl Admission {
             return closed.or(listed).or_else(inherited);
         }
 
+        // A rollback skips those gates, so it must not become a way around promotion.
         let goes_back = matches!(target.relation, Some((Relation::Backward | Relation::Same, _)));
         let is_known = self
             .rollback_targets

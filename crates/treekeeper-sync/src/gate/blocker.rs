@@ -271,6 +271,7 @@ impl Blocker {
         self.lift().into()
     }
 
+    /// Returns the remedy for this blocker, which each command words in its own way.
     pub(crate) fn lift(&self) -> LiftBlocker {
         match self {
             Blocker::Stopped { .. } => LiftBlocker::Stop,
@@ -278,6 +279,7 @@ impl Blocker {
             Blocker::NotConverged { .. } => LiftBlocker::Convergence,
             Blocker::UnreadHosts { .. } => LiftBlocker::UnreadHosts,
             Blocker::Absent(Absence::NoCanary { .. }) => LiftBlocker::Canaries,
+            // An operator can remove only hosts that are on the roster; the configuration requires the rest.
             Blocker::Absent(Absence::Missing(hosts)) if hosts.iter().all(|host| host.is_remembered) => {
                 LiftBlocker::MissingHosts(hosts.first().map(|host| host.name.clone()).unwrap_or_default())
             }
@@ -289,6 +291,7 @@ impl Blocker {
             | Blocker::OtherHosts { .. } => LiftBlocker::Takeover,
             Blocker::Pinned { .. } => LiftBlocker::Pin,
             Blocker::ConfigsetInUse(it) => LiftBlocker::Configset(it.configset.clone()),
+            // Solr could not say which fields its indexes hold.
             Blocker::BreaksIndex(finding) if finding.is_unconfirmed => {
                 LiftBlocker::UncheckedIndex(ZnodePath::spelled(&finding.configset))
             }
@@ -298,6 +301,7 @@ impl Blocker {
                 _ => None,
             }),
             Blocker::OtherBranch { recorded, ours } => LiftBlocker::OtherBranch {
+                // `Successor` means that the recorded branch no longer exists, so it is not suggested.
                 recorded: (ours.choice != BranchChoice::Successor).then(|| recorded.clone()),
                 ours: ours.name.clone(),
             },

@@ -102,6 +102,8 @@ impl HostRules {
             });
         }
 
+        // Canaries deploy first, so one must be online unless an operator has drained them. While all hosts
+        // are offline, a canary on the roster is enough.
         let has_hosts = online > 0 || in_service(reading).next().is_some();
         let has_canary = match online {
             0 => !self.first_hosts(reading).is_empty(),
@@ -136,7 +138,9 @@ impl HostRules {
         };
 
         match &self.expected {
+            // Only the online hosts are expected, so none can be missing.
             Expected::Live => Vec::new(),
+            // Every host that has ever registered is expected, until it has been gone for `missing_after`.
             Expected::Seen { missing_after } => {
                 let waited_for =
                     |(_, known): &(&String, &RosterEntry)| !is_given_up(known, *missing_after, now);

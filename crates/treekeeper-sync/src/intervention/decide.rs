@@ -47,6 +47,7 @@ pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &Clust
         Command::Resume { version, force } => resume(cluster, version.as_deref(), *force),
         Command::Pause => pause(cluster),
         Command::Unpin => unpin(cluster),
+        // Put back a pin that a restore of the servers has lost, unless the state has caught up since.
         Command::Repin { pin, generation } => match state_of(cluster) {
             Some(mut state) if state.generation < *generation && state.pinned.as_ref() != Some(pin) => {
                 state.pinned = Some(pin.clone());
@@ -54,6 +55,8 @@ pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &Clust
             }
             _ => Decision::End(Ending::Repinned),
         },
+        // An agent may stop the cluster only while `/hosts` names the version that failed, and while its host
+        // is registered, which the added check enforces.
         Command::StopFailed {
             version,
             host,
@@ -93,8 +96,10 @@ fn state_of(cluster: &ClusterReading) -> Option<Box<ClusterState>> {
     }
 }
 
-/// A second stop may add a reason, but keeps the first stop's author and previous version; without a reason it writes
-/// nothing.
+/// Raises ALL STOP by setting the version in `/hosts` to null, and records the stop in the state.
+///
+/// A second stop may add a reason, but keeps the first stop's author and previous version; without a reason
+/// it writes nothing.
 fn stop(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>, cause: Cause) -> Decision {
     // Only the state could tell where the hosts are, and a stop at another znode would stop nothing.
     if let (None, Some(fault)) = (&cluster.hosts_node, cluster.state.fault()) {
@@ -111,6 +116,7 @@ fn stop(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>,
         already,
         is_reason_kept: state.is_some() || reason.is_none(),
         state_fault: cluster.state.fault().cloned(),
+        // Without a state, the replaced version cannot be stored for a resume, so it is reported.
         unkept: match &state {
             None if !already => cluster.version().ok(),
             _ => None,
@@ -198,6 +204,7 @@ fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool) -> Decisi
         if running(cluster).is_some() {
             return Decision::End(Ending::Refused(Refusal::Elsewhere(tree_at)));
         }
+        // Lift the stop, but leave the hosts paused, which the version `false` means.
         let wanted = resumed;
         let held = Some(Value::Bool(false));
         return write(cluster, held, state, Ending::Held { wanted, tree_at });

@@ -61,6 +61,7 @@ impl Operation {
                 .warn_once("ACLs are not compared, because a snapshot has none".to_owned());
         }
 
+        // A restore may have to open the ACLs of parents temporarily, to create znodes below them.
         let has_parents =
             self.restored().is_some() && !(plan.parents.is_empty() && self.closed_parents().is_empty());
         let is_needed = has_rules
@@ -72,6 +73,8 @@ impl Operation {
             return self.judge_plan(plan, &live);
         }
 
+        // The survey reads the session's identities, the unmanaged subtrees that rules may cover, and the top
+        // znode of each stray glob, which points outside both the commit and the ACL scope.
         let scope = self.matcher().map(|matcher| {
             let within = self.options.within.as_ref();
             let narrowed = |top: ZnodePath| match within {
@@ -104,6 +107,7 @@ impl Operation {
             targets.retain(|target| target.path.is_within(within));
         }
 
+        // These ACLs are always read afresh, because the safety of a write or of a secret depends on them.
         let mut others = AclCheck::uncached_paths(&plan, self.files.desired.as_deref(), &targets);
         others.extend(self.closed_parents().into_iter().map(|it| it.path.clone()));
         for path in self.previewed_secrets(&plan) {
@@ -158,6 +162,7 @@ impl Operation {
                 .collect()
         });
 
+        // If `self` covered more identities in earlier syncs, applying the rules would lock those out.
         let recorded = self.cluster.state.state().map_or(&[][..], |it| &it.identities);
         let is_dropped = |label: &&String| !own.iter().any(|it| it.label() == **label);
         let dropped: Vec<String> = recorded.iter().filter(is_dropped).cloned().collect();
@@ -205,6 +210,8 @@ impl Operation {
             return Vec::new();
         };
 
+        // A stray glob points outside both the commit and the machine's ACL scope. It is a fault if its top
+        // znode is reserved, or exists and is not left from an earlier commit.
         let orphans = self.possible_orphans();
         let is_taken = |top: ZnodePath| {
             let is_orphan = top.prefixes().any(|root| orphans.contains(root));
@@ -223,6 +230,7 @@ impl Operation {
         let (targets, warnings) = match &acls {
             Ok(acls) => {
                 let (targets, mut idle) = self.unsettled_targets(matcher, acls, plan, live, outside);
+                // Idle rules match no znode. A plan for one subtree cannot tell, and a fault says more.
                 if self.options.within.is_some() || !faults.is_empty() {
                     idle.clear();
                 }
@@ -294,6 +302,8 @@ impl Operation {
 
     /// Returns the existing znodes whose ACLs a restore puts back, except those that would expose decrypted data.
     fn restored_targets(&mut self, live: &LiveTree) -> Vec<Target> {
+        // Use the backup's entries for replaced ACLs. An ACL whose password hashes the server masked cannot
+        // be written back.
         let originals = self.restored().into_iter().flat_map(|it| &it.znodes);
         let originals = originals.filter(|it| !it.replaced.is_data() && !it.acl.is_masked());
         let secret = self.cluster.state.decrypted();
@@ -337,6 +347,7 @@ impl Operation {
         };
         let targets = std::mem::take(&mut self.acls.targets);
         let paths = std::mem::take(&mut self.acls.others);
+        // The answers for the uncached targets come first, and `complete` merges them with the cached ACLs.
         let of_others = read.split_off(read.len() - paths.len());
         let others: BTreeMap<ZnodePath, FoundAcl> = paths.into_iter().zip(of_others).collect();
         let found = self.complete(&targets, read, &others);
@@ -365,6 +376,8 @@ impl Operation {
             default: self.context.acl.default.as_ref(),
             session: &self.acls.session,
             own: &self.acls.own,
+            // Report mode corrects no ACL, a heal only the drift that it was given, and any other operation
+            // every ACL outside the subtrees where self-healing is paused.
             selection: match (&self.goal, self.context.acl.mode, &self.options.reverts) {
                 (Goal::Sync, AclMode::Report, _) => AclSelection::Nothing,
                 (_, _, Some(marks)) => AclSelection::Only(marks),
@@ -373,6 +386,8 @@ impl Operation {
             secret: &plan.secret,
         };
         let (mut acls, mut faults) = check.judge();
+        // A real sync is refused if another client could replace a znode while a secret is written to it. A
+        // preview has to predict that from the ACLs.
         for path in self.previewed_secrets(&plan) {
             faults.extend(check.unguardable(path, &acls));
         }

@@ -20,6 +20,8 @@ impl Operation {
         let Some((target, failed)) = self.undone_trees() else {
             return;
         };
+        // A znode is adopted if it is in a subtree that the failed commit defines and the target does not.
+        // `originals` are the backups of those that the failed commit overwrote.
         let is_as_written = |id| has_data_of(failed, live, id);
         let is_added = |id: NodeId| self.is_created_by_undone(live, id) && is_as_written(id);
         let mut originals = self.adopted_originals();
@@ -41,6 +43,8 @@ impl Operation {
         if self.on_drift().keeps() {
             staying.extend(originals.iter().map(|original| original.path.clone()));
         }
+        // Drop the changes of the staying znodes. Drift that was kept earlier is set aside meanwhile, so that
+        // it is not subtracted twice from the losses that the delete budget checks.
         let discounted = take(&mut plan.kept_drift);
         plan.keep_drift(|path| staying.contains(path));
         plan.discount_kept_drift(target);
@@ -59,6 +63,7 @@ impl Operation {
                 .map_or(original.is_deleted, is_as_written)
                 && !lineage(&original.path).any(|path| deleted.contains(&path))
         });
+        // Plan the remaining originals like the restore of a backup; the planner ignores the number.
         let saved = Restore {
             number: 0,
             znodes: originals,

@@ -22,6 +22,7 @@ impl Operation {
     pub(super) fn planned(&mut self, plan: Arc<Plan>, drift: Option<Blocker>, now: Timestamp) -> Request {
         self.plan = Some(plan.clone());
         self.attempt.is_permitted = false;
+        // This plan was made only to find out whether an edit was applied after its reply was lost.
         if self.is_verifying_edit {
             return self.edit_verified();
         }
@@ -79,13 +80,16 @@ impl Operation {
         }
         self.receipt.batches = plan::batches(&plan, &self.context.batch_limits).unwrap_or_default();
 
+        // If batches will overwrite data without a backup, the history must record that first.
         writes_ahead |= self.announce_unsaved() && commitment.transactions().len() > 1;
         // A denial between batches would leave the plan half applied; a single transaction fails atomically.
         let several = writes_ahead || commitment.transactions().len() > 1;
         let mut acls = self.backup.acls.clone();
         acls.extend(self.restored_acls(&plan));
+        // Probes are temporary znodes that test whether the server accepts each new ACL.
         acls.extend(acl_phase::probes(&plan));
         let commitment = Arc::new(commitment.with_acls(acls));
+        // Without a commitment, the backup is sent first, and this function then runs again.
         self.attempt.commitment = if writes_ahead { None } else { Some(commitment) };
 
         if several && !self.attempt.is_permitted {
@@ -192,6 +196,8 @@ impl Operation {
                 self.advance(transactions);
                 self.fail(Failure::interrupted())
             }
+            // A reply was lost. The barrier is a write on the same session: once it is answered, nothing is
+            // in flight, and the cluster shows the outcome.
             CommitAnswer::Unknown(_) => self.request(OperationStep::AwaitingBarrier, Request::Barrier),
             CommitAnswer::Rejected {
                 transaction,
@@ -250,6 +256,7 @@ impl Operation {
             };
         }
 
+        // Another client could replace this znode while decrypted data are written to it.
         if cause == OpFault::Unguarded {
             let fault = AclFault::Replaceable(place);
             return self.refuse(vec![Blocker::Acl { fault, more: 0 }]);
@@ -259,7 +266,8 @@ impl Operation {
             let plan = self.plan.clone().unwrap_or_default();
             self.receipt.warnings.clear();
             self.attempt.denied = Some(place.clone());
-            // Permissions for batches were checked in advance, so only the server can explain this denial.
+            // Listing the plan's denials would add nothing for a later batch, whose permissions were checked
+            // in advance, or for the cluster's own znodes, which are not in the plan.
             let is_known = transaction > 0
                 || place.is_within(&self.hosts_path())
                 || place.names().next() == Some("treekeeper");

@@ -173,7 +173,8 @@ impl Operation {
             evicted: Vec::new(),
         });
 
-        // An operator has asked for the restore, and must always be able to get it.
+        // `WouldEvict` means that a restore has no room for its own backup unless it evicts the one that it
+        // restores. That must never block the restore.
         let blocks = |why: &Unsaved| {
             self.context.backup.is_required && why.is_failure() && !matches!(why, Unsaved::WouldEvict(_))
         };
@@ -350,6 +351,7 @@ impl Operation {
             CommitAnswer::AclRejected { .. } => unreachable!("a backup sets no ACL"),
             CommitAnswer::Halted { .. } => self.fail(super::Failure::interrupted()),
             CommitAnswer::Unknown(_) => self.request(OperationStep::AwaitingBarrier, Request::Barrier),
+            // The first operations of a transaction are the fence, which checks our lock candidates.
             CommitAnswer::Rejected {
                 operation: Some(operation),
                 cause: OpFault::NoNode | OpFault::BadVersion,
@@ -364,7 +366,8 @@ impl Operation {
             CommitAnswer::Rejected {
                 transaction, cause, ..
             } => {
-                // Without a backup, only the entry was sent.
+                // If the backup was already given up, only the history entry was sent, so that is unwritable
+                // too.
                 self.attempt.is_unrecordable |= matches!(self.unsaved(), Some(Unsaved::Unwritable(_)));
                 self.backup.refusal = Some(Unsaved::Unwritable(cause.to_string()));
 
@@ -373,6 +376,7 @@ impl Operation {
                 let created = landed
                     .flat_map(|it| &it.tail)
                     .filter(|op| matches!(op, Op::Create(..)));
+                // Parts and entries have three names, as in `/treekeeper/backups/PART`.
                 let leaves = created.map(Op::path).filter(|path| path.names().count() == 3);
                 let mut deletes: Vec<Op> = leaves.cloned().map(Op::delete_any).collect();
                 deletes.reverse();

@@ -32,9 +32,12 @@ impl Operation {
         Operation::new(Goal::Edit(edit), options, context)
     }
 
+    /// Returns an operation that has read nothing yet; its steps fill in the empty fields.
     fn new(goal: Goal, options: SyncOptions, context: Context) -> Operation {
         Operation {
             goal,
+            // Grants are the operator's overrides, such as `--force`. They are copied because the options
+            // later also receive the grants that an interrupted sync stored.
             given_grants: options.policy.grants,
             options,
             context,
@@ -43,12 +46,14 @@ impl Operation {
             output: EventLog::default(),
             receipt: Receipt::default(),
             cluster: ClusterReading::never_synced(),
+            // This will identify an ALL STOP that was raised before the operation began.
             stop_seen: None,
             commit: Resolved::default(),
             files: Files::default(),
             candidates: Vec::new(),
             plan: None,
             attempt: Attempt::default(),
+            // These two will hold the commits that wrote the live tree, and those that the sync skips.
             earlier: EarlierCommits::default(),
             between: super::conflicts::IntermediateCommits::default(),
             acls: super::acls::AclState::default(),
@@ -56,9 +61,12 @@ impl Operation {
             backup: BackingUp::default(),
             store_changes: super::store::StoreChanges::default(),
             is_verifying_edit: false,
+            // This is set only for a plan against a snapshot, which has hashes in place of values.
             redaction: None,
+            // This is set only when a saved plan is applied.
             applying: None,
             check: super::server_check::ServerCheckState::default(),
+            // A daemon supplies this cache of earlier comparisons.
             memory: None,
         }
     }

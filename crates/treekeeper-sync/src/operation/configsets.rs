@@ -50,6 +50,7 @@ impl Operation {
             .cloned()
             .collect();
         if !kept.is_empty() {
+            // Remove the deletes from the plan and the delete budget like kept drift, but do not report them.
             plan.keep_drift(|path| kept.contains(path));
             plan.discount_kept_drift(desired);
             plan.kept_drift.clear();
@@ -65,6 +66,8 @@ impl Operation {
             return self.check_acls(plan, live);
         }
 
+        // A plan against a snapshot (`redaction`) cannot read the collections. Without any reads, the
+        // findings come from the trees alone.
         let changed = ChangedConfigsets::of(&plan, &live);
         let reads = if self.redaction.is_none() {
             changed.reads(&live)
@@ -103,6 +106,7 @@ impl Operation {
             removable: &self.options.removable_configsets,
             automatic,
             goes_back: self.options.policy.intent == Intent::Rollback || self.restored().is_some(),
+            // The same commit, read with the same settings, only reverts drift.
             is_repair: target.is_some() && target == self.cluster.current() && !self.is_other_meaning(),
             reindexed: &self.reindexed_configsets(),
             last_loaded: admission
@@ -125,6 +129,7 @@ impl Operation {
                 .flat_map(|schema| schema.users.collections.clone())
                 .collect(),
             is_advisory: dependent.iter().all(|schema| !schema.may_block),
+            // A daemon that polls the same commit again may reuse Solr's recent answer.
             polled: if admission.is_poll { target } else { None },
         });
 

@@ -27,6 +27,8 @@ pub(super) struct IntermediateCommits {
 impl Operation {
     /// Removes other clients' znodes from a plan, and marks the changes that would overwrite their writes.
     pub(super) fn spare_other_writes(&self, plan: &mut Plan, commits: DriftCheck<'_>, live: &LiveTree) {
+        // Leave the znodes that no commit defined, and those that this commit does not change, unless the
+        // operator asked to overwrite them.
         let extra = plan.changes.iter().filter(|change| commits.is_extra(change));
         let extra: BTreeSet<ZnodePath> = extra.map(|change| change.path().clone()).collect();
         plan.keep_drift(|path| {

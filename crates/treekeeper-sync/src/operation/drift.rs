@@ -62,6 +62,8 @@ impl Operation {
             earlier: &earlier,
         };
 
+        // A heal reverts only the drift in `reverts`. Under `keep`, and where self-healing is paused
+        // (`held`), drift stays unless the commit changes the same znode.
         let keeps = mode == OnDrift::Keep;
         if let Some(marks) = &options.reverts {
             plan.revert_only(marks);
@@ -73,6 +75,7 @@ impl Operation {
                 is_held(path) && !commits.change(path) && !options.overwrite.contains(path)
             });
         }
+        // The removed changes no longer count against the delete budget.
         plan.discount_kept_drift(desired);
 
         if options.reverts.is_none() && mode != OnDrift::NeverOverwrite {

@@ -130,6 +130,8 @@ impl Operation {
             return None;
         }
 
+        // Earlier commits are not needed if nothing has to be backed up or told from drift, unless znodes are
+        // unreadable or edits of files under `[ownership]` may need a warning.
         let only_creates = plan.counts().create == plan.changes.len();
         let overwrites = self.on_drift() == OnDrift::Overwrite && options.held.paths.is_empty();
         let is_plain = plan.changes.is_empty() || (only_creates && overwrites && options.mode == Mode::Apply);
@@ -138,11 +140,15 @@ impl Operation {
         }
 
         let deployed = self.cluster.current()?;
+        // If undoing the plan yields the tree digest in the state, that is the deployed tree, and git need
+        // not be read.
         if self.first_unread([deployed.clone()]).is_some()
             && let Some(tree) = self.proved_deployed(plan, live)
         {
             self.earlier.trees.insert(deployed.clone(), Some(Arc::new(tree)));
         }
+        // `named` is a commit that another tool may have put into `/hosts`, and `last_loaded` is the last
+        // commit that Solr loaded.
         self.first_unread(
             [deployed]
                 .into_iter()

@@ -41,7 +41,8 @@ impl Operation {
         tree
     }
 
-    /// Returns why a plan is refused that puts ciphertext in the place of decrypted data, or deletes those for it.
+    /// Returns a failure if the plan would replace decrypted data with ciphertext, in the same znode or in a
+    /// new sibling. That happens when an encrypted file no longer matches an `[[encrypted]]` rule.
     pub(super) fn replaces_decrypted(&self, plan: &Plan) -> Option<Failure> {
         let desired = self.files.desired.as_ref()?;
         let decrypted = self.cluster.state.decrypted();

@@ -39,6 +39,7 @@ impl Operation {
             .cloned()
             .map(FollowUpStep::Reload)
             .collect();
+        // A hook is an `[[after_sync]]` command. It is owed if the plan writes a znode that it matches.
         for hook in &self.context.follow_ups.hooks {
             let paths: BTreeSet<ZnodePath> = hook.written(plan).cloned().collect();
             if paths.is_empty() {
@@ -62,7 +63,7 @@ impl Operation {
             steps,
             attempt: None,
         };
-        // The record of an earlier plan of this operation may have landed.
+        // The name includes the number of replans, since the record of an earlier plan may already exist.
         let path = format!("{OWED_PREFIX}{sync_id}-{}-{place}", self.attempt.replans);
         Some(Op::Create(ZnodePath::of_server(&path)?, owed.to_bytes()))
     }

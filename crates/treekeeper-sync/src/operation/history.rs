@@ -19,12 +19,15 @@ impl Operation {
     pub(super) fn history_ops(&self, plan: &Plan, now: Timestamp) -> Vec<Op> {
         let entry = self.entry(plan, now);
         let number = self.attempt.number.unwrap_or_else(|| self.next_number([]));
+        // The history has two rings (bounded lists) with one numbering: deployments and edits. A backup that
+        // was written ahead has reserved the number with a provisional entry among the edits.
         let reserved = self.is_reserved().then(|| place(EDITS_PATH, number));
         let is_edit = matches!(self.goal, Goal::Edit(_));
         // An edit does not create treekeeper's own znodes just to appear in the history.
         let is_listed = !is_edit || self.cluster.state.state().is_some() || entry.saved + entry.not_saved > 0;
 
         match reserved {
+            // Complete the provisional entry in place; -1 matches any data version.
             Some(reserved) if !entry.kind.is_deployment() && !self.attempt.is_unrecordable => {
                 vec![Op::Set(reserved, entry.to_bytes(), DataVersion(-1))]
             }
@@ -32,6 +35,7 @@ impl Operation {
                 self.recording(EDITS_PATH, number, &entry)
             }
             _ if is_edit => Vec::new(),
+            // Any other sync is recorded among the deployments, and its provisional entry is removed.
             reserved => {
                 let mut ops = self.recording(HISTORY_PATH, number, &entry);
                 if let Some(reserved) = reserved
@@ -138,6 +142,7 @@ impl Operation {
         }
         ops.push(Op::Create(place(ring, number), entry.to_bytes()));
 
+        // Evict the oldest entries, unless the server has already refused several such deletes.
         if self.attempt.undeletable.len() <= UNDELETABLE_MAX {
             let numbers = numbers.clone().unwrap_or_else(BTreeSet::new);
             let evicted = history::entries_to_evict(&numbers, &self.attempt.undeletable);
@@ -176,6 +181,7 @@ impl Operation {
             .and_then(|it| Some((it.not_saved, it.reason.as_ref()?)));
         let unsaved = unsaved.filter(|(_, why)| why.is_failure());
 
+        // `path` is the directory of the files in the repository; `from_path` is set only if it has changed.
         let path = matches!(self.goal, Goal::Sync).then(|| self.target_meaning().path);
         let recorded = self
             .cluster
@@ -203,6 +209,7 @@ impl Operation {
                     .iter()
                     .filter(|it| plan.acls.change_at(it).is_none())
                     .count(),
+            // This is the digest of the plan that would undo the operation.
             inverse: if is_whole {
                 self.attempt.inverse.clone()
             } else {
@@ -219,6 +226,7 @@ impl Operation {
         }
     }
 
+    /// Returns the kind under which the history lists this operation.
     pub(super) fn kind(&self) -> Kind {
         let policy = &self.options.policy;
         let is_same = || {
@@ -240,7 +248,8 @@ impl Operation {
         } else if policy.intent != Intent::Repair || !is_same() {
             Kind::Sync
         } else if self.options.reverts.is_some() && self.may_record() {
-            // 0.2.0 reads the ring of deployments, and knows no heals.
+            // A heal needs the ring of edits. Otherwise it is listed as a repair among the deployments,
+            // because release 0.2.0 reads those and does not know this kind.
             Kind::Heal
         } else {
             Kind::Repair
@@ -306,6 +315,7 @@ impl Operation {
         self.attempt.landed.set += set;
         self.attempt.landed.delete += end - create - set;
 
+        // The tails hold the writes to the backup store, such as evictions.
         let tails = commitment
             .transactions()
             .iter()

@@ -48,7 +48,8 @@ impl Operation {
         let is_recreated = state.created != read.created || state.generation <= read.generation;
         // Another sync has written; within this many generations our outcome would still be kept.
         let is_kept = state.generation.saturating_sub(read.generation) <= OUTCOMES_MAX as u64;
-        // One transaction after batches of an earlier plan is not all that was sent.
+        // Only a finished sync leaves an outcome. If this plan or an earlier one had batches, some of them
+        // may have been applied without a trace in the state.
         let sent = self
             .attempt
             .commitment
@@ -77,7 +78,7 @@ impl Operation {
         }
 
         if matches!(self.goal, Goal::Edit(_)) {
-            // No state shows how far the batches of an edit came.
+            // An edit records no progress in the state, so assume that its backup is needed by now.
             self.store_changes.has_overwritten |=
                 self.attempt.commitment.is_some() && self.store_changes.is_ahead;
             return if holds_lock {
@@ -210,6 +211,7 @@ impl Operation {
     /// Handles a failure of the shell, whose meaning depends on the pending request.
     pub(super) fn failed(&mut self, failure: Failure) -> Request {
         match self.step {
+            // A write may have been applied, so read the outcome on a new session.
             OperationStep::AwaitingBarrier
             | OperationStep::Committing
             | OperationStep::BackingUp
@@ -229,6 +231,7 @@ impl Operation {
                 ));
                 self.finish()
             }
+            // A failure to clean up an unused backup or to release the lock does not change the outcome.
             OperationStep::ListingLeftovers | OperationStep::Sweeping => {
                 self.request(OperationStep::Releasing, Request::Release)
             }

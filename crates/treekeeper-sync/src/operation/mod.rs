@@ -377,6 +377,7 @@ impl Operation {
                     branch,
                 },
             ) => self.fetched(revision, repository, branch),
+            // Git has reported whether the target descends from the deployed commit.
             (OperationStep::Relating, Answer::Relation(relation)) => self.related(relation),
             (OperationStep::ReadingFiles, answer @ (Answer::Files { .. } | Answer::Desired { .. })) => {
                 self.take_files(answer)
@@ -394,6 +395,7 @@ impl Operation {
             }
             (OperationStep::LockedReading, Answer::Cluster(cluster)) => self.read_locked(cluster, now),
             (OperationStep::LockedRelating, Answer::Relation(relation)) => self.related_locked(relation),
+            // The live tree has been read. The plan is computed, and checked against Solr and the ACLs.
             (OperationStep::Observing, Answer::Observed(observed)) => self.observed(observed),
             (OperationStep::ReadingCollections, Answer::Collections(read)) => self.collections_read(&read),
             (OperationStep::AskingSolr, Answer::Indexes(indexes)) => self.indexes_read(Some(&indexes)),
@@ -401,14 +403,17 @@ impl Operation {
             (OperationStep::Surveying, Answer::Surveyed(survey)) => self.surveyed(*survey),
             (OperationStep::ReadingAcls, Answer::Acls(read)) => self.acls_read(read),
             (OperationStep::VerifyingAcls, Answer::Acls(read)) => self.acls_verified(&read),
+            // Earlier commits are read to tell drift from the changes of the target.
             (OperationStep::ReadingEarlier, Answer::Files { files, .. }) => self.earlier_files(files),
             (OperationStep::ReadingEarlier, Answer::Desired { desired, .. }) => {
                 self.earlier_read(Some(*desired))
             }
             (OperationStep::ReadingEarlier, Answer::Invalid(_)) => self.earlier_read(None),
             (OperationStep::ListingBetween, Answer::Commits(commits)) => self.listed_between(commits),
+            // The `[[before_sync]]` commands have accepted the plan.
             (OperationStep::Approving, Answer::Done) => self.approved(),
             (OperationStep::CheckingCreations, Answer::Acls(read)) => self.creations_read(&read),
+            // A failed operation removes the backup that it wrote and did not need.
             (OperationStep::ListingLeftovers, Answer::Store(store)) => self.sweep(store),
             (OperationStep::Sweeping, Answer::Commit(_)) => {
                 self.request(OperationStep::Releasing, Request::Release)
@@ -423,6 +428,7 @@ impl Operation {
             (OperationStep::CheckingOnServer, Answer::ServerChecked(verdict)) => self.server_checked(verdict),
             (OperationStep::CheckingDenials, Answer::Denied(denied)) => self.denials_checked(denied),
             (OperationStep::Committing, Answer::Commit(answer)) => self.committed(answer),
+            // After a lost reply or session, a new reading shows which transactions were applied.
             (OperationStep::AwaitingBarrier, Answer::BarrierAnswered { held, cluster }) => {
                 self.barrier_answered(held, cluster, now)
             }
@@ -475,6 +481,7 @@ impl Operation {
 
     /// Completes the receipt and ends the operation.
     fn finish(&mut self) -> Request {
+        // Recording a new branch for the deployed commit is a write, but not a deployment.
         if self.commit.only_changes_branch && matches!(self.receipt.outcome, Outcome::Applied) {
             self.receipt.outcome = Outcome::InSync;
             self.plan = None;
@@ -495,6 +502,7 @@ impl Operation {
         self.receipt.is_rollback = self.options.policy.intent == Intent::Rollback;
         self.receipt.follow_up.sync_id =
             (self.options.mode == Mode::Apply && self.is_followed_up()).then(|| self.context.sync_id.clone());
+        // Decrypted data must not leave the operation with the plan.
         self.receipt.plan = self.plan.take().as_ref().map(Plan::concealed);
         self.receipt.generation = self.cluster.state.state().map(|state| state.generation);
 

@@ -60,6 +60,7 @@ impl Event {
 
 impl fmt::Display for Event {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The events that zc.zkdeployment, treekeeper's predecessor, also logged keep its exact wording.
         match self {
             Event::VcsVersion(revision) => write!(formatter, "VCS Version: {revision}"),
             Event::ZkVersion(version) => write!(formatter, "ZK Version: {version}"),

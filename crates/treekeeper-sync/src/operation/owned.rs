@@ -27,7 +27,8 @@ impl Operation {
         };
 
         if self.options.is_comparison {
-            // A daemon, which has a memory, captures nothing.
+            // A drift check lists the differences for `capture` instead of warning. A daemon, recognized by
+            // its diff cache (`memory`), captures nothing.
             if self.options.mode == Mode::Plan && self.memory.is_none() {
                 self.receipt.owned =
                     owned::OwnedDifferences::of(&self.with_left_ownership(desired), live, plan);
@@ -38,6 +39,7 @@ impl Operation {
             return;
         }
 
+        // The ownership rules of rolled-back commits count too. `compared` is redacted like the live tree.
         let desired = self.with_left_ownership(desired);
         let compared = self.comparable(&desired);
         let deployed = self.deployed_tree();

@@ -155,8 +155,10 @@ impl Operation {
         // Drift is judged first, while the plan's data are still redacted like those of the live tree.
         let drift = self.refused_drift(&plan, live);
         if let Some(redaction) = &self.redaction {
+            // The plan was made against a snapshot's hashes, so put the real new data back.
             plan = clear(plan, self.desired(), redaction);
         }
+        // Masking needs the neighbors: a sibling such as `name` can mark a znode as secret.
         plan.note_neighbors(live, self.files.desired.as_deref());
         plan.protected = plan::protected(&plan, &protections);
         if !plan.denied.is_empty() {
@@ -169,10 +171,12 @@ impl Operation {
                 orphan.stays = OrphanReason::Protected;
             }
         }
+        // Find other treekeeper clusters inside this tree whose version or state the plan would change.
         plan.nested = plan::nested(&plan, live);
 
         let plan = Arc::new(plan);
         let drift = drift.or_else(|| self.refused_conflicts(&plan, live));
+        // When a saved plan is applied, this plan must match it.
         if let Some(request) = self.refuse_when_stale(&plan.concealed(), live) {
             return request;
         }
@@ -181,6 +185,7 @@ impl Operation {
             return self.fail(failure);
         }
 
+        // The history entry records the digest of the plan that would undo this one.
         if matches!(self.goal, Goal::Sync) && self.options.mode == Mode::Apply {
             let secrets = Secrets::Masked(&self.context.secrets);
             self.attempt.inverse = Some(plan::inverse_digest(&plan, live, secrets));
@@ -236,6 +241,8 @@ impl Operation {
         match &self.goal {
             Goal::Sync => {
                 let desired = &self.planned_tree(self.desired());
+                // Orphans are roots that only earlier commits define. `--prune-roots` deletes them all, and
+                // an automatic rollback deletes those that the failed syncs created.
                 let undone = self.undone_roots(live);
                 let prune = if self.options.policy.grants.prune_roots {
                     self.possible_orphans()

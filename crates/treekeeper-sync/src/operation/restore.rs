@@ -166,6 +166,7 @@ pub(super) fn scope(originals: &[OriginalZnode]) -> Scope {
 
 /// Returns the changes that put the znodes back; an ancestor that is gone and was not saved is created empty.
 pub(super) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> {
+    // Entries that saved only an ACL have no data to restore; the ACL phase handles them.
     let absent = restore
         .parents
         .iter()
@@ -192,6 +193,7 @@ pub(super) fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> 
                 let data = data.unwrap_or_default();
                 plan.changes.push(Change::Create { path, data });
             }
+            // This is an ancestor that still exists.
             (Some(_), None) => {}
             (Some(node), Some(_)) if node.is_unread() => return Err(denial::unread(&[path])),
             (Some(node), Some(data)) if node.data == data && node.data.is_null() == data.is_null() => {

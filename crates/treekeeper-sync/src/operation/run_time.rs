@@ -8,12 +8,14 @@ use crate::code::Code;
 use crate::model::{RUN_TIME_ROOTS, RootScope, ZnodePath, printable, run_time_root};
 
 impl Operation {
-    /// Returns a failure if a tree file owns such a znode; only warns if an earlier commit already owned it.
+    /// Returns a failure if a tree file owns a znode with runtime state, such as Solr's `/collections`; only
+    /// warns if an earlier commit already owned it.
     ///
     /// Mounts have their own setting to allow this.
     pub(super) fn owns_run_time_data(&mut self) -> Option<Failure> {
         let desired = self.files.desired.clone()?;
         let near = RUN_TIME_ROOTS.iter().flat_map(|known| desired.roots_near(known));
+        // Only `Trim` roots are dangerous, since a sync deletes their undefined znodes. Overlays do not.
         let owned: BTreeMap<_, _> = near.filter(|(_, scope)| *scope == RootScope::Trim).collect();
 
         for root in owned.into_keys() {

@@ -32,6 +32,7 @@ impl Operation {
 
     /// Asks the server whether it would accept the plan.
     pub(super) fn check_on_server(&mut self, plan: &Arc<Plan>, now: Timestamp) -> Request {
+        // Before the first sync, `/hosts` and the state are missing, so plan as if they had been created.
         let (hosts, state) = self.absent_nodes(now);
         let whole = match self.assemble_as_prepared(plan, hosts.as_ref(), state.as_deref(), now) {
             Ok(whole) => whole,
@@ -202,6 +203,7 @@ fn candidates_like(lock: LockStyle) -> Vec<ZnodePath> {
 /// Returns the cluster as it would be after the absent znodes are created.
 fn prepared(read: ClusterReading, hosts: Option<&Absent>, state: Option<&[u8]>) -> ClusterReading {
     let new = DataVersion(0);
+    // A missing `/treekeeper/roots` would be created as an empty JSON object.
     let empty_roots = |reading: StateReading| match reading.state() {
         Some(state) if state.roots_version.is_some() => reading,
         _ => reading.with_roots(Some((b"{}", new))),
@@ -254,6 +256,7 @@ fn independent(whole: &Commitment) -> Commitment {
         let begin = checked.changes.len();
         let changes = places.iter().map(|place| whole.plan().changes[*place].clone());
         checked.changes.extend(changes);
+        // The first transaction also checks the final one's writes to the cluster's own znodes.
         let is_marker = transactions.is_empty();
         if is_marker || checked.changes.len() > begin {
             transactions.push(Transaction {

@@ -57,7 +57,9 @@ impl Operation {
             }
         };
 
+        // An earlier attempt may have evicted backups although its reply was lost.
         self.note_evicted(&planned, &store);
+        // Plan again if a znode to be saved was deleted or recreated since it was read.
         if let Some(path) = self.take_acls(std::mem::take(&mut store.acls)) {
             return self
                 .count_conflict(path.as_str())
@@ -78,6 +80,8 @@ impl Operation {
             return self.refuse(vec![blocker]);
         }
 
+        // A backup consists of parts, one znode each. It is pending from when it is written ahead until the
+        // plan first overwrites a saved znode.
         let own = store.parts.iter().flatten().filter(|name| name.number == number);
         let is_pending = store.pending.contains(&number);
         if !self.store_changes.has_overwritten && !is_pending {
@@ -101,9 +105,11 @@ impl Operation {
         let bytes_max = self.context.backup.bytes_max;
         let kept = self.restored().map(|it| it.number);
         match backup::evicted(&stored, &parts, bytes_max, &[Some(number), kept]) {
+            // This operation stores nothing, so it evicts nothing.
             _ if parts.is_empty() && first == 0 => {}
             Some(evictions) => self.store_changes.evictions = evictions,
             None if parts.is_empty() => {}
+            // No eviction frees enough space for the new parts.
             None => {
                 parts.clear();
                 self.backup.refusal = Some(kept.map_or(Unsaved::TooLarge(bytes_max), Unsaved::WouldEvict));
@@ -115,6 +121,7 @@ impl Operation {
 
         self.store_changes.is_pending = is_pending && (first > 0 || !parts.is_empty());
         self.store_changes.is_whole = first == 0 && !parts.is_empty();
+        // Delete the garbage, and every pending mark except one that this operation still needs.
         let ended = store
             .pending
             .iter()
@@ -184,12 +191,15 @@ impl Operation {
         let deletions: Vec<Op> = self.eviction_ops().collect();
         let mut evictions: Vec<Vec<Op>> = deletions.chunks(at_once.max(1)).map(<[Op]>::to_vec).collect();
         if let Some(evictions) = evictions.first_mut() {
+            // The provisional history entry names the evicted backups in the same transaction.
             evictions.extend(self.announcement());
         }
+        // Each group of evictions gets a transaction without any changes of the plan.
         batches.splice(after..after, evictions.iter().map(|_| 0..0));
 
         let place = first + plan.acls.changes.len().div_ceil(ACL_GROUP_MAX) + after;
-        // ACLs are replaced before any data.
+        // The confirmation deletes the backup's pending mark with the first overwrite. ACLs are replaced
+        // before any data, so a plan that changes them confirms in its first transaction.
         let confirmed = if plan.acls.changes.is_empty() {
             place.saturating_sub(1)
         } else {
@@ -237,6 +247,7 @@ impl Operation {
         let own = store.parts.iter().flatten().filter(|name| name.number == number);
         let mut paths: Vec<ZnodePath> = own.map(PartName::path).collect();
         let is_pending = store.pending.contains(&number);
+        // A backup without the pending mark may be the only copy of overwritten data, so it stays.
         if !is_pending && (self.store_changes.has_overwritten || !paths.is_empty()) {
             return self.request(OperationStep::Releasing, Request::Release);
         }

@@ -66,6 +66,7 @@ impl Operation {
     fn refuse_when_stopped(&mut self) -> Option<Request> {
         let cluster = &self.cluster;
         let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
+        // A preview also reports a stored stop, which a real sync would have applied to `/hosts` first.
         let stored = self
             .options
             .admission
@@ -82,7 +83,7 @@ impl Operation {
             self.receipt.blockers.extend(blocker);
             return None;
         }
-        // The None that `--force` replaces is reported once; one that ends the operation always is.
+        // A stop that `--force` overrides is logged only once; one that ends the operation always is.
         if is_stopped && (blocker.is_some() || !self.output.stop) {
             self.output.stop = true;
             self.output.events.push(Event::AllStop);
@@ -97,6 +98,7 @@ impl Operation {
         mut repository: Revision,
         branch: Option<TargetBranch>,
     ) -> Request {
+        // A repository is identified by its root commit, which a shallow clone lacks, so trust the state.
         if self.options.lacks_history
             && let Some(recorded) = self
                 .cluster
@@ -119,6 +121,7 @@ impl Operation {
             relation: None,
             branch,
         });
+        // If the files have moved since this commit was deployed, they are read from their old directory.
         self.commit.former_path = self.former_path();
 
         if let Some(request) = self.refuse_other_repository() {
@@ -324,9 +327,11 @@ impl Operation {
 
     /// Ends the operation if a gate that needs no tree refuses it; a plan only reports the blockers.
     fn refuse_when_blocked(&mut self) -> Option<Request> {
+        // The operator's overrides for an interrupted sync of this commit still apply.
         self.grant_again();
         let mut blockers = self.judge();
         blockers.extend(self.lost_files());
+        // The sync may only have to record a commit with the same tree, or a new branch name.
         let keeps_version = self.stays_at().is_some() || (self.changes_branch() && self.is_finished());
         if keeps_version && !self.compares_at_equal_version() {
             // The version does not change, so unconverged hosts do not block the sync.
@@ -346,6 +351,7 @@ impl Operation {
 
         let logged = blockers.iter().flat_map(Blocker::logged);
         self.output.events.extend(logged.map(Event::NotConverged));
+        // The roster records when a host was first found missing.
         self.note_missed(&blockers);
         Some(self.refuse(blockers))
     }
@@ -447,8 +453,8 @@ impl Operation {
             );
         }
         if self.cluster.own_nodes().is_none() {
-            // They were removed after they were prepared; the number of retries is bounded like that of
-            // plans.
+            // `/hosts` or the state was deleted meanwhile. Create them again, which counts against the limit
+            // of replans.
             return match self.count_conflict("/treekeeper") {
                 Some(request) => request,
                 None => self.prepare(now),
@@ -458,6 +464,7 @@ impl Operation {
         // Another syncer may have deployed this commit while we waited for the lock.
         let revision = self.target().revision.clone();
         self.receipt.stays_at = self.stays_at();
+        // A commit with the deployed tree (`stays_at`) or a new branch must still be noted in the state.
         let needs_no_note = (self.receipt.stays_at.is_none() || self.is_noted()) && !self.changes_branch();
         if self.is_finished() && needs_no_note && !self.compares_at_equal_version() {
             return self.end(Outcome::InSync);

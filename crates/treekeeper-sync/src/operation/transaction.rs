@@ -55,7 +55,8 @@ impl Operation {
 
     /// Puts an edit into transactions, which check the data version of `/hosts` but never write it.
     fn assemble_edit(&self, plan: &Arc<Plan>, records: Vec<Op>) -> Result<Commitment, Failure> {
-        // Without a marker, another process could run the steps between two batches, so the last one owes them again.
+        // The owed steps, such as Solr reloads, are recorded at the start and again at the end: an edit has
+        // no marker, so another process could run them between two batches.
         let tail = [records, Vec::from_iter(self.owing(plan, "end")), self.release()].concat();
         let mut head = Vec::new();
         if let Some(node) = &self.cluster.hosts_node {
@@ -83,6 +84,7 @@ impl Operation {
             ));
         }
 
+        // Every batch leaves room for the confirmation, which deletes the backup's pending mark.
         let start = self.owing(plan, "start");
         let around = Vec::from_iter(self.confirmation());
         let roomy = self.batches(plan, &head, &[&around[..], &tail].concat());
@@ -92,7 +94,8 @@ impl Operation {
             roomy.or_else(|_| self.batches(plan, &head, &[&around[..], start.as_slice()].concat()))?;
 
         let (Steps { mut changes, calls }, stored) = self.steps_with_store(plan, batches, 0);
-        // The lock is released only after the last call.
+        // The tail gets its own transaction if it does not fit, or if ACLs must be set before it releases the
+        // lock.
         if has_calls || is_crowded {
             changes.push(0..0);
         }
@@ -135,6 +138,7 @@ impl Operation {
         let hosts = own.hosts;
         let state = own.state;
         let state_version = own.state_version;
+        // The tree and the version stay as they are, so only record the commit or its branch in the state.
         if self.only_notes() {
             return Ok(self.note(hosts, state, state_version));
         }
@@ -151,6 +155,7 @@ impl Operation {
         let batch_head = single_head.clone();
         single_head.extend(set_roots(state, &finished, state.roots_version));
         single_head.extend(owing.clone());
+        // These writes delete the pending mark of our backup, and evict older backups.
         let stored = self.confirmation().into_iter().chain(self.eviction_ops());
         let whole: Vec<Op> = stored.chain(tail.clone()).collect();
 
@@ -185,6 +190,7 @@ impl Operation {
         let states = [applying, finished];
         let mut transactions = self.marked(steps.changes, hosts, state, state_version, states, tail);
         transactions[0].head.extend(owing);
+        // Probes make the marker fail if the server rejects a new ACL, before anything has changed.
         transactions[0].tail.extend(probe_ops(plan));
         for (place, ops) in stored {
             transactions[place].tail.extend(ops);
@@ -263,7 +269,8 @@ impl Operation {
         limits.fence_bytes = around.map(|op| self.bytes_on_wire(op)).sum();
         limits.fence_operations = operations;
 
-        // A single transaction has each rewrite once, but a batch can need it for any of its causes.
+        // A rewrite gives an unchanged configset file a new version, so that Solr does not use its cached
+        // copy. A single transaction has each rewrite once, but every batch with one of its causes needs it.
         let mut single = limits.clone();
         for rewrite in &self.configsets.effect.rewrites {
             let bytes = limits.wire.set(&rewrite.path, &rewrite.data)
@@ -287,7 +294,8 @@ impl Operation {
         let revision = self.deployed_revision();
         let mut state = read.clone();
 
-        // A pruned root whose ephemeral nodes keep it alive is an orphan still.
+        // Orphans are former roots that still exist: those that were not pruned, those that spared znodes
+        // keep alive, and those that only overlays define now.
         let spared = plan.spared.iter().flat_map(|spared| spared.path.prefixes());
         let pruned = LazyCell::new(|| self.possible_orphans());
         let spared = spared.filter(|root| pruned.contains(*root)).map(str::to_owned);
@@ -321,15 +329,19 @@ impl Operation {
             let recorded = state.tree_sha256.take().filter(|it| digest.is_recorded_as(it));
             recorded.unwrap_or_else(|| digest.force().to_owned())
         });
+        // A commit that only re-encrypts files counts as the same tree.
         state.tree_sha256 = match &self.files.reencrypts {
             Some(recorded) if self.stays_at().is_some() => Some(recorded.clone()),
             _ => digest,
         };
 
+        // Record the ACL identities and the secret znodes, and the target as the newest commit with this
+        // tree.
         self.note_access(&mut state);
         state.see(&self.target().revision);
         self.pin(&mut state, now);
         self.sign(&mut state, now);
+        // After a lost reply, this entry proves that the sync finished.
         state.remember(&self.context.sync_id, 0, &revision);
         state
     }
@@ -346,7 +358,8 @@ impl Operation {
         let mut state = read.clone();
         state.generation = state.generation.saturating_add(1);
 
-        // A syncer that knows no state may have deployed a commit while batches of an earlier sync were left.
+        // `from` is the version before the batches. An interrupted sync's value is kept, unless a tool that
+        // does not write the state has deployed a commit since.
         let names_a_commit = || {
             self.cluster
                 .version()

@@ -64,13 +64,14 @@ impl Operation {
                 .tree_sha256
                 .as_ref()
                 .is_some_and(|recorded| match &self.files.reencrypts {
+                    // A tree that differs only in how its files are encrypted counts as the same.
                     Some(same) => same == recorded,
                     None => digest.is_recorded_as(recorded),
                 }),
             None => state.has_seen(target),
         };
 
-        // A version that another client has set is not left there, nor set back.
+        // `/hosts` can stay only if it names the deployed commit, and not a version that another client set.
         let is_there = match self.cluster.version() {
             Ok(ClusterVersion::Paused | ClusterVersion::Stop) => was_there(state, &deployed),
             Ok(version) => version.is(&deployed),
@@ -101,6 +102,7 @@ impl Operation {
             });
         }
 
+        // The seen commit is a later one that was synced without changing the tree or `/hosts`.
         let seen = self
             .cluster
             .current()

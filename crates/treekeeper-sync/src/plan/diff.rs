@@ -87,6 +87,7 @@ fn diff_with(
     options: &DiffOptions,
     memory: Option<&mut DiffCache>,
 ) -> Plan {
+    // These znodes of the desired tree must already exist, and are never written.
     let live_parents = options
         .live_parents
         .iter()
@@ -229,6 +230,7 @@ impl Differ<'_> {
             (None, Some(live)) if trims => DiffStep::Extra(live),
             (None, _) => return None,
         };
+        // This walks the subtree, plans its changes and counts its losses for the delete budget.
         self.count_losses(step);
         Some(())
     }
@@ -315,6 +317,8 @@ impl Differ<'_> {
                     creates |= !self.live_parents.contains(&desired);
                     stack.push(DiffStep::Desired(desired));
                 }
+                // A znode that no file defines is deleted only where the files own all children of its
+                // parent.
                 (None, Some(extra)) if trims => stack.push(DiffStep::Extra(extra)),
                 (None, _) => {}
             }
@@ -350,6 +354,7 @@ impl Differ<'_> {
 
     /// Plans a write if the data of an existing znode differ; `is_same` says that the bytes are equal.
     fn compare_data(&mut self, desired: NodeId, live: NodeId, reach: ManagedAs, is_same: bool) {
+        // These znodes only lead to managed ones, so their data are left alone.
         if self.live_parents.contains(&desired) || reach == ManagedAs::MountAncestor {
             return;
         }
@@ -377,6 +382,7 @@ impl Differ<'_> {
             self.plan.unchanged += 1;
             return;
         }
+        // Mounted files must match byte for byte, but tree files only need equal properties.
         let found = decode(&old.data);
         let wanted = decode(new);
         if !reach.compares_bytes() && found == wanted {

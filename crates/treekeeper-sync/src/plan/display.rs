@@ -431,6 +431,7 @@ impl<S: LineSink> Display<'_, S> {
             Change::Create { data, .. } => {
                 self.line(Colour::Green, &format!("+ {path}"))?;
                 let properties = decode(data).into_properties();
+                // One property can mark another as secret, so masking has to see all of them.
                 let view = view.among(&[properties.entries()]);
                 for (key, value) in properties.iter() {
                     view.whole(Sign::Added, key, value)
@@ -441,6 +442,7 @@ impl<S: LineSink> Display<'_, S> {
             }
             Change::Set { data, old, .. } => {
                 let mut found = property_changes(old, data);
+                // A znode can appear under both the commit and the drift, each with its own properties.
                 if let Some((origins, part)) = part {
                     origins.keep(place, data, part, &mut found.changes);
                 }

@@ -121,6 +121,7 @@ impl DriftCheck<'_> {
 
         let is_overlay =
             |tree: &DesiredTree| scope(tree, path) == Some(RootScope::Add) && !tree.is_mounted(path);
+        // A commit accounts for the live data if it defines them, or if its overlay would not change them.
         let has = |tree: &DesiredTree| {
             data(tree, path).is_some_and(|wanted| {
                 is_same(tree, path, wanted, found)
@@ -137,7 +138,8 @@ impl DriftCheck<'_> {
                     && (found.is_empty() || !before.is_empty())
                     && before.iter().all(|it| after.contains(it))
             }
-            // Only `--prune-roots` deletes an orphan, which no commit at hand describes.
+            // Two deletes are harmless: that of an ignored `.gitkeep`, which goes with its directory, and
+            // that of an orphan, which none of these commits describes and only `--prune-roots` deletes.
             _ => {
                 let is_unknown = |tree: &DesiredTree| {
                     specified_state(tree, path) == SpecifiedState::Nothing && data(tree, path).is_none()
@@ -175,6 +177,7 @@ pub fn undone(desired: &DesiredTree, plan: &Plan, live: &LiveTree) -> Option<Des
     for change in creates {
         if let Some(id) = before.tree.find(change.path()) {
             before.tree.detach(id);
+            // Roots are named without the leading slash.
             gone.insert(&change.path().as_str()[1..]);
         }
     }

@@ -127,6 +127,7 @@ pub fn line_diff(old: &MaskedText, new: &MaskedText, equality: Equality, context
             continue;
         }
 
+        // Pair each changed line with the most similar nearby line of the other text.
         let changed = |sign, own: &[NumberedLine], others: &[NumberedLine]| -> Vec<DiffLine> {
             let own = own.iter().enumerate();
             own.map(|(place, numbered)| line(sign, numbered, closest(&numbered.1, place, others)))

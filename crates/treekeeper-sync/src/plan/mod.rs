@@ -337,6 +337,8 @@ impl Plan {
                 .chain(after)
         };
 
+        // Neighbors are the znodes that can mark another as secret: a sibling such as `name`, or the
+        // preceding option in a list. The plan keeps them because it is masked without the trees.
         let found = self
             .changes
             .iter()

@@ -215,6 +215,7 @@ impl PropertyView<'_> {
             return lines.push(PropertyLine::Changed(line));
         }
 
+        // The kinds differ if one side is a JSON text and the other a real list or object.
         let is_same_kind = text_of(old).is_some() == text_of(new).is_some();
         if let Value::Array(old_items) = nested.old
             && let Value::Array(new_items) = nested.new
@@ -247,6 +248,7 @@ impl PropertyView<'_> {
         new: &[(Text, Value)],
         lines: &mut Vec<PropertyLine>,
     ) {
+        // An entry on either side can mark its siblings as secret.
         let view = self.among(&[old, new]);
 
         // Both sides are sorted by key, so one pass merges them.

@@ -35,6 +35,8 @@ impl<M: Machine> Agent<M> {
         ended
     }
 
+    /// Follows `/hosts` on one session after another, with a growing pause after each failure. With `once`, a
+    /// failure is returned instead.
     async fn sessions(&mut self, once: bool) -> Result<(), Halt<M>> {
         let mut pause = RETRY_MIN;
         while !self.machine.is_cancelled() {
@@ -47,6 +49,7 @@ impl<M: Machine> Agent<M> {
                     }
                     self.machine.close(client).await;
                     match ended {
+                        // A replacement session was already opened during the deploy, so no pause is needed.
                         Err(Halt::Session(_)) if self.successor.is_some() => continue,
                         Err(Halt::Session(error)) => error,
                         ended => return ended,
@@ -56,7 +59,8 @@ impl<M: Machine> Agent<M> {
                 Err(halt) => return Err(halt),
             };
 
-            // The kept subtrees need no ZooKeeper.
+            // Two tasks need no ZooKeeper: terminating a command that a killed agent left running, and
+            // repairing the host's files.
             self.machine.end_leftover().await;
             self.repair().await;
             if once {
@@ -76,10 +80,11 @@ impl<M: Machine> Agent<M> {
     async fn follow(&mut self, client: &M::Client, once: bool) -> Result<(), Halt<M>> {
         self.await_first_sync(client, once).await?;
         if self.is_entered {
-            // The deploy that ran when the last session ended is over.
+            // The roster may still show a deploy from the last session. It is over, so clear it.
             self.enrol(client).await;
             if self.record.state != "error" {
-                // Another agent of this name may have the host's node by now, and wait for these.
+                // Release its slots and lock before registering: another agent of this name may have the
+                // host's znode by now, and wait for them.
                 self.release_leftovers(client).await.or_halt()?;
             }
         }
@@ -93,10 +98,12 @@ impl<M: Machine> Agent<M> {
 
         self.report(client).await?;
         self.machine.note(Note::Ready);
-        // After the session is resumed, which would expire while this waits.
+        // Terminate a command that a killed agent left running. The session is resumed first, because it
+        // could otherwise expire during this wait.
         self.machine.end_leftover().await;
         self.enrol(client).await;
 
+        // Role locks and slots are persistent znodes, so an earlier session may have left ours behind.
         let mut may_hold_role = true;
         let mut may_hold_slot = true;
         while !self.machine.is_cancelled() {
@@ -114,6 +121,7 @@ impl<M: Machine> Agent<M> {
                     may_hold_role = true;
                     if let Some(mut turn) = self.turn(client, &version, change).await? {
                         self.deploy(client, version, at, &mut turn).await?;
+                        // After a failed deploy, raise ALL STOP before the next host gets the turn.
                         if let AgentStep::Stop { version, why } = self.convergence.next(hosts.as_ref()) {
                             self.stop(client, version, why).await;
                         }
@@ -125,6 +133,7 @@ impl<M: Machine> Agent<M> {
                     if may_hold_role && why == Rest::Converged {
                         may_hold_role = !self.release_role(client).await?;
                     }
+                    // `synced` is a watch for the next sync or heal, if this host needs one.
                     let synced = self.maintain_while_idle(client, why, at).await?;
                     if once {
                         return self.end(why);

@@ -98,6 +98,8 @@ impl<M: Machine> Agent<M> {
         loop {
             match claim_host(client, &self.node, &self.data()).await.or_halt()? {
                 Claim::Ours => return Ok(()),
+                // Our ephemeral znode has replaced a persistent one. Its version is adopted only if the agent
+                // does not know which version runs here.
                 Claim::Replaced(old) => {
                     let version = old.get("version").filter(|version| **version != Value::Null);
                     let Some(version) = version else {
@@ -158,6 +160,7 @@ impl<M: Machine> Agent<M> {
         let data = self.data();
         let machine = &self.machine;
 
+        // This loop never ends, and is dropped when `work` finishes.
         let returning = async {
             loop {
                 machine.sleep(CLAIM_PAUSE).await;

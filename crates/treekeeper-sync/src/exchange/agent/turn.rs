@@ -109,6 +109,7 @@ impl<M: Machine> Agent<M> {
             ..Turn::default()
         };
 
+        // The rollout is the record that names the canaries, the hosts that deploy a version first.
         let mut fault = turn.read_rollout(client, &named, &host).await.or_halt()?;
         if fault.is_some() || turn.rollout.is_some() || rules.max_parallel.is_some() || rules.lock.is_some() {
             turn.clock = Some(self.wait_in_line(client, version).await?);
@@ -131,13 +132,15 @@ impl<M: Machine> Agent<M> {
                 hold = self.take(client, &mut turn).await.or_halt()?;
             }
 
-            // If something of another version was read, `/hosts` has changed, and that event comes before the answer.
+            // Give up if `/hosts` has changed. If the reads above saw data of a newer version, the watch has
+            // already fired, because its event arrives before their replies.
             if (&mut change).now_or_never().is_some() {
                 break;
             }
             let Some(hold) = hold else {
                 return Ok(Some(turn));
             };
+            // Report the wait, which also yields the server's clock, and check again with that clock.
             if turn.clock.is_none() {
                 turn.clock = Some(self.wait_in_line(client, version).await?);
                 continue;
@@ -272,6 +275,7 @@ impl<M: Machine> Agent<M> {
                 RolloutProgress::Canaries(pending) => pending,
             };
 
+            // Every pending canary has to finish, so it is enough to watch one of them and the rollout.
             if watches.is_empty() {
                 for path in pending
                     .iter()
@@ -285,12 +289,13 @@ impl<M: Machine> Agent<M> {
                 continue;
             }
 
-            // A canary that is gone for good does not hold up hosts that come later.
+            // Offline canaries (`since_ms` is 0) do not block a rollout that other hosts have already passed.
             let is_gone = |canary: &Canary| canary.since_ms == 0 || !pending.contains(&canary.name);
             if canaries.iter().all(is_gone) && rollout::was_open(rollout, &client.hosts().await.or_halt()?) {
                 break;
             }
 
+            // A canary may be waiting for a role lock that this host has kept, which would be a deadlock.
             self.yield_role(client, &pending).await?;
             return Ok(hold(
                 format!("the canary {} deploys it first", names(&pending)),
@@ -341,6 +346,8 @@ impl<M: Machine> Agent<M> {
             return Ok(Some(hold));
         }
 
+        // The shared lock ends with its session, possibly during a deploy, so it is backed by a single slot,
+        // which outlives the session. The other slots enforce `max_parallel`.
         let mut wanted = Vec::new();
         if let (None, Some(of)) = (&turn.shared_slot, &rules.lock) {
             let why = "a host with the same lock may still be deploying".to_owned();
@@ -365,7 +372,8 @@ impl<M: Machine> Agent<M> {
             }
         }
 
-        // The entry is read again after the watch is set, since it may have changed in between.
+        // Finally, record the deploy in the roster, unless another agent of this name is deploying. The entry
+        // is read again after the watch is set, since it may have changed in between.
         let mut watch = None;
         while let Some((at, left)) = self
             .enter_alone(client, &holder, turn.commit.as_ref(), now_ms)

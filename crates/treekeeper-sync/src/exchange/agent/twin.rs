@@ -50,6 +50,7 @@ impl<M: Machine> Agent<M> {
                 .deploying
                 .replace(ours)
                 .filter(|other| other.at != holder.at);
+            // A twin is an agent of this name in another place (`at`) whose deploy has not timed out.
             twin = other.and_then(|other| Some((other.at, slot::left(other.seconds, since_ms, now_ms)?)));
             twin.is_none().then_some(known)
         };

@@ -212,6 +212,8 @@ impl TreeReader {
                 expected: known,
             } = self.parents.pop()?;
             let known = known.or_else(|| expected.find(&self.tree, node));
+            // If the znode has as many children as in the desired tree (`expected`), guess that the names are
+            // the same too, which saves the listing. `put` verifies the guess.
             match (children, known) {
                 (Some((children, pzxid)), Some(known))
                     if children == known.count() && !self.ignores_any(node, &known) =>
@@ -245,6 +247,7 @@ impl TreeReader {
             .max(SINGLE_READS_MAX)
             .min(self.window.znodes)
             .min(batch_reads_max);
+        // The sizes are unknown, so every znode counts as the largest possible one.
         let has_room = self.in_flight_bytes <= (self.window.znodes - znodes) * znode_bytes_max;
         if !has_room || in_flight >= batches_in_flight_max {
             return None;
@@ -268,6 +271,7 @@ impl TreeReader {
             return Some(batch);
         }
 
+        // No reads of data are queued, so send the listings of children that were set aside.
         while let Some(pending) = self.lists.pop() {
             let bytes = pending.bytes.unwrap_or(znode_bytes_max);
             if let Err(pending) = self.add(&mut batch, pending, bytes, &mut parent) {
@@ -376,10 +380,12 @@ impl TreeReader {
             _ => None,
         }));
 
+        // Data that equal those of the desired tree share its memory.
         batch.share_data(&mut found);
         for (pending, found) in batch.into_pending().into_iter().zip(found) {
             match found {
                 Answer::Found(found) => self.put(pending, found),
+                // Only the stat was read. The data follow in a batch that is filled by size.
                 Answer::Size(bytes) => self.sized.push_back(Pending {
                     bytes: Some(bytes),
                     ..pending
@@ -400,6 +406,8 @@ impl TreeReader {
         };
 
         match found {
+            // `take` has failed on every refusal except a tolerated denial. The znode stays in the tree,
+            // marked as unread, so it cannot pass for an empty or missing one.
             Found::Refused(_) => {}
             Found::Absent => {
                 if node != self.tree.root() {
@@ -419,7 +427,9 @@ impl TreeReader {
             Found::Children(names) => self.list(node, names, expected.as_ref()),
         }
 
-        // After a wrong guess at the names of its children, the parent has to be listed after all.
+        // Guessed names are proven if each child exists and was created (czxid) no later than the parent's
+        // list of children last changed (pzxid). A missing or newer child may not be one of those that the
+        // parent's stat counted, so the parent has to be listed after all.
         if let ReadKind::Guess(guessed) = what
             && self.guesses.answer(guessed, czxid) == GuessState::Wrong
         {
@@ -483,6 +493,7 @@ impl TreeReader {
             }
         }
 
+        // A child that `[ownership]` ignores is added by name, but neither it nor its subtree is read.
         let parent = self
             .ignored
             .has_ignores()

@@ -91,8 +91,10 @@ impl AclCheck<'_> {
                 acls.reported.push(change);
                 continue;
             }
+            // An ACL must not lock us out, or grant anonymous clients more outside the ACL scope.
             faults.extend(self.refusal(target, &old.acl, &parents));
             faults.extend(self.refusal_of_change(&change, is_written));
+            // While the data are written, others have only the access that both ACLs grant.
             change.interim = is_written.then(|| self.interim(old, &target.acl));
             acls.changes.push(change);
         }
@@ -122,6 +124,7 @@ impl AclCheck<'_> {
             }
         }
 
+        // Decrypted data must not be world-readable, or be written under an ACL that is wider than its rule.
         faults.extend(self.exposures(&acls));
         faults.extend(written.iter().filter_map(|path| self.excess(path, &acls)));
         (acls, faults)

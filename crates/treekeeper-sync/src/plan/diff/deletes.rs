@@ -26,6 +26,7 @@ impl Differ<'_> {
                     | SpareReason::HoldsRoleLocks
                     | SpareReason::HoldsOwned,
                 ) if place > 0 => {}
+                // A znode that belongs to an application is expected to stay, and is never reported.
                 Some(SpareReason::Owned) => {}
                 Some(SpareReason::Protected)
                     if place > 0 && kept[*parent] == Some(SpareReason::Protected) => {}
@@ -52,7 +53,8 @@ impl Differ<'_> {
         nodes
     }
 
-    /// Deletes the orphans that are to be pruned and lists the others.
+    /// Handles the orphans, the roots that only earlier commits define: deletes those that are to be pruned,
+    /// and lists the others with the reason why they stay.
     pub(super) fn orphans(&mut self) {
         let options = self.options;
         let mut pruned = Subtrees::default();
@@ -69,6 +71,7 @@ impl Differ<'_> {
             let Some(id) = self.live.find(&path) else {
                 continue;
             };
+            // Reserved znodes, and those that are left to an application (`share`), are never orphans.
             if path.is_reserved() || self.share(id).is_some() {
                 continue;
             }

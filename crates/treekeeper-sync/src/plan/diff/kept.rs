@@ -25,6 +25,7 @@ impl Differ<'_> {
                 && self.live.name(id) == KEEP_FILE
                 && self.share(id) == Some(Share::MountIgnore)
                 && self.share(subtree[parent].0).is_none();
+            // A znode has a share if an ownership rule leaves it to an application, wholly or in part.
             if self.share(id).is_some() && !is_leftover {
                 kept[place] = Some(SpareReason::Owned);
             } else if let Some(owner) = self.live.content(id).ephemeral_owner {

@@ -43,7 +43,8 @@ impl DiffCache {
         let before = self.desired.replace(desired.clone());
         let is_alike =
             before.is_some_and(|old| old.mounted == desired.mounted && old.ownership == desired.ownership);
-        // Entries of znodes that are gone are never replaced.
+        // Other mounts or ownership rules invalidate the results. Entries of removed znodes are never
+        // replaced, so the cache is also cleared when it outgrows the tree.
         if !is_alike || self.equal.len() > desired.tree.len() {
             self.equal.clear();
         }
@@ -61,7 +62,8 @@ impl Differ<'_> {
         stack: &mut Vec<DiffStep>,
     ) {
         let node = self.live.content(live);
-        // A stamp covers only a znode's descendants, and these two fields affect how the descendants are compared.
+        // A stamp proves that nothing below a znode has changed. It does not cover whether the znode itself
+        // is unread or ephemeral, which affects how its descendants are compared.
         let is_plain = !node.is_unread() && node.ephemeral_owner.is_none();
         if is_plain && let Some(memory) = &self.memory {
             let holds = |equal: &&EqualSubtree| {

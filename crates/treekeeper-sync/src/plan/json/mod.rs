@@ -128,6 +128,7 @@ fn change<'a>(
     let path = change.path();
     let secrets = plan.secrets_of(change, secrets);
 
+    // One property can mark another as secret, so `among` shows the siblings to the masking policy.
     let (properties, unchanged) = match change {
         Change::Create { data, .. } => {
             let entries = decode(data).into_properties().into_entries();

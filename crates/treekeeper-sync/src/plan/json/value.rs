@@ -21,10 +21,12 @@ pub(in crate::plan) fn write_value(out: &mut impl Write, value: &Value, secrets:
         Value::Int(number) => write!(out, "{number}"),
         Value::BigInt(digits) => out.write_str(digits),
         Value::Float(number) if number.is_finite() => write!(out, "{number:?}"),
+        // JSON has no numbers for infinity and NaN, so they become strings.
         Value::Float(number) => write!(out, "\"{number}\""),
         Value::String(value) => string(out, &secrets.text(&value.to_str_lossy())),
         Value::Bytes(bytes) => write_bytes(out, bytes, secrets),
         Value::Array(items) => {
+            // An item can be secret because of the command-line option before it.
             let masked = secrets.masked_items(items);
             out.write_str("[")?;
             for (place, item) in items.iter().enumerate() {
@@ -37,6 +39,7 @@ pub(in crate::plan) fn write_value(out: &mut impl Write, value: &Value, secrets:
             out.write_str("]")
         }
         Value::Object(entries) => {
+            // An entry such as `name` can mark its sibling as secret.
             let secrets = secrets.among(&[entries]);
             out.write_str("{")?;
             for (place, (key, item)) in entries.iter().enumerate() {

@@ -69,6 +69,7 @@ fn around_difference(text: &str, other: &str, width: usize) -> String {
         width / 6
     };
     let from = before.saturating_sub(room).min(length - width);
+    // Widen the excerpt rather than cut through an escape sequence.
     let (start, _) = around_escape(text, offset(text, from));
     let (_, end) = around_escape(text, offset(text, from + width));
 

@@ -83,6 +83,7 @@ impl Database {
                 Ok(Response::Empty)
             }
             Request::Multi(writes) => Ok(Response::Multi(self.multi(caller, &writes))),
+            // Reconfiguration is always refused, but consumes a zxid like every failed write.
             Request::Reconfig => self.transact(caller, |_, _, _| Err(ErrorCode::ReconfigDisabled)),
             Request::CloseSession => {
                 self.end_session(caller.session);
@@ -136,8 +137,8 @@ impl Database {
                 true
             }
             Request::RemoveWatches { path, kind } => self.watches.remove(&path, connection, kind),
-            // The real server looks for the parent of the path, and while there are recursive watches for all above
-            // it, and breaks off where there is none.
+            // The real server looks up the path's parent, and all its ancestors if there are recursive
+            // watches. A relative path fails that lookup, and these two arms return the same error.
             Request::CheckWatches { path, .. } if !path.is_empty() && !path.contains('/') => {
                 return Err(ErrorCode::MarshallingError);
             }
@@ -159,6 +160,8 @@ impl Database {
 
     /// Restores watches, and immediately fires those that would have fired since the client's last transaction.
     fn set_watches(&mut self, connection: ConnectionId, seen: i64, wanted: &Watches) {
+        // `seen` is the client's last zxid. A znode's `mzxid` is that of the last change to its data, and
+        // `pzxid` that of the last change to its list of children.
         let mut missed = Vec::new();
         for path in &wanted.data {
             match self.tree.nodes.at(path) {
@@ -227,6 +230,8 @@ impl Database {
             }
             Request::Sync { path } => Ok(Response::Path(path)),
             Request::MultiRead(reads) => {
+                // An operation that is not a read ends the list. The results before it are then sent with a
+                // marshalling error.
                 let results = reads.iter().map_while(|read| reader.one_of_many(read));
                 let results = results.collect::<Vec<_>>();
                 Ok(if results.len() == reads.len() {

@@ -11,8 +11,10 @@ impl Database {
     /// Resuming a session invalidates its previous connection.
     pub fn connect(&mut self, connect: &Connect, address: IpAddr, now: Millis) -> Connected {
         let options = &self.options;
+        // ZooKeeper can resume a session on another connection; ClickHouse Keeper always opens a new one.
         let restores = options.dialect.restores_sessions();
         if restores && connect.last_zxid_seen > self.last_zxid {
+            // The client has seen later transactions than this server, so it would read stale data here.
             return Connected::Ahead;
         }
 

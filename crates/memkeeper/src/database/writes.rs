@@ -165,6 +165,7 @@ impl Tree {
                     node.mzxid = mzxid;
                     node.mtime = mtime;
                 }
+                // An ACL change is never part of a multi, so no later failure can require undoing it.
                 Undo::Nothing => {}
             }
         }
@@ -190,6 +191,7 @@ impl Tree {
         let parent = self.nodes.get(id);
         access::check(&parent.acls, Permissions::CREATE, moment.identities)?;
 
+        // The sequence number counts all children that were ever created below the parent.
         let path = if is_sequential(create.mode) {
             format!("{}{:010}", create.path, parent.creations)
         } else {
@@ -206,6 +208,7 @@ impl Tree {
             return Err(ErrorCode::NoChildrenForEphemerals);
         }
 
+        // Save the parent's counters, in case a later operation of the same multi fails.
         let undo = Undo::Detach {
             parent: remembered(id, parent),
         };

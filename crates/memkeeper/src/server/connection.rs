@@ -51,6 +51,7 @@ async fn serve(
 ) -> io::Result<()> {
     let until = Instant::now() + shared.options.greeting_max;
     let first = timeout_at(until, first_message(input, shared)).await??;
+    // `wants` says whether the client expects the read-only flag in the reply to its handshake.
     let (connect, wants) = match first {
         First::Connect(connect, wants) => (connect, wants),
         First::Word(word) => {
@@ -68,7 +69,9 @@ async fn serve(
             ended?;
             output.send_last(input, &[]).await
         }
+        // The session has expired, or the password is wrong.
         Opening::Refused => output.send_last(input, &refusal(wants)).await,
+        // The client has seen later transactions than this server, and gets no reply.
         Opening::Dropped => Ok(()),
     }
 }
@@ -111,8 +114,10 @@ async fn converse(
     opened: Opened,
     shared: &Shared,
 ) -> io::Result<()> {
+    // An injected fault can stall replies; this receiver signals when they are released.
     let mut releases = shared.faults.releases();
     loop {
+        // Execute the buffered requests, but pause while the client is behind with reading its replies.
         while opened.outbox.bytes() <= UNSENT_BYTES_MAX && !opened.outbox.is_ending() {
             match input.next_message(shared.options.frame_bytes_max) {
                 Ok(Some(message)) => shared.take(&opened, message),
@@ -122,7 +127,9 @@ async fn converse(
             }
         }
 
+        // Move queued items to the write buffer. `next` is the reason why no further item was moved.
         let next = output.fill(&opened, &releases, shared);
+        // A connection that was cut ends without sending its queued items.
         if opened.outbox.is_cut() {
             return Err(cut());
         }
@@ -144,6 +151,7 @@ async fn wait(
     next: Next,
     wants_input: bool,
 ) -> io::Result<()> {
+    // An injected fault can hold the next reply until an instant, or until the stall is released.
     let (due, is_stalled) = match next {
         Next::Held(Hold::Until(due)) => (Some(due), false),
         Next::Held(Hold::Released(_)) => (None, true),

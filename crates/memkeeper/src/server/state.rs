@@ -141,12 +141,14 @@ impl Shared {
         let Ok((header, body)) = wire::decode_header(message) else {
             return opened.outbox.push(Item::End, Hold::No);
         };
+        // This server does not implement SASL, so it refuses every attempt.
         if header.code == Operation::Sasl.code() && self.dialect == Dialect::ZooKeeper {
             let refusal = wire::decode_sasl(body).map_or(Item::End, |_| Item::SaslRefusal(header));
             return opened.outbox.push(refusal, Hold::No);
         }
 
         let request = wire::decode_request(header.code, body);
+        // A request that the emulated server does not know closes the connection.
         if !dialect::knows(self.dialect, header.code, request.as_ref().ok()) {
             return opened.outbox.push(Item::End, Hold::No);
         }
@@ -167,8 +169,10 @@ impl Shared {
             return state.expire(opened.connection, now);
         }
 
+        // The connection ends after a close, an unknown request, a failed login or an expired session.
         let ends = Ends::of(&request);
         let reply = state.reply(opened.connection, header.code, request, now);
+        // Queue the watch events that the request fired before its reply.
         state.deliver();
         let ends = ends.after(&reply);
         // Still under the lock: the reply goes before any event of a later request.
@@ -247,6 +251,7 @@ impl State {
     ) -> Reply {
         match request {
             Ok(Request::Unknown(_)) => {
+                // Even an unknown request restarts the session's timeout, as a ping does.
                 self.database.call(connection, Request::Ping, now);
                 Reply {
                     zxid: ZXID_UNKNOWN,
@@ -255,6 +260,7 @@ impl State {
             }
             Ok(request) => self.database.call(connection, request, now),
             Err(malformed) => {
+                // A malformed write consumes a zxid, and a malformed read does not.
                 let taken = if Operation::from_code(code).is_some_and(Operation::is_write) {
                     Unread::Write
                 } else {

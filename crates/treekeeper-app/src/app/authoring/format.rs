@@ -85,7 +85,8 @@ fn read(
             files.push((None, source_file(path, &mut standard_input, limits)?));
         } else if path.is_dir() {
             let found = match git::read_directory(path, limits) {
-                // A repository of mounts has nothing to format.
+                // A repository of mounts has nothing to format. `unread` lists files whose names only
+                // resemble those of tree files, and those are worth the error.
                 Err(GitError::NoTreeFiles { unread, .. }) if unread.is_empty() => continue,
                 found => found?.into_iter(),
             };

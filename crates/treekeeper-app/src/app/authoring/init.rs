@@ -97,6 +97,7 @@ fn exists(path: &Path) -> Problem {
 /// # Errors
 /// Fails if a file exists or cannot be written, in which case no new file is left behind, or if git fails.
 pub fn write(repository: &Repository, directory: &Path, progress: &Progress) -> Result<(), Problem> {
+    // Parse the generated repository file first, so that `init` never writes one that a sync rejects.
     let settings = SourceFile {
         name: SETTINGS_FILE.to_owned(),
         bytes: repository.settings.clone().into_bytes(),
@@ -109,6 +110,7 @@ pub fn write(repository: &Repository, directory: &Path, progress: &Progress) -> 
         .with_hint("adopt its subtrees one by one with `export --layout`, or use a chroot")
     })?;
 
+    // None of the new paths may exist yet, which also makes it safe to remove them after a failure.
     let is_there = |name: &str| directory.join(name).symlink_metadata().is_ok();
     let own = own_files(repository, directory);
     let places = repository.created.iter();
@@ -212,6 +214,7 @@ pub fn existing_configsets(directory: &Path, limits: &ReadLimits) -> BTreeMap<St
         }
 
         let directory = &directory.join(from);
+        // `AsCommitted` leaves out the files that git ignores, and applies git's filters to the others.
         let mut source = AsCommitted(DirectoryFiles { directory, limits }, &committed);
         let (files, others): (Vec<_>, Vec<_>) =
             source.list(&["."]).ok()?.into_iter().partition(Entry::is_file);

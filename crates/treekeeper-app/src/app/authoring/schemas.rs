@@ -23,12 +23,15 @@ pub fn compile(
     let absolute = |path: &Path| Path::new(".").join(path).canonicalize().unwrap_or_default();
     let directory = absolute(directory);
     let top = git::top_of_clone(&directory).unwrap_or(&directory);
+    // A rule names its schema relative to its settings file; make that relative to the top of the clone.
     let from_top = |(rule, beside): (Rule, PathBuf)| {
         let beside = absolute(&beside);
         rule.below(&beside.strip_prefix(top).unwrap_or(&beside).to_string_lossy())
     };
 
     let here = absolute(Path::new(""));
+    // `AsCommitted` hides the files that git ignores and applies git's filters, so that a schema is read as a
+    // sync would find it in the commit.
     let mut files = AsCommitted(
         DirectoryFiles {
             directory: top,
@@ -44,6 +47,7 @@ pub fn compile(
         }
         let file =
             engine::schema_file(path, &mut files).map_err(|error| format!("cannot be read: {error}"))??;
+        // Diagnostics name the file relative to the working directory.
         let name = place
             .strip_prefix(&here)
             .unwrap_or(&place)

@@ -57,6 +57,7 @@ impl TreeFiles {
             }
             directories if directories == paths.len() => {
                 let common_root = common(paths);
+                // Ask git which files it ignores or filters, so that they are validated as committed.
                 read.committed = Committed::of(&common_root);
                 for directory in paths {
                     let layer_directory = directory.strip_prefix(&common_root).unwrap_or(Path::new(""));
@@ -126,6 +127,9 @@ impl TreeFiles {
         // The names of tree files are relative to the working directory, and so are the names of their value files.
         let files = self.files.iter().map(|file| &**file);
         let mut with_values = engine::with_file_values(&rules, files, &mut source)?;
+        // The vault replaces encrypted files with placeholders, and decrypts them once the tree is built. Its
+        // rules need paths from the working directory for value files, and then the original paths for
+        // mounted files.
         let of_values = encrypted
             .iter()
             .map(|it| it.clone().below(directory_of(&it.declared.source.name)));
@@ -136,6 +140,7 @@ impl TreeFiles {
         vault.rules = encrypted.into();
         let rules = &with_values.unwrap_or(rules);
 
+        // Build the desired tree from the tree files, and then add the mounts.
         let (desired, found) = layer::read(&self.files, rules);
         diagnostics.splice(0..0, found);
         mounts.extend(rules.mounts.iter().map(DeclaredMount::configured));
@@ -155,6 +160,7 @@ impl TreeFiles {
             None => None,
         };
 
+        // Links, ownership and `[[validate]]` rules are checked only on a tree without errors.
         if let Some(desired) = &desired
             && diagnostics.is_empty()
         {
@@ -231,7 +237,8 @@ impl TreeFiles {
             },
         };
         let mut found = sources.diagnostics(findings);
-        // Without a directory nothing is mounted, and a rule may be for those znodes.
+        // Warn about rules that check no znode, unless the mounts were skipped because single files were
+        // named: a rule may be for the mounted znodes.
         if self.directory.is_some() || mounts.is_empty() {
             found.extend(checks.idle(desired));
         }

@@ -35,6 +35,8 @@ impl Worktree {
             .split(':')
             .map(|layer| top.join(layer).components().collect())
             .collect();
+        // `own` is the nearest directory with tree files or a repository file, if it replaces `git.path`. The
+        // top of the clone never replaces a configured subdirectory.
         let own = nearest_tree(&absolute)
             .filter(|own| !layers.iter().any(|layer| layer == own) && (*own != top || configured == "."));
 

@@ -88,6 +88,7 @@ pub fn schema() -> Value {
 fn section(name: String, schema: &Value) -> Vec<Section> {
     let mut keys = Vec::new();
     let mut below = Vec::new();
+    // The schema for serialization lists every field as required, in the order of declaration.
     for field in schema["required"]
         .as_array()
         .into_iter()
@@ -108,7 +109,8 @@ fn section(name: String, schema: &Value) -> Vec<Section> {
     let own = Section {
         name,
         about: paragraph(schema, 0).unwrap_or_default(),
-        // An optional section may also be null.
+        // A section is harmless if its header alone changes nothing. That excludes an optional section, whose
+        // type also allows null.
         is_harmless: schema["type"] == "object",
         keys,
     };

@@ -101,9 +101,12 @@ impl Sources {
     /// Returns the layers of a cluster, of which the last is its section.
     pub(super) fn layers_of(&self, name: &str) -> Result<Vec<Layer>, Problem> {
         let mut table = self.shared.clusters[name].clone();
+        // Here `stage` names the cluster's stage; it must not override the shared `[[stage]]` list.
         table.remove("stage");
         check(&table, "").map_err(|why| wrong(name, &why))?;
 
+        // A layer holds the keys of one source, such as a file. The section is attributed to the last source
+        // that defines clusters.
         let owner = self
             .layers
             .iter()
@@ -157,9 +160,11 @@ fn check(table: &Table, section: &str) -> Result<(), String> {
             continue;
         }
 
+        // Parse a configuration that has only this key.
         let mut alone = Table::new();
         environment::insert(&mut alone, &key, value.clone());
         if let Err(error) = Config::from_table(&alone) {
+            // Any other message can quote the value, which may be a secret.
             let is_unknown = error.message().starts_with("unknown field");
             return Err(if is_unknown {
                 fault::sentence(error.message(), &key)

@@ -37,6 +37,7 @@ pub fn sentence(message: &str, key: &str) -> String {
         .find_map(|start| message.strip_prefix(start)?.split_once(", expected "));
 
     if message.starts_with("unknown field") {
+        // The key may be valid in another section.
         return match elsewhere(name) {
             None if name == "validate" => "`validate` belongs in the repository file (treekeeper.toml in git), not in the machine configuration".to_owned(),
             Some(place) => format!("`{name}` belongs {place}"),

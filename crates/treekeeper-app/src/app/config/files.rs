@@ -183,6 +183,7 @@ fn wrong(path: &Path, text: &str, error: &toml::de::Error) -> Problem {
     let section = secret_section(whole_line).or_else(|| header.and_then(secret_section));
     let section = section.or(whole_line.contains(fault::SECRET_KEY).then_some("serve.oidc"));
 
+    // `acl` and `tls` are not references to secrets, so they get hints of their own.
     let is_of_auth = section == Some("auth");
     if is_of_auth && whole_line.trim_start().starts_with("acl") {
         return Problem::configuration(format!("{place}: invalid value for acl")).with_hint(ACL_HINT);
@@ -191,6 +192,7 @@ fn wrong(path: &Path, text: &str, error: &toml::de::Error) -> Problem {
         return Problem::configuration(format!("{place}: tls must be a table")).with_hint(TLS_HINT);
     }
 
+    // A key that takes one of a few fixed words holds no secret, so its value can be shown.
     let is_word = fault::WORDS
         .iter()
         .any(|key| whole_line.trim_start().starts_with(key));

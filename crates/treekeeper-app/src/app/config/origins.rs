@@ -104,6 +104,7 @@ pub fn report(
     // Invalid values are reported as by any other command.
     files::joined(&layers)?;
 
+    // The header of an optional section has an effect even without keys, so its presence is reported.
     let optional = sections().iter().filter(|it| !it.is_harmless);
     let has = |name: &str| layers.iter().any(|layer| found(layer, name).is_some());
     let file = |path: PathBuf| FileReport {
@@ -144,6 +145,7 @@ fn value(
             let flag = Origin::Flag(flag_of(&key.key));
             (toml::Value::String(value), flag)
         });
+    // A flag takes precedence over the environment and the files, which `elsewhere` searches.
     let (value, source) = match flag.or_else(|| elsewhere(key, layers)) {
         Some((value, source)) => (Some(value), source),
         None => (key.default.clone(), Origin::Default),

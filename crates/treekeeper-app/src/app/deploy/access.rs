@@ -89,6 +89,7 @@ fn hardening(
             match (principals.get(name), name.as_str()) {
                 (Some(named), _) => identities.extend(named.iter().cloned()),
                 (None, ANYONE) => identities.push(Identity::anyone()),
+                // An undefined `self` stands for the session's identities, which are added after connecting.
                 (None, SELF) if key == "syncers" => {}
                 // The name is not shown, since it may contain the hash of a digest.
                 (None, _) if name.contains(':') => {
@@ -104,6 +105,7 @@ fn hardening(
                 }
             }
         }
+        // This ACL only serves to test whether the identities include unauthenticated clients.
         let acl = Acl::of_grants(identities.iter().map(|it| (it.clone(), READ)));
         match key {
             "syncers" if names.is_empty() => Err(wrong("is empty".to_owned())),

@@ -70,6 +70,7 @@ fn hook(section: &str, keys: &HookKeys, default_paths: &[String]) -> Result<Hook
         .as_ref()
         .map(|text| duration(&format!("{section}.timeout"), text));
     Ok(Hook {
+        // The glob parser is shared with `protect`, and names that key in its errors.
         paths: engine::globs(paths)
             .map_err(|message| wrong(&message.replace("in `protect`", "in `paths`")))?,
         run: keys.run.clone(),

@@ -36,7 +36,8 @@ pub fn write(
     let base = receipt.base.as_ref().ok_or_else(no_plan)?;
     let revision = receipt.revision.as_ref().ok_or_else(no_plan)?;
 
-    // A saved plan names its commit, so `apply` could not repeat this check.
+    // Refuse a plan from another branch than the cluster follows. A saved plan names only its commit, so
+    // `apply` could not repeat this check.
     if let Some(blocker) = receipt
         .blockers
         .iter()
@@ -57,6 +58,7 @@ pub fn write(
         base,
         options,
         refused_by: &refused_by,
+        // Secret values are saved only as hashes under this key.
         key: random_key(),
         secret_names: &syncer.policy.rules.secret_names,
     };

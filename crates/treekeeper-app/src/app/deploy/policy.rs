@@ -111,6 +111,7 @@ impl SyncPolicy {
             default_on_drift: OnDrift::Overwrite,
             backup: BackupRules {
                 bytes_max: match config.backup.bytes_max {
+                    // The default grows with the server's request limit, so that the largest znode fits.
                     BACKUP_BYTES_MAX => BACKUP_BYTES_MAX.max(2 * connection.jute_maxbuffer),
                     configured => configured,
                 },
@@ -187,6 +188,7 @@ impl SyncPolicy {
 
     /// Returns the options of a sync, from a request and this policy. The repository's settings are added later.
     pub fn options(&self, request: &SyncRequest, clearance: &Clearance) -> SyncOptions {
+        // The clearance is the result of admission: the commit, its blockers and the granted overrides.
         let grants = self.grants(clearance.grants);
         SyncOptions {
             mode: request.mode,
@@ -214,6 +216,7 @@ impl SyncPolicy {
             reindexed_configsets: request.reindexed_configsets.clone(),
             removable_configsets: request.removable_configsets.clone(),
             allowed_roots: self.allowed_roots.clone(),
+            // The caller fills in these three from the repository and this machine's record of earlier syncs.
             path: String::new(),
             was_synced: false,
             lacks_history: false,

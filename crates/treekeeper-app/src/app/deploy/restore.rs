@@ -57,12 +57,14 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
         .with_hint(format!("`treekeeper history show {number}` lists its znodes")));
     }
 
+    // Saved ancestors of the requested paths are read too; they are restored only if they are absent.
     let is_requested =
         |path: &ZnodePath| paths.is_empty() || paths.iter().any(|requested| path.is_within(requested));
     let is_needed =
         |path: ZnodePath| is_requested(&path) || paths.iter().any(|requested| requested.is_within(&path));
     located.retain(|it| ZnodePath::of_server(&it.path).is_none_or(is_needed));
     let originals = zk::read_backup(session, &stored, number, &located).await?;
+    // A valid backup holds at most the ACL of a reserved znode, such as one below `/treekeeper`.
     if originals
         .iter()
         .any(|original| original.path.is_reserved() && original.replaced != Replaced::Acl)

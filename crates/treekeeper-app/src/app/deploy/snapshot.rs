@@ -51,6 +51,7 @@ pub async fn take(
             return Err(failure.into());
         }
         let roots = wanted_roots(&cluster, besides)?;
+        // The snapshot has the subtrees of `held`, and only the names of the other top-level znodes.
         let (held, others): (BTreeSet<String>, BTreeSet<String>) = zk::top_level(session)
             .await?
             .into_iter()

@@ -22,9 +22,11 @@ pub fn sync(syncer: &Syncer, repository: &Repository, request: &SyncRequest, cle
         return apply(syncer, repository, saved, request, clearance);
     }
     let operation = operation(syncer, repository, request, clearance);
+    // Reuse the fetch that a command began while it was connecting.
     let mut source = repository
         .source(clearance.revision.as_deref())
         .continuing(repository.take_fetch());
+    // Unless the operator named a commit, it comes from the branch, even if a stage chose it.
     if request.revision.is_none() {
         source = source.of_branch();
     }
@@ -37,8 +39,10 @@ pub fn sync(syncer: &Syncer, repository: &Repository, request: &SyncRequest, cle
         },
         Some(
             if clearance.is_fetched && clearance.revision.as_deref().and_then(Revision::parse).is_some() {
+                // A commit id cannot move, so no fetch is needed if the mirror has it.
                 source.mirror_first()
             } else if request.intent == Intent::Rollback {
+                // A rollback must work from the mirror while the git server is down.
                 source.with_optional_fetch()
             } else {
                 source
@@ -91,7 +95,8 @@ fn again(
     let mut options = options(syncer, repository, &request, &Clearance::ungated(&request));
     adjust(&mut options);
     if deployed.source != deployed.revision {
-        // A heal never changes the version of the hosts.
+        // The files come from a later commit with the same tree. A heal must not move the version of the
+        // hosts to that commit.
         options.bump = Bump::Tree;
     }
 
@@ -125,9 +130,10 @@ fn apply(
     }
 
     let mut options = options(syncer, repository, request, clearance);
-    // The saved mode already includes the repository's.
+    // The saved `on_drift` already includes the repository's setting, which must not apply again.
     options.is_on_drift_default = false;
-    // A mode that keeps drift has determined the saved operations; `refuse` only checks them.
+    // A mode that keeps drift has shaped the saved operations, so it cannot be replaced. The other modes plan
+    // the whole tree, so the request or a configured `refuse` can override them.
     options.on_drift = match (saved.options.on_drift, request.on_drift) {
         (saved, _) if saved.keeps() => saved,
         (_, Some(requested)) => requested,

@@ -249,6 +249,7 @@ pub fn lock_style(cluster: &ClusterReading, ours: LockStyle) -> Finding {
 
 /// Checks whether other clients take a lock; `nodes` are the queues that exist.
 pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> Finding {
+    // Each lock style queues in its own directories, and excludes only clients that use one of them.
     let is_taken = |queue: &Queue| Queue::of(ours).contains(queue);
     let by_hand: Vec<String> = contenders
         .iter()

@@ -79,6 +79,7 @@ pub fn repository(
     };
 
     let mut roots = Vec::new();
+    // This becomes a warning if a file cannot be decrypted here, and then replaces the usual finding.
     let mut sealed = None;
     let inspected = repository.and_then(|repository| {
         let mut source = repository.source(None).with_quick_fetch();
@@ -89,6 +90,7 @@ pub fn repository(
         let (files, settings) = source.read(&revision)?;
         let files: Vec<_> = files.into_iter().map(Arc::new).collect();
         let mut with_values = source.with_file_values(&revision, files.iter().map(|file| &**file), rules)?;
+        // A vault without decryption programs is enough, because parsing needs only placeholders.
         let mut vault = layer::Vault::new((), &settings.encrypted);
         if let Some(rules) = &mut with_values {
             vault.replace_encrypted_values(&mut rules.files);
@@ -185,6 +187,7 @@ pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
     }
     session.close().await;
 
+    // This probe opens its own session, because the server may drop the connection.
     findings.push(large_requests(subject.transaction_bytes_max, &options).await);
     findings
 }
@@ -214,6 +217,8 @@ async fn check_on_session(
         ..ServiceRules::default()
     };
     let mut observation = status::observe(session, &rules).await?;
+    // `memory` is this machine's record of the last state that it saw. It reveals a state that was deleted
+    // or, below, one that went back to an earlier generation.
     if let Some(memory) = &subject.memory {
         memory.compare(&mut observation.cluster);
     }
@@ -230,6 +235,7 @@ async fn check_on_session(
         findings.push(cluster::rewound(warning));
     }
 
+    // Check the roots that are managed now, and those that the newest commit defines.
     let mut managed = cluster::managed(cluster);
     managed.extend(subject.roots.iter().cloned());
     managed.sort();
@@ -276,9 +282,11 @@ async fn permissions(
             .map(|queue| ZnodePath::fixed(queue.directory())),
     );
 
+    // `reach` has our permissions on the znodes that a sync writes, and lists those open to anyone.
     let mut reach = zk::reach(session, &nodes).await?;
     let own = zk::own_znodes(session, cluster.hosts_path.path()).await?;
     hardening::add_open(&mut reach.open, &own);
+    // In a hardened cluster, an identity that is not a syncer is expected to lack write permission.
     let is_reader = zk::is_reader(session).await;
     findings.push(if is_reader {
         hardening::not_a_syncer()

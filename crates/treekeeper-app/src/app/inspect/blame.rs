@@ -42,9 +42,11 @@ pub fn blame(
     let mut repository = source.with_quick_fetch();
     let (revision, _) = repository.fetch(&KnownCommits::default())?;
     let (files, desired, mounts) = parsed(rules, &mut repository, &revision)?;
+    // The owner is the ownership rule, if any, that shares the znode with an application.
     let owner = desired.ownership.at(path).rule().map(OwnerReport::of);
     input.check_readable(&desired.ownership)?;
 
+    // A znode that no tree file defines may still come from a mount.
     let Some(found) = layer::origins(&files, rules, path) else {
         return match mount_of(path, &desired, &mounts) {
             Some(mount) if key.is_none() => {
@@ -84,6 +86,7 @@ pub fn blame(
         deployed: deployed(&input.cluster, &input.history, &mut repository, &blamed)?,
         live: both.compared(text_key.as_ref()),
         owner: owner.filter(OwnerReport::has_data),
+        // These are the desired or live properties that have no line of their own in a tree file.
         besides: both.besides(
             |key| found.properties.iter().any(|it| it.key == *key),
             &place(&origin),
@@ -118,6 +121,8 @@ fn parsed(
             .with_remedy(Inspect::Files(format!("{revision:.12}")))
     };
 
+    // Read the files that property values refer to. Encrypted files stay placeholders until `vault.open`
+    // decrypts them in the finished tree.
     let mut with_values = repository.with_file_values(revision, files.iter().map(|file| &**file), rules)?;
     let mut vault = repository.decrypters().vault(&settings.encrypted);
     if let Some(rules) = &mut with_values {
@@ -144,6 +149,7 @@ fn parsed(
         .open(desired, &rules.layer_limits)
         .map_err(|found| invalid(found.len()))?;
 
+    // Blame also needs each file's own definitions with their lines, from before the merge.
     let parse = |file| treefile::parse_with(file, &rules.parse_limits, &rules.files).0;
     Ok((
         files.into_iter().map(parse).collect(),
@@ -169,11 +175,14 @@ fn place_in_mount(
     revision: &Revision,
     repository: &mut RepositorySource,
 ) -> Result<(String, usize, BlamedCommit), Problem> {
+    // The lines of an encrypted file do not identify a znode, so the whole file is blamed.
     if let Some(Encrypted { file, .. }) = desired.encrypted.get(path) {
         return Ok((file.clone(), 1, repository.last_change(revision, file)?));
     }
 
     let rest = path.as_str()[mount.at.as_str().len()..].trim_start_matches('/');
+    // In this layout each znode is a key of one file. A znode without a key of its own gets the line of its
+    // first descendant.
     if mount.layout == Layout::Leaves {
         let file = Arc::new(repository.mounted_file(revision, &mount.from)?);
         let read = layer::leaves(&file, mount, &rules.layer_limits);
@@ -235,6 +244,7 @@ fn of_mount(
         deployed: deployed(&input.cluster, &input.history, repository, &blamed)?,
         live: match &input.live {
             None => LiveWord::Missing,
+            // The file could not be decrypted, so the desired data are unknown.
             Some(_) if is_sealed(desired, path) => LiveWord::NotCompared,
             Some(live) if Some(&live.data) == data => LiveWord::Same,
             Some(_) => LiveWord::Differs,
@@ -246,6 +256,7 @@ fn of_mount(
             .map(OwnerReport::of)
             .filter(OwnerReport::has_data),
         properties: Vec::new(),
+        // No property of a mounted znode has a line of its own, so all of them are listed here.
         besides: ZnodeComparison::new(input, desired, live, &rules.secret_names).besides(|_| false, &place),
         path: path.as_str().to_owned(),
         key: None,
@@ -293,6 +304,7 @@ fn deployed(
     let Some(state) = cluster.state.state() else {
         return Ok(None);
     };
+    // The change is deployed only if its commit is the deployed one or an ancestor of it.
     if !repository.is_behind(&blamed.commit, &revision)? {
         return Ok(None);
     }
@@ -303,6 +315,7 @@ fn deployed(
         at: escape(at),
     };
     let mut found = deployed_by(&revision, &state.by, &state.at);
+    // Go back from the newest deployment for as long as the deployments contain the change.
     for entry in history.iter().rev() {
         let Some(commit) = Revision::parse(&entry.commit) else {
             break;
@@ -337,7 +350,9 @@ fn not_in_files(
     let why = match node.ephemeral_owner {
         Some(_) => UndefinedWord::Ephemeral,
         None if path.is_reserved() => UndefinedWord::Reserved,
+        // An earlier commit defined the znode's root.
         None if is_orphan => UndefinedWord::Orphan,
+        // Another client created the znode inside the managed tree.
         None if was_managed => UndefinedWord::Extra,
         None => UndefinedWord::Unmanaged,
     };

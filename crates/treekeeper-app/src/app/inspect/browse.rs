@@ -76,6 +76,7 @@ pub async fn znode(
     let cluster = readable_cluster(session).await?;
     let state = cluster.state.state();
     let decrypted = zk::decrypted(session).await?;
+    // Decrypted data and the contents of backups are never shown.
     let shown = visible_data(path, &found.data, &decrypted);
 
     // Neighboring znodes can show that a value is secret.
@@ -88,6 +89,7 @@ pub async fn znode(
     let mut properties = String::new();
     // Writing to a String cannot fail.
     let _ = write_data(&mut properties, path, shown, secrets);
+    // Properties that are too large are replaced with the beginning of their JSON.
     let excerpt = (properties.len() > PROPERTIES_BYTES_MAX).then(|| {
         // The JSON is ASCII, so it can be cut at any byte.
         let excerpt = properties[..PROPERTIES_BYTES_MAX].to_owned();
@@ -235,6 +237,7 @@ fn visible_data<'a>(path: &ZnodePath, data: &'a [u8], decrypted: &SecretPaths) -
     }
 }
 
+/// Returns the first lines of a znode's value for display, masked and cut to a maximum width.
 fn excerpt(tree: &LiveTree, path: &ZnodePath, decrypted: &SecretPaths, names: &SecretNames) -> ValueExcerpt {
     let node = tree.find(path).map(|id| tree.content(id));
     let Some(node) = node.filter(|node| !node.is_unread()) else {

@@ -86,7 +86,9 @@ pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment
         .with_remedy(Inspect::History)
     })?;
 
+    // The deployment's changes must be masked at the znodes that hold decrypted data.
     chosen.records.secret = zk::decrypted(session).await?;
+    // Add the Solr reloads and `[[after_sync]]` commands that failed after the deployment.
     let steps = follow_ups::observe(session).await?;
     if let Ok(log) = steps.log.known() {
         chosen.deployment.note_failures(log);

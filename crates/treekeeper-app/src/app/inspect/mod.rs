@@ -42,6 +42,8 @@ impl Subtree {
     /// Fails if the znode does not exist, on NoAuth for the znode itself, or if the session is lost.
     pub async fn read(session: &Session, path: &ZnodePath) -> Result<Subtree, Problem> {
         let mut tree = zk::observe_permitted(session, path).await?;
+        // A backup part that starts with `FORMAT_2` includes the saved ACL. Mask it if it has password
+        // hashes.
         let masked = |id| Some((id, without_hashes(&tree.path(id), &tree.content(id).data)?));
         let parts = tree
             .walk()

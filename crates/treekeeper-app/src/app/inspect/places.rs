@@ -57,6 +57,7 @@ pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> Sour
         return places;
     };
     let files = files.into_iter().map(Arc::new);
+    // Only line numbers are needed, so the files that property values refer to are not read.
     let files: Vec<_> = files
         .map(|file| treefile::parse_with(file, &rules.parse_limits, &FileValues::Names).0)
         .collect();
@@ -77,6 +78,7 @@ pub fn places(receipt: &Receipt, repository: &Repository, rules: &Rules) -> Sour
 
         let file = &origin.source.name;
         let line = origin.line();
+        // Each lookup starts a git process, so only the first lines get their commit.
         let blamed = if places.len() < COMMITS_MAX {
             source.blame(revision, file, line).ok()
         } else {

@@ -95,6 +95,7 @@ impl<'a> Hardener<'a> {
         }
 
         self.check_lockout().await?;
+        // Create the missing directories now, so that they get their ACLs below.
         for path in self.directories() {
             match self.queues().find(|queue| queue.directory() == path) {
                 _ if !before.missing.iter().any(|missing| missing == path) => {}
@@ -122,6 +123,7 @@ impl<'a> Hardener<'a> {
         let mut report = self.report(&znodes).await?;
         let changed = (before.missing.len() + before.differing.len()).saturating_sub(report.differing.len());
         report.changed = Some(changed);
+        // Keep the warning that online hosts may lose access, which only the earlier comparison has.
         report
             .advice
             .extend(before.advice.into_iter().filter(|it| it.starts_with(LOCKOUT)));
@@ -150,8 +152,11 @@ impl<'a> Hardener<'a> {
 
     /// Fails unless this session keeps every permission under the new ACLs.
     async fn check_lockout(&self) -> Result<(), Problem> {
+        // Only syncers have access to the backup copies, so that area's ACL lists exactly the syncers.
         let syncers = self.hardening.acl(HardeningArea::Copies);
         let own = ZnodePath::fixed(OWN_PATH);
+        // If our identities look sufficient, or the server cannot name them, try the ACL on a temporary
+        // znode.
         if self
             .identities
             .as_ref()
@@ -202,6 +207,7 @@ impl<'a> Hardener<'a> {
 
     /// Compares the ACLs of these znodes with the hardened ones, and adds advice on the root and the hosts.
     async fn report(&self, znodes: &[OwnZnode]) -> Result<HardeningReport, ZkError> {
+        // A directory below a znode that may not be read could exist, so it does not count as missing.
         let is_missing = |path: &&str| {
             let is_there_or_hidden = |znode: &OwnZnode| {
                 znode.path.as_str() == *path || (znode.acl.is_none() && path.starts_with(znode.path.as_str()))
@@ -221,6 +227,7 @@ impl<'a> Hardener<'a> {
             .collect();
         let advice = root_advice(root.values().next(), &self.hardening.syncers, &absent);
 
+        // Warn if hardening removes ACL entries from the hosts' znode while agents are registered below it.
         let online = znodes
             .iter()
             .filter(|znode| znode.path.parent().as_ref() == Some(&self.hosts));

@@ -47,6 +47,7 @@ pub(in crate::app) fn host_rules(keys: &HostsKeys) -> Result<HostRules, Problem>
         ));
     }
 
+    // A sync waits for the hosts that are online, for those seen before too, or for a fixed list.
     let expected = match gate {
         GateKey::Live => Expected::Live,
         GateKey::Seen => Expected::Seen {
@@ -113,6 +114,7 @@ pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bo
         by: by.to_owned(),
         at,
     });
+    // `None` leaves the roster as it is: the host is unknown, or already in the requested state.
     let change = |known: Option<RosterEntry>, _| {
         let known = known.filter(|known| known.drained.is_some() != drained.is_some())?;
         Some(RosterEntry {
@@ -124,6 +126,8 @@ pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bo
     check(host)?;
     match remember_host(session, host, change).await? {
         RosterUpdate::Written => {
+            // A drained host must not hold up the others. It stops being a canary and, if it is offline,
+            // loses its slots for parallel deploys.
             if by.is_some() {
                 leave_rollout(session, host).await?;
                 if !is_there(session, host).await? {

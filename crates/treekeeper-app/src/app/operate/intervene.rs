@@ -65,13 +65,15 @@ pub async fn named_version(
         return Ok(version);
     }
 
-    // An entry may have followed a stop or a pause, whose values are not deployable versions.
+    // `from` is the version that a deployment replaced. It is `None` after a stop and `False` after a pause,
+    // and hosts cannot deploy those.
     let is_version = !matches!(version.as_str(), "None" | "False");
     let is_old = |entry: &&Entry| is_version && entry.from.as_ref() == Some(&version);
     if entries.is_empty() || entries.iter().any(is_old) {
         return Ok(version);
     }
 
+    // The text can now only be an abbreviation, which must match exactly one deployed commit.
     let commits: BTreeSet<&str> = entries.iter().map(|entry| entry.commit.as_str()).collect();
     let mut meant = commits
         .iter()
@@ -100,6 +102,7 @@ pub async fn intervene(
     actor: &str,
     cancel: &CancellationToken,
 ) -> Ending {
+    // Read the hosts' report of a failed deploy first, because they retry it after the resume.
     let failed = match command {
         Command::Resume { .. } => failed_deploy(connection, cancel).await,
         _ => None,
@@ -115,6 +118,7 @@ pub async fn intervene(
         Some(failed),
     ) = (&mut ending, failed)
     {
+        // The failure is reported only if it concerns the version that was resumed.
         *noted = version.is(&failed.commit).then_some(failed);
     }
     if !matches!(ending, Ending::Refused(Refusal::NoVersion)) {

@@ -161,6 +161,7 @@ pub async fn store_decision(
     facts: &Facts,
     connection: impl Fn(&str) -> Result<SessionOptions, Problem>,
 ) -> AuditEntry {
+    // The ruling is the change to each cluster's ledger, or the reason for refusing the request.
     let ruling = ruling(request, facts);
     let described = described(request, facts);
     let entry = AuditEntry::new(
@@ -198,6 +199,7 @@ pub async fn store_decision(
         .map(store)
         .buffered(SESSIONS_MAX);
     let failures: Vec<String> = failures.filter_map(std::future::ready).collect().await;
+    // A refusal changes no ledger, so it remains the result even if a cluster could not record it.
     if failures.is_empty() || ruling.is_err() {
         return done;
     }

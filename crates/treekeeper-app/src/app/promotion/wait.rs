@@ -64,6 +64,7 @@ impl Wait {
             };
             let connection = connection.insert(usable);
 
+            // Without a health watch there is no verdict, so the wait ends when the hosts have converged.
             let Some(watch) = Watch::of(service, cancel) else {
                 // Another machine's configuration may have required a reload for the commit.
                 if let Some(due) = follow_ups::read(connection.session()).await?.due(None) {
@@ -104,6 +105,7 @@ impl Wait {
         let mut denial = Denial::default();
         loop {
             let seen = poll().await;
+            // A failed poll is retried, but a lasting denial of access ends the wait before the timeout.
             if let Some(ended) = denial.note(seen.as_ref().err()) {
                 return ended;
             }
@@ -166,9 +168,13 @@ impl Wait {
         }
     }
 
+    /// Returns the conclusion of the wait, or `None` if it must continue.
     fn decided(&self, seen: &DeploymentState) -> Option<Conclusion> {
         let commit = &self.commit;
+        // There is no verdict if the cluster is not watched, and no state of the hosts if it has another
+        // commit.
         Some(match (&seen.verdict, &seen.hosts) {
+            // The commit has failed, but the resulting stop or rollback is still pending.
             (Some(verdict), _) if verdict.is_responding() => return None,
             (Some(verdict), _) if verdict.is_rejected() => {
                 failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, verdict.sentence())
@@ -254,6 +260,7 @@ pub async fn for_stage(
             )),
             _ => progress.conclusion(stage, timed_out.as_deref()),
         };
+        // A lasting denial of access ends the wait before the timeout.
         if let Some(ended) = denial.note(failure.as_ref()).or(ended) {
             return (progress, ended);
         }

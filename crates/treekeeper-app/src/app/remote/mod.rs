@@ -203,6 +203,7 @@ impl DaemonClient {
         };
 
         match self.parsed::<Value>(&reply) {
+            // A reply with the action's audit entry, or one per cluster, is a result whatever its status.
             Ok(answer) if is_action && (answer["action"].is_object() || answer["clusters"].is_array()) => {
                 Ok(answer)
             }

@@ -93,6 +93,7 @@ fn old_route(query: &Query) -> Option<(String, Vec<(&'static str, String)>)> {
     let path = |path: &ZnodePath| ("path", path.as_str().to_owned());
     let (route, parameters) = match query {
         Query::Status { fetch: false } => ("status", Vec::new()),
+        // The old route takes no options for a sync, so only the plain plan can be requested.
         Query::Plan(Preview::Sync(sync))
             if *sync
                 == (SyncPreview {
@@ -118,6 +119,7 @@ fn old_route(query: &Query) -> Option<(String, Vec<(&'static str, String)>)> {
         Query::History => ("history", Vec::new()),
         Query::Audit => ("audit", Vec::new()),
         Query::Deployment(number) => return Some((format!("history/{number}"), Vec::new())),
+        // The id becomes part of the URL's path without escaping.
         Query::Action(id) if id.bytes().all(|byte| byte.is_ascii_alphanumeric()) => {
             return Some((format!("actions/{id}"), Vec::new()));
         }
@@ -145,6 +147,8 @@ fn of_old_plan(report: &Value, query: &Query, view: View) -> Result<(Vec<Line>, 
     }
 
     let has = |code: Code| codes.iter().any(|known| known == code.as_str());
+    // The preview of a rollback or a restore is a dry run: if it has blockers, it exits as the real command
+    // would. A plain plan only warns about them.
     let is_dry_run = matches!(
         query,
         Query::Plan(Preview::Rollback { .. } | Preview::Restore { .. })

@@ -51,6 +51,7 @@ pub(in crate::app) fn default_mirror(url: &str) -> Result<PathBuf, Problem> {
     }
 
     // Until 0.4.0 those repositories shared a mirror, which can hold deployed commits that git has lost.
+    // The first repository to claim it keeps it; the others get a new mirror and a copy of its records.
     if claim(&as_written, &repository) {
         return Ok(as_written);
     }

@@ -105,6 +105,8 @@ impl ClusterService {
             self.repository().and(self.syncer()).and(self.health())?;
         }
 
+        // Routine syncs from cron would flood the audit log, so a sync is recorded only if it names a commit,
+        // overrides something or has a reason.
         let audit = match &request.action {
             Action::Sync(sync) if sync.overrides.drop_reload => Audit::Always,
             Action::Sync(sync) if sync.revision.is_some() => Audit::UnlessIdle,
@@ -112,6 +114,7 @@ impl ClusterService {
             _ => Audit::Always,
         };
 
+        // A sync of the branch's tip begins its fetch now, while the session connects.
         let service = self.fetching(matches!(&request.action, Action::Sync(sync) if sync.revision.is_none()));
         let perform = async |run: &mut Run<'_>| Box::pin(service.perform(request, None, run)).await;
         self.recording(entry, audit, command, updates, cancel, perform)
@@ -144,6 +147,8 @@ impl ClusterService {
 
         let apply = async |run: &mut Run<'_>| {
             let apply = async |run: &mut Run<'_>| Box::pin(self.apply_saved(&saved, request, run)).await;
+            // `adopting` switches to another session for `--adopt`, and `complete` adds the details that the
+            // operator's messages need.
             let mut receipt = self.adopting(overrides, run, apply).await?;
             self.complete(
                 &mut receipt,
@@ -204,6 +209,8 @@ impl ClusterService {
             | Action::Retry(_) => {
                 return Err(Problem::error("only a daemon or a fleet can run this action"));
             }
+            // The remaining actions only write treekeeper's own znodes. After a cancellation, they get a
+            // grace period to learn the outcome.
             action => {
                 return Tokio
                     .with_cancel_grace(run.cancel, write(action, by, reason, session))
@@ -285,6 +292,7 @@ impl ClusterService {
             .then(|| problem.into()),
         };
         // Record the action even after a signal, because it may already have written something.
+        // The entry is skipped if the action's error shows that no session is available to write it.
         if let Some(ended) = conclusion
             && !ended.lines.iter().any(is_without_session)
             && let Err(problem) = self
@@ -362,6 +370,8 @@ impl ClusterService {
         }
 
         let sync = async |run: &mut Run<'_>| Box::pin(self.sync(&request, run)).await;
+        // `adopting` switches to another session for `--adopt`, and `complete` adds the details that the
+        // operator's messages need.
         let mut receipt = self.adopting(overrides, run, sync).await?;
         self.complete(
             &mut receipt,
@@ -429,6 +439,7 @@ impl ClusterService {
 
     /// Stops, resumes, pauses or unpins the cluster, and adds hints on what to do next.
     async fn intervene(&self, mut command: Intervention, run: &mut Run<'_>) -> Result<ActionResult, Problem> {
+        // Check a named version and expand its abbreviation first, because the hosts will deploy it.
         if let Intervention::Resume {
             version: Some(version),
             ..

@@ -201,6 +201,7 @@ impl Answer {
                 if !view.quiet {
                     output.heading.extend(plan.heading(is_text));
                 }
+                // After a server check, the footer says that ZooKeeper would accept the plan.
                 if is_text && let Some(line) = plan.accepted() {
                     output.footer = line + "\n";
                 }
@@ -273,6 +274,8 @@ impl Answer {
                     }
                     json(&reply)?
                 }
+                // A status has two JSON formats: that of a local command, and the one that a daemon
+                // publishes.
                 (None, Some(local)) if !answer.is_published => json(&local)?,
                 (None, _) => json(&answer.status)?,
             },

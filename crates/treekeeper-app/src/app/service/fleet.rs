@@ -331,7 +331,7 @@ pub async fn plan(
         }
     }
 
-    // The clusters are read once for all plans.
+    // The clusters are read once for all plans. `|_| false` reads only their stored stops, not their health.
     let preview = &preview.for_fleet();
     let facts = Arc::new(match surveyed {
         Some(facts) => facts.clone(),
@@ -403,6 +403,7 @@ pub(super) async fn members(
         match read.await {
             Ok(None) => {}
             Ok(Some(health)) => member.note_health(&health),
+            // The cluster responded, but one of treekeeper's records in it cannot be read.
             Err(problem) if problem.is_of_record() => {
                 member.unavailable = Some(Unavailable::Unreadable(problem.to_string()))
             }

@@ -82,6 +82,7 @@ impl ClusterService {
         // A sync ends at the first group of gates that refuses it, so each dry run reveals one more group.
         let mut all = known.to_vec();
         for _ in 0..GATE_GROUPS {
+            // Add the options that override the blockers so far; some blockers have no such option.
             let Some(forced) = requested.overriding(&all) else {
                 break;
             };
@@ -93,6 +94,7 @@ impl ClusterService {
                 }
                 _ => return None,
             }
+            // The gates on the plan are the last group.
             if receipt.plan.is_some() {
                 break;
             }
@@ -129,7 +131,8 @@ impl ClusterService {
         if let Ok(planned) = tokio::time::timeout(DRY_RUN_MAX, &mut planning).await {
             return planned.ok();
         }
-        // The operation must end its git, and leave the session usable.
+        // Cancel the operation instead of dropping it, so that it ends its git process and leaves the session
+        // usable.
         cancel.cancel();
         planning.await.ok()
     }

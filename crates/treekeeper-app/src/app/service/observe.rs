@@ -62,6 +62,7 @@ impl ClusterService {
         run: &mut Run<'_>,
     ) -> Result<StatusAnswer, Problem> {
         let mut known = Observations {
+            // Unlike a daemon, a command has no further observations to wait for.
             is_complete: true,
             ..Observations::default()
         };
@@ -101,6 +102,7 @@ impl ClusterService {
         let ahead = self.ahead(&reading, fetch, &limited).await;
         known.cluster = Some((reading.with_ahead(ahead.clone()), at));
         self.plan_newest_commit(ahead, &mut known, &mut limited).await;
+        // After a failed deployment the status suggests a rollback, so find out what would block that.
         known.rollback_blockers = self
             .rollback_blockers(&known, &mut limited)
             .await
@@ -173,6 +175,7 @@ impl ClusterService {
     async fn ahead(&self, reading: &ReadingReport, fetch: Fetch, run: &Run<'_>) -> Option<AheadReport> {
         let cluster = reading.reading();
         let repository = self.repository().ok()?;
+        // This compares with the tip of the last fetch, without contacting the remote.
         let noted = async || {
             let cluster = cluster.clone();
             let repository = repository.clone();
@@ -185,6 +188,8 @@ impl ClusterService {
         let current = cluster.current()?;
         let is_rolled_back =
             cluster.pin().is_some() || reading.verdict.as_ref().is_some_and(|it| it.commit != current);
+        // A tip with no new commits is outdated if another machine has deployed past it, or if a rollback
+        // implies a newer commit. Without a known tip, only a rollback or a stage justifies a fetch.
         let is_outdated = match &ahead {
             Some(ahead) => ahead.commits == 0 && (is_rolled_back || ahead.target != current),
             None => is_rolled_back || self.stage().is_some(),
@@ -197,6 +202,7 @@ impl ClusterService {
         if matches!(reading.drift, Drift::Known(_)) && self.resolve(None, run.cancel).await.is_ok() {
             return noted().await;
         }
+        // Without a fresh tip, report nothing rather than a tip that the cluster contradicts.
         ahead.filter(|ahead| ahead.target == current)
     }
 

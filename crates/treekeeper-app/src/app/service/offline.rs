@@ -34,6 +34,7 @@ impl ClusterService {
         preview: &SyncPreview,
         print_event: &mut dyn FnMut(&Event),
     ) -> Result<Answer, Problem> {
+        // Names that were secret when the snapshot was taken must be secret in the plan too.
         settings.add_secret_names(snapshot.redaction.names());
         let repository = settings.repository()?;
         let syncer = settings.syncer(SessionOptions::default(), None, actor())?;

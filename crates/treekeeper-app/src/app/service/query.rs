@@ -214,6 +214,7 @@ impl ClusterService {
         if !query.checks_on_server() {
             access.session = access.session.for_reading();
         }
+        // A plan of the branch's tip begins its fetch now, while the session connects.
         let service =
             self.fetching(matches!(query, Query::Plan(Preview::Sync(sync)) if sync.revision.is_none()));
         let mut connection = match engine::open(access, updates, cancel).await {
@@ -270,6 +271,7 @@ impl ClusterService {
             _ => return unless(run.cancel, self.read(query, run.connection.session())).await,
         };
 
+        // Only a daemon's answer names the file, the line and the commit behind each change.
         let mut source_lines = SourceLines::new();
         if self.is_daemon {
             receipt.zxid = run.connection.zxid();
@@ -437,9 +439,11 @@ impl ClusterService {
             ..request
         };
         let plan = async |run: &mut Run<'_>| Box::pin(deploy::sync(self, &request, &trigger, run)).await;
+        // With `--adopt`, the plan runs on another session.
         let mut receipt = self.adopting(overrides, run, plan).await?;
         receipt.warnings.splice(..0, warnings);
 
+        // Hints repeat the operator's command with the options that would override its blockers.
         let (command, revision) = match preview {
             Preview::Rollback { target, .. } => (Command::Rollback, Some(target.clone())),
             _ => (Command::Sync, request.revision.clone()),

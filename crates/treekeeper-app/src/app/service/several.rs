@@ -128,7 +128,8 @@ impl FleetAction {
                     self.report().stored_in += 1;
                 }
             };
-            // A cluster's own record of a stop says that it has been applied there.
+            // A target's own record of a stop means that the stop was applied there, so it is stored only
+            // after the stop has succeeded.
             if !self.is_for(name) {
                 store.await;
             } else if !is_stop {

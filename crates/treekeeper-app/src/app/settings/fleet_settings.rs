@@ -33,6 +33,7 @@ impl FleetSettings {
     /// Fails if the configuration cannot be read, or its clusters and stages are inconsistent.
     pub fn read(overrides: &Overrides) -> Result<FleetSettings, Problem> {
         let sources = Sources::read(overrides)?;
+        // All clusters are read, but an unknown name in `--cluster` is still an error.
         if overrides.cluster.is_some() {
             sources.selected(overrides.cluster.as_deref())?;
         }

@@ -78,6 +78,7 @@ pub(in crate::app) fn recipients(
         let channel = channel(keys)?;
         let name = name(keys, &channel, recipients.len())?;
         let is_taken = |other: &Recipient| other.sink.name == name;
+        // `FORGE` is the reserved name of the recipient that `[commit_status]` adds below.
         if recipients.iter().any(is_taken) || name == FORGE {
             return Err(wrong(&format!("has the name {name:?} twice")));
         }
@@ -197,6 +198,7 @@ fn forge(kind: ForgeKey, keys: &CommitStatusKeys, repository: &Repository) -> Re
     let url = keys.url.as_deref().or(preset);
     let url = url.ok_or_else(|| wrong("needs the url of the forge"))?;
     let address = address("url of [commit_status]", url)?;
+    // Refuse an address to which the token would be sent in the clear.
     private("url of [commit_status]", &address)?;
 
     let token = keys.token.as_ref().ok_or_else(|| {

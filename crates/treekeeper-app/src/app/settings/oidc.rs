@@ -82,6 +82,8 @@ impl OidcSettings {
                 let message = format!("[[serve.oidc.rule]] number {number}: `stages` must list stage names");
                 return Err(Problem::configuration(message));
             }
+            // A rule must not admit every account of its issuer. One with its own issuer or audience is
+            // checked as a rule for the tokens of CI jobs, since nobody signs in with it.
             let fault = check_url(&checked.issuer)
                 .and_then(|()| checked.check(rule.issuer.is_some() || checked.audience != *client_id));
             fault.map(|()| checked).map_err(|why| {

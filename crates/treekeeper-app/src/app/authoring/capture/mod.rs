@@ -101,6 +101,7 @@ impl Checkout {
         limits: ReadLimits,
         deployed: Compared,
     ) -> Checkout {
+        // `meaning` holds the directory, overlay mode and mounts with which the commit was deployed.
         if let Some(meaning) = &deployed.meaning {
             repository = repository.at(&meaning.path);
             rules.overlay = meaning.overlay;
@@ -157,6 +158,8 @@ impl Checkout {
             SharedBytes::clone(file.or_insert_with(|| read(name).unwrap_or_default().into()))
         };
 
+        // `winner` decides about znodes that changed both live and in the working copy. Drift that is
+        // expressed relative to the working copy replaces its edits.
         let wanted = match winner {
             Winner::WorkingCopy => Ok(drift.to_vec()),
             Winner::Live => capture::relative_to_working_copy(&copy, drift),
@@ -166,6 +169,7 @@ impl Checkout {
             Err(found) => return Ok(Err(found)),
         };
 
+        // The command line defers signals from here on, so that they do not interrupt the writes.
         before_writing();
         if writing == Writing::Files {
             write::files(&base, &copy.files, &capture.files)?;
@@ -173,6 +177,7 @@ impl Checkout {
 
         let mut report = CaptureReport::new(&capture, drift, &self.directory, self.deployed.revision.clone());
         report.dry_run = writing == Writing::Nothing;
+        // Flag the files that git ignores, because a commit would leave them out.
         let written = report.files.iter().filter(|it| !it.deleted);
         let ignored = git::ignored(&self.top, written.map(|it| it.file.as_str()));
         for file in &mut report.files {

@@ -40,6 +40,7 @@ pub(super) fn working_copy(
             ..file
         };
         match git::read_directory(&directory, limits) {
+            // A layer may consist of mounts alone.
             Err(GitError::NoTreeFiles { .. }) => {}
             files => tree_files.extend(files?.into_iter().map(named)),
         }
@@ -61,9 +62,10 @@ pub(super) fn working_copy(
         .extend(rules.mounts.iter().map(DeclaredMount::configured));
 
     if tree_files.is_empty() && copy.mounts.is_empty() {
-        // The error says that there are no tree files.
+        // There is nothing to capture into, so repeat the read to return the error that was ignored above.
         git::read_directory(&base.join(&layers[0]), limits)?;
     }
+    // No file may be read for a mount whose declaration is invalid.
     let refused = layer::refused(&copy.mounts);
     if !refused.is_empty() {
         return Ok(Err(refused));
@@ -73,6 +75,7 @@ pub(super) fn working_copy(
         directory: base,
         limits,
     };
+    // Add the files from which the tree files take property values.
     if let Some(FileValues::Read(values)) =
         engine::with_file_values(rules, tree_files.iter(), &mut below)?.map(|it| it.files)
     {
@@ -95,6 +98,8 @@ pub(super) fn working_copy(
 
 /// Replaces the encrypted files with placeholders, so that the copy has their znodes without a decryption key.
 fn hide_encrypted(copy: &mut WorkingCopy, encrypted: &[EncryptedFiles]) {
+    // A `Leaves` mount turns each key of one file into a znode. If that file is encrypted, the mount is
+    // dropped and its whole subtree counts as secret.
     let is_hidden = |declared: &mut DeclaredMount| {
         declared.mount.layout == Layout::Leaves
             && EncryptedFiles::of(encrypted, &declared.mount.from).is_some()

@@ -40,6 +40,7 @@ pub(super) fn files(
             Some(bytes) => stage(&new, &file, bytes),
             None => Ok(()),
         };
+        // `check` fails if the file changed since it was read, or if a symbolic link leads to it.
         if let Err(error) = written.and_then(|()| check(base, name, read.get(name))) {
             let _ = fs::remove_dir_all(&staging);
             return Err(failed(&file, error).with_hint("no file was changed"));
@@ -53,6 +54,7 @@ pub(super) fn files(
         let place = printable(&staging.to_string_lossy()).into_owned();
         failed(file, error).with_hint(format!("the remaining files are in {place}"))
     };
+    // An entry without contents is a deletion. Deletions come first, since a new file may need the path.
     for name in edited
         .iter()
         .filter(|(_, bytes)| bytes.is_none())

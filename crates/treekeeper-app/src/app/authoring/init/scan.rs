@@ -45,7 +45,8 @@ pub async fn inspect(
 
     let paths = tops.iter().map(|name| ZnodePath::root().join(name));
     let (unread, read): (Vec<_>, Vec<_>) = paths.partition(|path| path.is_reserved() || state.contains(path));
-    // A star in a name would match its siblings.
+    // Ignore rules keep the read out of nested runtime state. They are globs, so a path with a star gets no
+    // rule: it would match its siblings too.
     let literal = state
         .iter()
         .map(ZnodePath::as_str)
@@ -58,12 +59,15 @@ pub async fn inspect(
     let expected = ExpectedChildren::default();
     let reading = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected);
     let mut tree = updates.while_reading(session, reading).await?;
+    // Add the skipped top-level znodes by name, so that the survey still sees them.
     for path in unread {
         tree.child_or(tree.root(), path.name(), LiveNode::unread());
     }
 
     // The list of decrypted znodes is read last, because a sync adds a znode to it before writing the data.
     let decrypted = decrypted(session, connection).await?;
+    // A treekeeper with a shorter chroot may have decrypted data into this tree. Each list comes with the
+    // path that our root has in it.
     let is_decrypted = |path: &ZnodePath| {
         let within = |chroot: &ZnodePath| path.names().fold(chroot.clone(), |path, name| path.join(name));
         decrypted.iter().any(|(chroot, paths)| paths.has(&within(chroot)))
@@ -73,6 +77,7 @@ pub async fn inspect(
         is_decrypted: &is_decrypted,
     };
 
+    // Split the tree into subtrees that can become files, and subtrees that are skipped with a reason.
     let division = survey.roles(&tree).divide();
     let mut roots = Vec::new();
     let mut skipped = division.skipped;
@@ -107,6 +112,8 @@ async fn known_state(
         let roles = survey.roles(&tree);
         let above =
             |id: NodeId| std::iter::successors(Some(id), |id| (*id != root).then(|| tree.parent(*id)));
+        // Do not descend into a subtree whose role is already final. A nested `treekeeper` znode is the
+        // exception: its children show whether its parent is a chroot that treekeeper manages.
         level.retain(|id| {
             tree.name(*id) == "treekeeper" && tree.parent(*id) != root
                 || !above(*id).any(|id| roles.is_settled(id))
@@ -119,6 +126,7 @@ async fn known_state(
         let listed: Vec<_> = listings.buffered(LISTINGS_IN_FLIGHT).collect().await;
         for (parent, names) in std::mem::take(&mut level).into_iter().zip(listed) {
             match names {
+                // This pass only saves reads, so it can skip a znode that is gone or may not be listed.
                 Err(ZkError::NoNode(_) | ZkError::Denied { .. }) => {}
                 names => {
                     let children = add(&mut tree, parent, &names?);

@@ -28,6 +28,7 @@ pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String
             continue;
         }
 
+        // The command's output is withheld if one of its znodes holds decrypted data.
         let secret = receipt.plan.iter().map(|plan| &plan.secret);
         let failure = run(syncer, hook, &written, has_any(secret, &written), commit.as_ref())
             .await
@@ -75,6 +76,7 @@ pub(super) async fn run_required(
         };
         paths.extend(recorded.iter().filter(is_missing));
 
+        // The command's output is withheld if one of its znodes holds decrypted data.
         let secret = plan.iter().map(|plan| &plan.secret).chain([&decrypted]);
         results.push(
             match run(syncer, hook, &paths, has_any(secret, &paths), commit.as_ref()).await {
@@ -91,6 +93,7 @@ pub(super) async fn run_required(
     let absent = || {
         StepResult::NoVerdict("the machine configuration has no required command with these paths".to_owned())
     };
+    // Results are ordered by severity, so the worst one counts.
     results.into_iter().max().unwrap_or_else(absent)
 }
 

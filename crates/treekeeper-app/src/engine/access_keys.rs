@@ -72,6 +72,7 @@ pub(super) fn acl_rules(keys: AclKeys) -> Result<Vec<AclRule>, Fault> {
     };
 
     let grant = |(name, letters): (String, Spanned<String>)| {
+        // The letters are ZooKeeper's: create, delete, read, write and admin.
         let wrong = || format!("the permissions of {} must be letters from cdrwa", quoted(&name));
         let granted = permissions(letters.get_ref()).ok_or_else(|| (wrong(), letters.span()))?;
         Ok((name, granted))
@@ -125,6 +126,7 @@ pub(super) fn encrypted(
             files: files.get_ref().iter().map(pattern).collect::<Result<_, _>>()?,
             with: with.into_inner(),
             suffix: suffix.map(Spanned::into_inner).unwrap_or_default(),
+            // This is the directory of the repository file, which `settings_of` fills in later.
             beside: ".".to_owned(),
             declared: Label {
                 source: Arc::clone(file),

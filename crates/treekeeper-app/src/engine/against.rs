@@ -29,6 +29,7 @@ pub fn run_against(job: Job, snapshot: &Snapshot, on_event: &mut dyn FnMut(&Even
                 if let (Some(plan), Some(repository)) = (&mut receipt.plan, &mut repository) {
                     show_deployed_values(Arc::make_mut(plan), snapshot, repository, &rules_read);
                 }
+                // Git knows where missing files were moved, and which added files no mount covers.
                 if let Some(Ok(mirror)) = repository.as_mut().map(RepositorySource::mirror) {
                     annotate(&mut receipt, mirror);
                 }
@@ -120,6 +121,7 @@ fn show_deployed_values(
         if let Change::Set { path, old, .. } = change
             && let Some(id) = desired.tree.find(path)
         {
+            // A property whose hash matches the deployed value gets that value back.
             *old = snapshot
                 .redaction
                 .beside(old, &desired.tree.content(id).data)

@@ -130,6 +130,7 @@ impl CommitReader<'_> {
         let (files, settings) = read_files_and_settings(self.mirror, self.revision, &self.limits)?;
         let settings = settings.with_configured(self.rules);
 
+        // Encrypted files are represented by placeholders until `vault.open` inserts their plaintext.
         let mut vault = self.decrypters.vault(&settings.encrypted);
         let with_values = self.with_values(&files, &mut vault)?;
         let mut desired = layer::evaluate(files, with_values.as_ref().unwrap_or(self.rules))?;
@@ -141,7 +142,8 @@ impl CommitReader<'_> {
         }
         let desired = vault.open(desired, &self.rules.layer_limits)?;
 
-        // Take the count before `checks` reads the schemas and resets it.
+        // Take the size of the mounted files and value files before `checks` reads the schemas and resets the
+        // count.
         let bytes_below = self.mirror.take_bytes_below();
         let checks = self.checks(&settings)?;
         self.validate(&desired, &settings, &checks)?;

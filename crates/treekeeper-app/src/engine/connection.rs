@@ -143,6 +143,8 @@ impl Connection {
 
         match &mut self.live {
             LiveTreeSource::Cached(cache) => cache.observe(session, scope, method, &expected).await,
+            // Another connection's cache is used only while we do not hold the cluster lock. `zxid` records a
+            // transaction that the returned tree includes.
             LiveTreeSource::Borrowed(cache, zxid) if self.lock.candidates.is_empty() => {
                 if let Some((tree, at)) = cache.read(&self.options.session.connect, scope, desired).await {
                     *zxid = at;

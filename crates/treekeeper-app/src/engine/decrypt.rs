@@ -87,6 +87,7 @@ impl Decrypt for CommitDecrypter {
         Some(self.decrypters.sections.get(with)?.destination.clone())
     }
 
+    /// Decrypts a file with the program of the section named `with`. Plaintexts and failures are cached.
     fn decrypt(&mut self, with: &str, ciphertext: &[u8]) -> Result<SharedBytes, String> {
         let section = &self.decrypters.sections[with];
         let blob = (with.to_owned(), ciphertext.to_vec());

@@ -158,6 +158,8 @@ fn without(paths: &[ZnodePath], known: &[ZnodePath]) -> Vec<ZnodePath> {
 impl Driver<'_> {
     /// Performs a request and reports its progress; abandons it when the operation is cancelled.
     async fn perform_or_cancel(&mut self, request: Request) -> Answer {
+        // After a cancellation, a request that may have written something gets time to finish (`Grace`). Any
+        // other request is abandoned at once (`None`).
         let policy = if self.is_cleaning_up {
             CancelPolicy::Grace
         } else {
@@ -263,6 +265,8 @@ impl Driver<'_> {
                 check_largest_write(session, &plan).await?;
                 Answer::Denied(zk::denied(session, &plan).await?)
             }
+            // A barrier is a write that follows all requests in flight, so the read after it shows whether an
+            // unanswered transaction was applied. `held` says whether we still have the lock.
             Request::Barrier => {
                 let held = zk::barrier(session, &self.connection.lock.candidates).await?;
                 Answer::BarrierAnswered {
@@ -346,6 +350,8 @@ impl Driver<'_> {
 
         let is_target = self.fetched.as_ref() == Some(&revision);
         let git = self.git.as_mut().ok_or_else(no_repository)?;
+        // A cached tree saves starting the git thread. The lookup covers only the configured directory, which
+        // `path` overrides.
         let known = match path {
             None => git
                 .idle()
@@ -398,16 +404,19 @@ impl Driver<'_> {
             Outcome::LockHeld(ref held) if held.is_held_by(self.connection.session.id()) => {
                 self.connection.must_close = true;
             }
+            // Record when hosts were first found missing, which their own agents cannot do.
             Outcome::Refused(_) => {
                 note_missed(&self.connection.session, std::mem::take(&mut receipt.missed)).await
             }
             Outcome::Failed(ref failure) if failure.kind == FailureKind::ConnectionBreaks => {
                 self.connection.must_close = true;
+                // If the servers dropped the connection because a transaction is too large, say so.
                 if let Some(dropped) = dropped(&self.connection.session, receipt).await {
                     receipt.outcome = Outcome::Failed(dropped);
                 }
             }
             Outcome::Planned if !self.cancel.is_cancelled() => {
+                // A preview lists the new znodes that would not be open to every client.
                 receipt.restricted = restricted(&self.connection.session, receipt).await;
                 warn_if_backup_denied(&self.connection.session, receipt).await;
             }

@@ -23,6 +23,7 @@ pub fn with_file_values<'f>(
     files: impl Iterator<Item = &'f SourceFile>,
     below: &mut dyn FileSource,
 ) -> Result<Option<Rules>, GitError> {
+    // Count the references to each file: every reference gets a copy, and the copies have a size limit.
     let mut named: BTreeMap<String, u64> = BTreeMap::new();
     for name in files.flat_map(named_files) {
         *named.entry(name).or_default() += 1;
@@ -49,6 +50,7 @@ pub fn with_file_values<'f>(
         let Some(name) = names.get(entry.name.as_slice()) else {
             continue;
         };
+        // A file that is too large or not a regular file is recorded as an error instead of being read.
         match fault(&entry, allowed) {
             Some(fault) => drop(found.insert((*name).clone(), Err(fault))),
             None => readable.push(((*name).clone(), entry)),

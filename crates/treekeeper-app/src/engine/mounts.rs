@@ -47,6 +47,7 @@ pub(super) fn read_mounted(
     rules: &Rules,
     files: &mut dyn FileSource,
 ) -> Result<Result<Vec<Vec<MountedFile>>, Vec<Diagnostic>>, GitError> {
+    // No file is read if a declaration is itself invalid.
     let refused = layer::refused(declared);
     if !refused.is_empty() {
         return Ok(Err(refused));
@@ -77,6 +78,7 @@ pub(super) fn read_mounted(
         });
         let (places, listed): (Vec<usize>, Vec<MountEntry<'_>>) = below.unzip();
 
+        // `select` returns indexes into `listed`, which `places` converts to indexes into `entries`.
         match layer::select(declaration, &listed, &rules.layer_limits) {
             Err(found) => wrong.extend(found),
             Ok(chosen) => {

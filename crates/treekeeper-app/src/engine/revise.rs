@@ -24,7 +24,8 @@ const THREADS_MAX: usize = 8;
 const THREAD_BYTES_MIN: usize = 128 << 10;
 
 impl CommitReader<'_> {
-    /// Returns the tree of the commit, as a diff against the empty tree.
+    /// Returns the tree of the commit, as a diff against the empty tree. Any error gives `None`, and the
+    /// caller then makes a full read, which reports it.
     pub fn first(&mut self, progress: &Progress) -> Option<CommitTree> {
         let listed = self.mirror.list_files(self.revision, &self.limits).ok()?;
         let entries = listed.files.clone();
@@ -56,8 +57,10 @@ impl CommitReader<'_> {
             edits.mounts = written.into_iter().map(edit).enumerate().collect();
         }
 
+        // The assembly records each file's contribution to the tree, so the next commit can reuse it.
         let assembly = Assembly::new(&settings.mounts).revised(edits, self.rules, vault)?;
         let listing = Listing::new(listed, &settings.mounts);
+        // Add the size of the mounted files and value files.
         let bytes = bytes + self.mirror.take_bytes_below();
         self.finish(assembly, Arc::new(settings), listing, bytes, None)
     }
@@ -74,6 +77,7 @@ impl CommitReader<'_> {
         }
 
         let changed: BTreeSet<&str> = changes.iter().map(|it| it.entry.text()).collect();
+        // An unchanged tree file is evaluated again if it takes a value from a changed file.
         let (listing, texts) =
             self.changed_texts(known, &changes, &assembly.with_values(&changed).collect())?;
         let mut vault = self.decrypters.vault(&settings.encrypted);
@@ -103,7 +107,8 @@ impl CommitReader<'_> {
         self.finish(assembly, Arc::clone(settings), listing, bytes, passed)
     }
 
-    /// Validates the tree; `passed` has the same rules and schemas.
+    /// Validates the tree; `None` if it is invalid. `passed` is an earlier tree that has passed the same
+    /// rules and schemas, so only the znodes that differ from it are checked.
     fn finish(
         &mut self,
         assembly: Assembly,
@@ -151,6 +156,7 @@ impl CommitReader<'_> {
             listing = Listing::new(listed, &known.settings.mounts);
         }
 
+        // Collect the indexes in the listing of the files to read.
         let mut places = BTreeSet::new();
         for Changed { entry, .. } in changes {
             if let Some(place) = listing.places.get(&entry.name) {

@@ -142,10 +142,12 @@ impl SettingsFault {
 /// # Errors
 /// Fails if the file is not TOML, or has an unknown key, an invalid glob or an invalid mount.
 pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings, SettingsFault> {
+    // These errors concern the whole file, so they have no position.
     let whole = |message: &str| SettingsFault::new(message, None);
     if file.bytes.len() > BYTES_MAX {
         return Err(whole(&format!("it has more than {BYTES_MAX} bytes")));
     }
+    // Normalize the encoding and the line endings.
     let file = &file.readable();
     let text = std::str::from_utf8(&file.bytes).map_err(|_| whole("it is not UTF-8"))?;
     let settings: Settings = toml::from_str(text)
@@ -166,6 +168,7 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
         DeclaredMount::new(mount.into_inner(), Arc::clone(file), start)
     };
 
+    // A mount's ignore patterns are ownership rules too: they leave znodes to the application.
     let mut ownership = settings.ownership.rules()?;
     let mounts = settings.mount.iter().map(Spanned::get_ref);
     ownership.extend(mounts.flat_map(|it| OwnershipRule::of_mount(it, RuleSource::Repository)));
@@ -204,8 +207,10 @@ pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<Reposi
             warnings,
         } = of_one(file, revision)?;
 
+        // If the files disagree, the policy that `OnDrift` declares last wins.
         all.on_drift = all.on_drift.max(on_drift);
         all.ownership = all.ownership.with(&ownership);
+        // File paths in a repository file are relative to its directory, which `below` prepends.
         let beside = directory.as_deref().unwrap_or_default();
         all.validate
             .extend(validate.into_iter().map(|rule| rule.below(beside)));

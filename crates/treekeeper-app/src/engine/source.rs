@@ -195,6 +195,7 @@ impl RepositorySource {
             let (_, root) = self.fetch_uncached(known)?;
             Ok((root, self.related.as_ref().map(|(.., relation)| *relation)))
         })?;
+        // Remember how the commit relates to the deployed one, which the gates ask for later.
         self.related = known
             .deployed
             .clone()
@@ -217,7 +218,8 @@ impl RepositorySource {
             .and_then(EarlyFetch::finish)
             .transpose()
             .map_err(failure)?;
-        // The early fetch could only guess the cluster's branch.
+        // The early fetch began while the command was connecting, so it had to guess the branch. Its result
+        // is discarded if the cluster has recorded another branch.
         if let Some(mut polled) = polled
             && !polled.mirror.prefer_branch(known.branch.as_deref())
         {
@@ -358,6 +360,7 @@ impl RepositorySource {
         {
             let revision = revision.clone();
             let rules = Arc::clone(rules);
+            // The commit that this evicts from the cache is freed only after the operation.
             self.evicted = known.keep(CachedCommit {
                 revision,
                 path,

@@ -92,6 +92,7 @@ impl Mirror {
 impl FileSource for CommitFiles<'_> {
     /// Lists the commit's files at or below the paths `from`, with their sizes.
     fn list(&mut self, from: &[&str]) -> Result<Vec<Entry>, GitError> {
+        // `above` is the repository directory that the caller's paths are relative to.
         let above = self.above.clone();
         let full = |path: &&str| match (above.as_str(), *path) {
             (above, ".") => above.to_owned(),
@@ -137,6 +138,7 @@ impl FileSource for CommitFiles<'_> {
             let mut entries = parse_listing(&output, sizes)
                 .map_err(|line| mirror.damaged(format!("cannot read the entry {}", escape_bytes(line))))?;
             drop(output);
+            // The blob cache knows the sizes of its files, and git is asked only for the missing sizes.
             kept.find_all(&mut entries);
             mirror.add_sizes(&mut entries)?;
             Ok((entries, kept))
@@ -226,7 +228,8 @@ impl FileSource for DirectoryFiles<'_> {
 type Substitute<'a> = &'a dyn Fn(&Path) -> Result<Option<Vec<u8>>, GitError>;
 
 impl DirectoryFiles<'_> {
-    /// Reads files, or their substitutes.
+    /// Passes files from the disk to `sink`. If `substitute` returns bytes for a file, they replace its
+    /// contents.
     pub(super) fn read_or(
         &self,
         files: Vec<Entry>,
@@ -241,6 +244,7 @@ impl DirectoryFiles<'_> {
             .map(String::as_str)
             .zip(files.iter().map(size))
             .collect();
+        // The sink can decline the contents once it has seen the names and sizes.
         if !sink.begin(&sizes) {
             return Ok(());
         }

@@ -66,6 +66,7 @@ impl Mirror {
 
     /// Passes on the blobs of these files as git prints them.
     fn print_blobs(&self, files: &[&Entry], sink: &mut dyn FileSink) -> Result<(), GitError> {
+        // Git's output is limited to the blobs plus the header and line end of each.
         let total: u64 = files
             .iter()
             .map(|entry| entry.bytes.unwrap_or(0) + FRAME_BYTES_MAX)
@@ -79,6 +80,7 @@ impl Mirror {
             &mut |bytes| blobs.take(bytes),
         )?;
 
+        // `read` counts the complete blobs, and `wrong` is the first whose hash does not match its id.
         let Blobs { read, wrong, .. } = blobs;
         let name = |file: usize| files.get(file).map_or("files", |entry| entry.text());
         if !finished.status.success() || read != files.len() {
@@ -178,6 +180,7 @@ impl<'a> Blobs<'a> {
         }
 
         match bytes.get(more) {
+            // The blob is complete. A newline must follow, and its hash must equal the id in its header.
             Some(end) if left - 1 == more => {
                 self.is_broken = *end != b'\n';
                 if !self.is_broken
@@ -190,6 +193,7 @@ impl<'a> Blobs<'a> {
                 }
                 more + 1
             }
+            // The rest arrives with git's next output.
             _ => {
                 self.body = Some((id, left - more));
                 more

@@ -34,7 +34,7 @@ impl GitUrl {
             ]);
         }
 
-        // `HELPER` reads these two variables.
+        // After a redirect, git gets the login from our credential helper, which reads these two variables.
         if is_redirected
             && let Some(userinfo) = &self.userinfo
             && let Some((user, password)) = userinfo.split_once(':')

@@ -227,6 +227,7 @@ impl Mirror {
     /// # Errors
     /// A git that can't be run, a damaged mirror.
     pub fn described(&self, commits: &[Revision]) -> Result<Vec<CommitMetadata>, GitError> {
+        // The six fields are the id, author, subject, signature status, signer and commit time.
         let format = match commits.len() {
             1 => "--format=%H%x00%an <%ae>%x00%s%x00%G?%x00%GS%x00%ct%x00",
             _ => "--format=%H%x00%an <%ae>%x00%s%x00%x00%x00%ct%x00",

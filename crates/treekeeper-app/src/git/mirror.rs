@@ -65,6 +65,7 @@ impl Mirror {
     pub fn open(mut options: GitOptions) -> Result<Mirror, GitError> {
         options.branch = options.branch.as_deref().map(refs::checked_branch).transpose()?;
         let mut layers = checked_directories(&options.path)?;
+        // File names are relative to the only directory, or to the repository's root if several are stacked.
         let directory = match layers.as_mut_slice() {
             [directory] => std::mem::take(directory),
             _ => Vec::new(),
@@ -96,6 +97,7 @@ impl Mirror {
             renewed: false,
             ssh_configured: false,
         };
+        // An earlier command may have noted the cluster's branch, which replaces a local clone's HEAD.
         mirror.preferred_branch = mirror.noted_preference();
         Ok(mirror)
     }
@@ -307,6 +309,7 @@ impl Mirror {
         let missing = || GitError::RevisionMissing {
             revision: escape(revision),
         };
+        // A full id has 40 digits with SHA-1, and 64 with SHA-256.
         let target = match (&self.fetched, matches!(revision.len(), 40 | 64)) {
             (Some(fetched), _) => fetched.refs.target(revision)?,
             // A full id means the same commit at any time.
@@ -339,12 +342,15 @@ impl Mirror {
         // A fetch can also fail because the mirror is damaged. That is checked at most once for all attempts.
         let is_sound = OnceCell::new();
         let head = self.with_retries(deadline, |this, limits| {
+            // The remote's HEAD is needed only if no branch is configured, and a poll may have read it.
             let head = match (&this.options.branch, &polled) {
                 (None, None) => Some(this.list_remote(&["HEAD"], Some(lock), limits)?.head),
                 (None, Some(head)) => Some(head.clone()),
                 (Some(_), _) => None,
             };
             match this.fetch_into(&mirror, head.as_ref(), lock, limits) {
+                // Reporting damage causes the mirror to be recreated, at most once. That is also needed if
+                // the remote has switched between SHA-1 and SHA-256.
                 Err(GitError::FetchFailed { detail, .. })
                     if !this.renewed
                         && (detail.contains(OTHER_FORMAT)

@@ -109,6 +109,7 @@ impl MirrorLocation {
             match tried {
                 Ok(()) => {
                     if mode == LockMode::Exclusive {
+                        // Record this process in the file, so that a waiter's error can name the holder.
                         holder::note(&file);
                     }
                     return Ok(Lock(file));

@@ -145,6 +145,7 @@ impl Runner {
             },
             stdout_bytes_max: invocation.stdout_bytes_max,
             halt: self.halt.clone(),
+            // A wait for a remote on another machine is reported to the user.
             awaited: match (invocation.access, self.url.transport()) {
                 (RemoteAccess::Local, _) | (_, Transport::Local) => None,
                 (RemoteAccess::Remote(_), _) => Some(self.url.clone()),
@@ -158,6 +159,7 @@ impl Runner {
                 command.stdin(Stdio::piped());
                 bytes
             }
+            // Git inherits the locked file, so the mirror stays locked for as long as git runs.
             Input::Lock(file) => {
                 command.stdin(file);
                 Vec::new()
@@ -180,6 +182,7 @@ impl Runner {
             return Err(GitError::GitMissing);
         }
         match exceeded_limit(status, &stderr) {
+            // A failure is attributed to a limit only if we have set that limit.
             Some(limit) if self.allowed(limit).is_some() => Err(self.exceeded(action, limit, started)),
             _ => Ok(Finished {
                 status,
@@ -267,7 +270,7 @@ impl Runner {
         // POSIX counts blocks of 512 bytes.
         set("-f", limits.file_bytes_max.map(|bytes| bytes.div_ceil(512)));
         set("-n", limits.open_files_max);
-        // The signal that identifies the limit comes before the one that can't be caught.
+        // The soft CPU limit sends SIGXCPU, which identifies the cause, before the hard limit sends SIGKILL.
         set("-S -t", limits.cpu_seconds_max);
         set(
             "-H -t",
@@ -439,6 +442,7 @@ fn exceeded_limit(status: ExitStatus, stderr: &[u8]) -> Option<Limit> {
         _ if mentions(&["died of signal 24"]) => Some(Limit::Cpu),
         _ if mentions(&["died of signal 25", "File too large"]) => Some(Limit::FileSize),
         _ if mentions(&[
+            // This matches both "Out" and "out".
             "ut of memory",
             "Cannot allocate memory",
             "error while loading shared libraries",

@@ -97,6 +97,7 @@ impl Mirror {
         limits: AttemptLimits,
     ) -> Result<(), GitError> {
         let all = ["+refs/heads/*:refs/heads/*", "+refs/tags/*:refs/tags/*"];
+        // A requested revision may be reachable only from the remote's HEAD, so HEAD is fetched too.
         if self
             .requested
             .as_ref()
@@ -190,6 +191,7 @@ impl Mirror {
             .run(invocation, &mut |bytes| stdout.extend_from_slice(bytes))?;
 
         match finished.status.success() {
+            // Git succeeds with only a warning when it skips refs whose history the remote lacks.
             true if finished.complaint.contains(SHALLOW) => {
                 Err(GitError::RemoteShallow { url: url.to_string() })
             }

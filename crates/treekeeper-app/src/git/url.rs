@@ -56,7 +56,7 @@ pub struct GitUrl {
 impl GitUrl {
     /// Parses a URL, or returns why it is refused.
     ///
-    /// `git+ssh://`, which users of the original write, means `ssh://`. A relative path is resolved against
+    /// `git+ssh://`, as zc.zkdeployment spells it, means `ssh://`. A relative path is resolved against
     /// the working directory now, so that git can't mistake it for the name of a configured remote.
     pub fn parse(text: &str) -> Result<GitUrl, GitError> {
         let refuse = |reason: &str| GitError::UrlRefused {
@@ -145,6 +145,7 @@ fn ssh(rest: &str, refuse: impl Fn(&str) -> GitError) -> Result<GitUrl, GitError
     if user.is_some_and(|user| user.contains(':')) {
         return Err(refuse("an ssh URL cannot contain a password"));
     }
+    // The URL is printed, so its path must not contain the rest of a password, a query or a fragment.
     if holds_more_than_a_path(path) {
         return Err(refuse(NOT_IN_A_PATH));
     }
@@ -172,6 +173,7 @@ fn scp_style(authority: &str, path: &str, refuse: impl Fn(&str) -> GitError) -> 
     if SCHEMES.contains(&host.to_ascii_lowercase().as_str()) {
         return Err(refuse("its scheme is not followed by ://"));
     }
+    // In `user:password@host`, the split at the first colon leaves the `@` in the path.
     if path.contains('@') {
         return Err(refuse("an ssh URL cannot contain a password"));
     }

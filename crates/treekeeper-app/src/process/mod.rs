@@ -108,6 +108,8 @@ impl Process {
         let mut pipes = Pipes::new(&mut self.child, std::mem::take(&mut self.input))?;
         let mut pause = PAUSE_MIN;
         loop {
+            // A descendant, such as ssh's ControlPersist, can keep the pipes open for hours, so they are read
+            // only briefly after the exit.
             let mut has_lingered = exit.is_some_and(|(_, at)| at.elapsed() >= LINGER);
             // Without an open pipe there is nothing to wait on, so the exit is polled.
             if pipes.are_closed() && exit.is_none() {
@@ -127,6 +129,7 @@ impl Process {
             if exit.is_none() {
                 *exit = self.child.try_wait()?.map(|status| (status, Instant::now()));
             }
+            // `Event::Running` lets the caller check its limits, and end the wait with an error.
             match *exit {
                 Some(_) if self.awaits_stdout && pipes.has_stdout() => handle(Event::Running)?,
                 Some((status, _)) if pipes.are_closed() || has_lingered => return Ok(status),

@@ -55,7 +55,7 @@ impl Pipes {
             let _ = rustix::pipe::fcntl_setpipe_size(stdout, PIPE_BYTES);
         }
 
-        // Our ends only: the child's stay blocking.
+        // Make our ends of the pipes non-blocking. The child's ends stay blocking.
         if let Some(pipe) = &pipes.stdin {
             ioctl_fionbio(pipe, true)?;
         }

@@ -76,6 +76,7 @@ impl Solr {
 
     /// Returns the fields that the segments of collections hold.
     pub async fn indexes(&self, query: IndexQuery) -> Indexes {
+        // A daemon repeats the query at every poll of a blocked commit, so the last answer is cached.
         let polled = || self.polled.lock().unwrap_or_else(PoisonError::into_inner);
         if let Some(last) = &*polled()
             && last.query == query
@@ -86,6 +87,7 @@ impl Solr {
 
         let indexes = solr::read_indexes(self, &query).await;
         let mut repeated = indexes.clone();
+        // An answer with this mark can keep a sync blocked, but never permits a write.
         repeated.is_repeated = true;
         let until = Instant::now()
             + if indexes.is_complete() {
@@ -93,7 +95,7 @@ impl Solr {
             } else {
                 INCOMPLETE_AGE_MAX
             };
-        // The polls must not contradict what an operator's plan has just seen.
+        // Any query but a poll's clears the cache, so that polls do not contradict an operator's plan.
         *polled() = query.polled.is_some().then_some(PolledIndexes {
             query,
             indexes: repeated,

@@ -66,7 +66,7 @@ pub async fn read_for_plan(session: &Session, reads: Reads) -> Result<Znodes, Zk
     } = reads;
     let expected = ExpectedChildren::default();
 
-    // Other applications also have a znode called `configs`, whose subtrees need no second read.
+    // Keep only the configsets that have a `solrconfig.xml`: other applications also use the name `configs`.
     let scope = Scope::new(
         Vec::new(),
         configsets.iter().map(|path| path.join(CONFIG_FILE)).collect(),
@@ -85,6 +85,7 @@ pub async fn read_for_plan(session: &Session, reads: Reads) -> Result<Znodes, Zk
     let scope = Scope::new(configsets, Vec::new());
     let tree = observe_more(session, collections, &scope, ReadMethod::Batched, &expected).await?;
 
+    // Where a child was ever deleted, a znode that the plan creates may have existed before.
     let mut with_deletions = BTreeSet::new();
     for parent in parents {
         if has_lost_children(session, &parent).await? {

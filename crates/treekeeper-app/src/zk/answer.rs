@@ -77,6 +77,7 @@ impl Session {
             Fault::TooManyLinks { limit } => {
                 other("following links".to_owned(), format!("more than {limit} reads"))
             }
+            // A check on the server sends the plan with a last operation that must fail, and it did not.
             Fault::ServerUntrustworthy => other(
                 "asking about the plan".to_owned(),
                 "the server applied a transaction that checks a missing znode; do not trust \

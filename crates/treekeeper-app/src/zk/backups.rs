@@ -98,6 +98,7 @@ pub async fn read_backup(
     number: u64,
     wanted: &[BackupIndexEntry],
 ) -> Result<Vec<OriginalZnode>, BackupFault> {
+    // A backup is stored in several znodes, its parts. One saved znode can span consecutive parts.
     let names = stored.iter().filter(|it| it.number == number && it.is_data);
     let names: BTreeMap<usize, PartName> = names.map(|name| (name.part, *name)).collect();
     let damaged = || BackupFault::Damaged(number);
@@ -110,6 +111,7 @@ pub async fn read_backup(
         let data = loop {
             match located.content(|part| parts.get(&part).map(|(data, _)| &data[..])) {
                 Ok(data) => break data,
+                // The error names the part that is needed. If that is loaded already, it is damaged.
                 Err(part) if parts.contains_key(&part) => return Err(damaged()),
                 Err(part) => {
                     let name = *names.get(&part).ok_or_else(damaged)?;

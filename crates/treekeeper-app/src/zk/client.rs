@@ -62,6 +62,7 @@ impl Client for Session {
             .await
     }
 
+    /// Reads a znode, and returns a future that completes when it should be read again.
     async fn watch(&self, path: &str) -> Result<(Found, Self::Watch), ZkError> {
         loop {
             let absent = match self

@@ -91,6 +91,7 @@ impl Session {
 
     /// Makes one attempt; an error means that the outcome is unknown.
     async fn attempt(&self, request: &ZkRequest) -> Attempt {
+        // `certain` turns a definite refusal by the server into a reply, since its outcome is known.
         match request {
             ZkRequest::Read(reads) => match reads.as_slice() {
                 [read] => certain(self.read_one(read).await),
@@ -121,6 +122,7 @@ impl Session {
                 writer.create(path.as_str(), Some(data), &wire_acl(&acl), CreateMode::Ephemeral);
                 certain(writer.send().await.map(|_| ZkReply::Done).map_err(Error::from))
             }
+            // A transaction that creates nothing needs no ACLs.
             ZkRequest::Write(multi) if multi.writes().all(|write| !matches!(write, Write::Create(..))) => {
                 self.write(multi, &NewAcls::default(), None).await
             }
@@ -196,6 +198,7 @@ impl Session {
         // Exchanges create only our own nodes.
         let named = ZnodePath::of_server(node.path()).ok_or(Error::Server(ErrorCode::BadArguments))?;
         let (Kind::Open(mode) | Kind::Own(mode)) = kind;
+        // A restricted parent passes on its ACL. Below an open parent, `Own` znodes get the configured ACL.
         let acls = match (self.inherited_acl(&named).await?, kind) {
             (Some(inherited), _) => inherited,
             (None, Kind::Open(_)) => Acl::open(),
@@ -249,6 +252,7 @@ impl Session {
         only_on: Option<u64>,
     ) -> impl Future<Output = Attempt> + use<> {
         let mut writer = MultiWrite::new(&self.client);
+        // Bind the transaction to this connection, so that it is not sent after a reconnect.
         if let Some(connection) = only_on {
             writer.only_on(connection);
         }

@@ -71,9 +71,11 @@ impl<'a> Guards<'a> {
         }
     }
 
-    /// Returns why the znode must not be written, if there is a reason.
+    /// Gives a znode an ephemeral child, the guard, which keeps other clients from deleting and recreating
+    /// it. Returns why the znode must not be written, if there is a reason.
     async fn attempt(&self, path: &ZnodePath, czxid: Zxid) -> Result<Option<OpFault>, Error> {
         let parent = path.parent().unwrap_or_else(ZnodePath::root);
+        // The czxid identifies the transaction that created a znode, so a replacement has another one.
         let read = async || match self.session.found_acl(path.as_str()).await? {
             FoundAcl::Present(live) if live.czxid == czxid => Ok::<_, Error>(Some(live.acl)),
             _ => Ok(None),
@@ -83,6 +85,7 @@ impl<'a> Guards<'a> {
             return Ok(Some(OpFault::BadVersion));
         };
 
+        // No guard is needed if every client that can delete the znode can read it anyway.
         if !acl.is_replaceable_below(&parent.into_acl().unwrap_or_else(Acl::open)) {
             return Ok(None);
         }

@@ -73,6 +73,7 @@ async fn read(
     };
     let (acl, stat, children) = match session.repeat("reading the ACL of", path.as_str(), request).await {
         Err(ZkError::NoNode(_)) => return Ok(None),
+        // A znode that we may not read is still returned, with an unknown ACL.
         Err(ZkError::Denied { .. }) => (None, Stat::default(), Vec::new()),
         read => read?,
     };
@@ -147,7 +148,8 @@ async fn harden_one(session: &Session, znode: &OwnZnode, acl: &Acl) -> Result<()
     let acl = wire_acl(&session.ruled_acl(acl));
     let read = || session.repeat("reading", path, || session.client.get_data(path));
 
-    // The ACL of a backup part of format 1 is the saved one, which must move into its data first.
+    // Backups of format 1 store the original znode's ACL as the ACL of the copy. Hardening would lose it, so
+    // the copy is rewritten with that ACL in its data.
     if let (HardeningArea::Copies, Some(saved), Some(name)) =
         (znode.area, &znode.acl, PartName::parse(znode.path.name()))
     {
@@ -165,6 +167,7 @@ async fn harden_one(session: &Session, znode: &OwnZnode, acl: &Acl) -> Result<()
     }
 
     let set = async || match session.client.set_acl(path, &acl, znode.stat.aversion).await {
+        // An ACL that has changed meanwhile is skipped; the caller reads all ACLs again afterwards.
         Err(Error::Server(ErrorCode::BadVersion)) => Ok(()),
         set => set.map(drop),
     };

@@ -1,4 +1,4 @@
-//! Sets properties of hosts by hand, as the original's `set` did.
+//! Sets properties of hosts manually, like `set` in zc.zkdeployment, the tool that treekeeper replaces.
 //!
 //! A host's znode belongs to its agent and to operators: it is written without the lock, conditionally on the data
 //! version that was read.
@@ -13,8 +13,8 @@ use super::{Session, ZkError};
 /// Attempts when other clients write at the same time.
 const TRIES_MAX: usize = 5;
 
-/// Changes properties of a host's node (or of `/hosts` itself, except for its version) as the original's
-/// `set` did.
+/// Changes properties of a host's znode, or of `/hosts` itself except for its version. Other properties
+/// are kept, and the change is retried if another client writes between the read and the write.
 ///
 /// # Errors
 /// NoAuth, NoNode, a lost session.
@@ -46,6 +46,8 @@ pub async fn change_host_property(
             .map_err(|_| ZkError::Ambiguous(about("writing", text)))?
         {
             Ok(_) => return Ok(()),
+            // After a conflict or a lost reply, `judge` returns `Ok` and the loop reads again. Any other
+            // refusal, or the end of the session, is an error.
             Err(error) => judge(session, text, error)?,
         }
     }

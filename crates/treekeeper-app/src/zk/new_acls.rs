@@ -83,6 +83,7 @@ impl Session {
             .transactions()
             .iter()
             .flat_map(|transaction| transaction.head.iter().chain(&transaction.tail));
+        // `parts` returns the plan's creates (0), sets (1) and deletes (2).
         let planned = commitment.plan().parts().0.iter().map(Change::path);
         let created = ops
             .clone()
@@ -146,6 +147,7 @@ impl Session {
         parents: impl IntoIterator<Item = &'a ZnodePath>,
     ) -> Result<NewAcls, Error> {
         let hosts = self.hosts.0.clone().unwrap_or_default();
+        // The three ACLs are for treekeeper's own znodes, the hosts' znodes, and all other znodes.
         let of_all = |own: Acl, of_hosts: Acl, others: Acl| NewAcls {
             own,
             of_hosts,
@@ -167,6 +169,7 @@ impl Session {
             root.clone()
         };
         if let NewAcl::Given(given) = &self.new_acl {
+            // Our own znodes stay readable for every identity that can read `/`.
             return Ok(of_all(readable(given, root), shared, given.clone()));
         }
 
@@ -178,6 +181,7 @@ impl Session {
             .try_collect()
             .await?;
         let all_match_root = found.values().all(|acls| acls == root);
+        // The empty path stands for `/`.
         found.insert(String::new(), root.clone());
         Ok(NewAcls {
             own: shared.clone(),

@@ -37,6 +37,8 @@ impl Session {
             return Ok(None);
         };
 
+        // ZooKeeper hides the digests in an ACL from clients without ADMIN. They are looked up in the ACL of
+        // the principals' znode, where agents have that permission.
         let (principals, session) =
             tokio::join!(self.visible_acl(PRINCIPALS_PATH), self.request_identities());
         let principals = principals?.flatten();
@@ -66,6 +68,8 @@ impl Session {
     async fn model_acl(&self, path: &ZnodePath, area: HardeningArea) -> Result<Option<Acl>, Error> {
         // The parent may be created in the same transaction.
         for at in std::iter::successors(Some(path.clone()), ZnodePath::parent) {
+            // In a hardened cluster, which the principals' znode marks, top-level znodes and the state copy
+            // the ACL of a designated znode.
             if let Some(sibling) = sibling_model(&at, area) {
                 let (marker, sibling) =
                     tokio::try_join!(self.visible_acl(PRINCIPALS_PATH), self.visible_acl(sibling))?;
@@ -103,7 +107,8 @@ impl Session {
         acls: &mut NewAcls,
         created: impl Iterator<Item = &'a ZnodePath>,
     ) -> Result<(), Error> {
-        // The tree files define the directories of role locks.
+        // The directories of role locks come from tree files, so they count as ours only in a hardened
+        // cluster, which the principals' znode marks.
         let roles = ZnodePath::fixed(ROLE_LOCKS);
         let mut created: BTreeSet<&ZnodePath> = created
             .filter(|path| acls.is_own(path) || path.is_within(&roles))
@@ -113,7 +118,7 @@ impl Session {
             created.retain(|path| acls.is_own(path));
         }
 
-        // The many parts of a backup have one parent.
+        // The many parts of a backup have one parent, so one lookup serves them all.
         let is_part = |path: &ZnodePath| path.parent().is_some_and(|it| it.as_str() == BACKUPS_PATH);
         let (parts, others): (Vec<_>, Vec<_>) = created.into_iter().partition(|path| is_part(path));
         let mut groups: Vec<_> = others.chunks(1).collect();

@@ -135,10 +135,12 @@ async fn finish(
 
         let answered = in_flight.next().await.transpose()?;
         if let Some(sent) = sent.pop_front() {
+            // The reader chooses its read method by the round-trip time.
             reader.measure(sent.elapsed());
         }
         match answered {
             None => return Ok(reader.finish()),
+            // The server does not support multi-reads, or did not answer this one.
             Some((batch, None)) => reader.read_singly(batch),
             Some((batch, Some(answers))) => {
                 session

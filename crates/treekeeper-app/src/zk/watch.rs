@@ -146,6 +146,7 @@ fn listen(event: &WatchEvent, shared: &Shared, watched: &WatchSubject) {
             shared.is_interrupted.store(true, Ordering::Relaxed);
             shared.news.notify_one();
         }
+        // Events were lost while the connection was down, so anything may have changed.
         (WatchEvent::Restored, _) => {
             shared.is_interrupted.store(false, Ordering::Relaxed);
             shared.note(|changes| {
@@ -153,7 +154,7 @@ fn listen(event: &WatchEvent, shared: &Shared, watched: &WatchSubject) {
                 changes.everything = true;
             });
         }
-        // Another session is needed, and with it another candidate.
+        // The session has ended, so the daemon needs a new one and must join the leader election again.
         (WatchEvent::Ended, _) => {
             shared.is_interrupted.store(true, Ordering::Relaxed);
             shared.note(|changes| {
@@ -163,6 +164,7 @@ fn listen(event: &WatchEvent, shared: &Shared, watched: &WatchSubject) {
         }
         (WatchEvent::Node(..), WatchSubject::Hosts) => shared.note(|changes| changes.hosts = true),
         (WatchEvent::Node(kind, path), WatchSubject::Own(aborts)) => {
+            // An abort is signaled directly, because the daemon's loop is busy with the operation.
             if *kind == EventKind::Created && is_abort(path) {
                 aborts.set(());
             }

@@ -173,6 +173,7 @@ fn clear(
             .is_some_and(|(facts, member)| facts.needs_claim(member, commit))
     {
         writes.push(Write::ClaimTurn(commit.clone()));
+        // The decision is made again after the write. If the claim failed, the target then has to wait.
         *wait = written.turn.clone().and_then(Result::err);
     }
     if let Some(target) = &target {
@@ -203,6 +204,7 @@ fn clear(
         evidence,
         &mut clearance.gates,
     )?);
+    // Verdicts apply only to a cluster with a health watch.
     if rules.watch.is_some() {
         verdicts::add_gates(request, trigger, evidence, &mut clearance)?;
         if request.mode == Mode::Apply {
@@ -252,6 +254,7 @@ fn withheld(
     // Trying a promotion copies the facts, which is too slow for the polls of a large fleet.
     let is_skippable =
         || !trigger.is_poll() && target::promoted(commit, evidence).is_some_and(|after| after.wait.is_none());
+    // `lift` tells the operator how to end the wait. A promotion is suggested only if it would do so.
     let lift = match (wait, &evidence.rules.stage) {
         (Wait::Approval { stage }, _) => LiftBlocker::Approval {
             stage: stage.clone(),

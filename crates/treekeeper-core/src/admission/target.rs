@@ -67,6 +67,8 @@ pub(super) fn choose(
     trigger: &Trigger,
     evidence: &Evidence,
 ) -> Result<Option<SyncTarget>, Problem> {
+    // The order is: the commit that a poll or a status has already chosen, the promoted commit, the stage's
+    // choice, and the tip of the branch if the caller has fetched it.
     let target = if let Some(chosen) = trigger.chosen() {
         Some(chosen.clone())
     } else if let Trigger::Promotion(commit) = trigger {
@@ -84,6 +86,7 @@ pub(super) fn choose(
         None
     };
 
+    // If the operator has reviewed the plan of a commit, any other commit is refused.
     let actual = target
         .as_ref()
         .map(|target| &target.commit)

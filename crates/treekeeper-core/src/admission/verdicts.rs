@@ -25,9 +25,11 @@ pub(super) fn check_recorded_stage(
     let ledger = match records.ledger.known() {
         Ok(Some(ledger)) => ledger,
         Ok(None) => return Ok(None),
+        // An unreadable ledger must not block a rollback, or a sync that explicitly bypasses the stages.
         Err(_) if request.intent == Intent::Rollback || request.outside_stages => return Ok(None),
         Err(fault) if fault.is_denied() => {
             let why = format!("the cluster may belong to a stage: {fault}");
+            // `closed` refuses every new commit, with a reason and a remedy.
             gates.closed = Some((why, LiftBlocker::OutsideStages));
             return Ok(None);
         }
@@ -68,8 +70,10 @@ pub(super) fn add_gates(
         Err(fault) => return Err(fault.into()),
     };
 
+    // If the deployed commit has failed or was not loaded, this is the last commit that Solr has loaded.
     gates.last_loaded = ledger.loaded_before_incident().cloned();
     if !grants.force {
+        // A repair must not write files again that an application has refused.
         gates.unrepairable = ledger.why_unrepairable();
     }
 
@@ -82,6 +86,7 @@ pub(super) fn add_gates(
         }
         (_, Some(_)) if request.intent == Intent::Rollback => restrict_rollback_targets(&ledger, gates),
         (_, Some(_)) => withhold_rejected(&ledger, gates),
+        // Without stages, an operator can deploy a failed commit by forcing the sync or naming the commit.
         (_, None) if grants.force || request.revision.is_some() => return Ok(()),
         (_, None) => withhold_failed(&ledger, gates),
     }

@@ -53,6 +53,8 @@ pub fn mount_existing(
             let Some(best) = compared.into_iter().next() else {
                 continue;
             };
+            // Mount a directory only if it is the one exact match, and not the repository's root. Otherwise
+            // the configset is copied, with a warning if the directory has similar files or its name.
             if equal == 1 && best.directory.path != "." {
                 mounted.push(split_off(root, path, live, best));
             } else if best.differing.len() < live.len() || is_named(&best.directory.path, name) {
@@ -105,6 +107,7 @@ fn candidates<'a>(
         .collect()
 }
 
+/// Compares the files of a repository directory with a live configset.
 fn compare(
     configset: &ZnodePath,
     live: &DirectoryContents,
@@ -117,6 +120,7 @@ fn compare(
     let mut ignore = Vec::new();
     let mut differing = Vec::new();
     for (file, data) in files {
+        // Solr's `downconfig` and our export use different file names for the data of a znode with children.
         let name = match file.strip_suffix(SOLR_DATA_FILE) {
             Some(above) if directory_files => format!("{above}{NODE_DATA_FILE}"),
             _ => file.clone(),
@@ -124,12 +128,15 @@ fn compare(
         let is_hidden = !name.ends_with(NODE_DATA_FILE) && file.split('/').any(|part| part.starts_with('.'));
         match unmatched.remove(&name) {
             Some(found) if found == *data => {}
+            // Ignored and secret znodes were left out of `live`, so their absence is no difference.
             None if ignored.iter().any(|glob| glob.matches(&configset.join(file))) => {}
+            // Solr's `upconfig` skips hidden files, so the mount must ignore them too.
             None if is_hidden => ignore.push(format!("/{file}")),
             _ => differing.push(file.clone()),
         }
     }
 
+    // A repository rarely has the data of znodes with children, so that is not counted as a difference.
     let (missing_data, missing): (Vec<_>, Vec<_>) = unmatched
         .into_iter()
         .partition(|(file, _)| file.ends_with(NODE_DATA_FILE));

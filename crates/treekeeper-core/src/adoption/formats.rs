@@ -42,7 +42,8 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
         (glob, *format, *name)
     });
     let candidates = match system {
-        // An included fragment may be named *.xml without being a document.
+        // An included fragment may be named *.xml without being a document, so the fragment rule replaces the
+        // XML rule, which is the first in `FORMATS`.
         System::ClickHouse => [(format!("{path}/**"), Format::XmlFragment, "xml-fragment")]
             .into_iter()
             .chain(by_name.skip(1))
@@ -63,6 +64,7 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
         let exclude: Vec<String> = failed.iter().map(|it| it.as_str().to_owned()).collect();
         let is_expressible =
             exclude.len() <= EXCLUDED_MAX && exclude.iter().all(|it| Glob::parse(it).is_ok());
+        // The new repository must pass its own rules, so a rule has to exclude every znode that fails.
         let has_rule = failed.len() < found.len() && is_expressible;
 
         let consequence = if has_rule {

@@ -47,6 +47,7 @@ pub fn repository(roots: &[AdoptedSubtree]) -> Repository {
         .collect();
 
     for root in roots {
+        // The repository already has a directory for this subtree, so only its missing files are added.
         if let Some(existing) = &root.existing {
             for (name, data) in &root.files {
                 let file = format!("{}/{name}", existing.path);
@@ -60,6 +61,7 @@ pub fn repository(roots: &[AdoptedSubtree]) -> Repository {
             made.places.push(String::new());
             continue;
         }
+        // Files go into a directory named after the application, unless that one is itself mounted.
         let directory = directory(root).map(|usual| {
             if existing.contains(&usual) {
                 "adopted"
@@ -72,6 +74,7 @@ pub fn repository(roots: &[AdoptedSubtree]) -> Repository {
         made.created.push(place.clone());
         made.files
             .extend(root.files.iter().map(|(name, data)| match name.as_str() {
+                // An empty name means that the whole subtree is one file.
                 "" => (place.clone(), data.clone()),
                 name => (format!("{place}/{name}"), data.clone()),
             }));
@@ -98,7 +101,7 @@ fn place(root: &AdoptedSubtree, directory: Option<&str>, taken: &mut BTreeSet<St
         _ => '_',
     };
 
-    // Each of Patroni's clusters has one `config`.
+    // Every Patroni cluster calls its znode `config`, so the file is named after the parent, the cluster.
     let cluster = if root.system == System::Patroni {
         root.path.names().nth_back(1)
     } else {

@@ -98,12 +98,14 @@ impl Adopter<'_> {
         {
             return Err(Skipped::new(&adopted.path, reason));
         }
+        // A subtree of an unknown application is skipped if it looks like runtime state.
         if system == System::Other
             && let Some(evidence) = unknown::evidence(tree, top)
         {
             return Err(Skipped::guess(&adopted.path, &evidence));
         }
 
+        // Remove secrets and runtime state. If that includes the top znode, no files are left to write.
         for id in adopted.sort_out(tree, top, self) {
             if id == top {
                 return Ok(adopted);
@@ -199,6 +201,8 @@ impl AdoptedSubtree {
         let mut sequences = BTreeSet::new();
         let mut waiting = vec![top];
         let names = &adopter.rules.secret_names;
+        // Frequent rewrites suggest runtime state only in an unrecognized tree. A tree of the zc.zk library
+        // is recognized by its properties, links and providers.
         let is_unknown = self.system == System::Other && !unknown::is_of_zc_zk(tree, top);
 
         while let Some(id) = waiting.pop() {
@@ -215,6 +219,7 @@ impl AdoptedSubtree {
             } else if id != top
                 && let Some(prefix) = sequence_prefix(tree.name(id))
             {
+                // ZooKeeper pads sequence numbers with zeros, so this glob also covers future siblings.
                 sequences.insert(tree.path(tree.parent(id)).join(&format!("{prefix}0*")));
             } else if node.is_unread() {
                 self.ignored
@@ -248,6 +253,7 @@ impl AdoptedSubtree {
     /// Chooses the most readable form that holds all of the subtree, and writes the files.
     fn write(&mut self, tree: &mut LiveTree, top: NodeId, rules: &Rules) -> Result<(), Skipped> {
         let one_file = |text: String| vec![(String::new(), text.into_bytes().into())];
+        // Spring keeps one value in each leaf znode, so its subtree fits into one YAML file.
         if self.system == System::Spring {
             let printed = print_leaves(tree, top, &rules.layer_limits);
             if printed.left_out.is_empty() && !printed.text.is_empty() {
@@ -271,6 +277,7 @@ impl AdoptedSubtree {
             }
         }
 
+        // The fallback is a file for each znode. Znodes that cannot become files are ignored.
         let exported = export_files(tree, top, &rules.layer_limits);
         for left_out in exported.left_out {
             let skipped = Skipped::new(&left_out.path, &left_out.reason);

@@ -62,6 +62,7 @@ impl Survey {
             roles: BTreeMap::new(),
             homes: BTreeSet::new(),
         };
+        // A home is the znode below which an application keeps its data. These are known from earlier calls.
         let known: BTreeMap<NodeId, _> = self
             .homes
             .iter()
@@ -71,6 +72,7 @@ impl Survey {
         // Each znode is paired with the ClickHouse application, if the znode is in a ClickHouse home.
         let mut waiting: Vec<(NodeId, Option<&Application>)> = vec![(tree.root(), None)];
         while let Some((id, mut clickhouse)) = waiting.pop() {
+            // A subtree that is reserved, or already classified as a whole, needs no further visit.
             if roles.is_settled(id) {
                 continue;
             }
@@ -162,9 +164,11 @@ impl Roles<'_> {
         let has = |system| applications.iter().any(|it| it.system == system);
         let is_managed = applications.iter().any(|it| std::ptr::eq(*it, &TREEKEEPER));
 
+        // Skip the whole home if another repository manages it, or its applications keep only state.
         if !is_root && (is_managed || applications.iter().all(|it| it.system == System::Other)) {
             return self.set(home, Role::State(applications[0].reason));
         }
+        // Spring gets a mount for each child, or a single mount if there are none or too many.
         if has(System::Spring) && !(1..=MOUNTS_MAX).contains(&tree.children(home).len()) {
             return self.set(home, Role::Configuration(System::Spring));
         }
@@ -175,7 +179,8 @@ impl Roles<'_> {
                 .split_whitespace()
                 .flat_map(move |path| find(tree, home, path))
         };
-        // In a directory of ClickHouse's fragments, any name may be one.
+        // Below the root, `add_to_clickhouse` marks ClickHouse's state, since a configuration fragment may
+        // have the same name as a state znode.
         for application in applications
             .iter()
             .filter(|it| is_root || it.system != System::ClickHouse)
@@ -187,6 +192,7 @@ impl Roles<'_> {
                 .for_each(|id| self.set(id, Role::Configuration(application.system)));
         }
 
+        // All remaining children are state: `set` keeps the roles that were assigned above.
         if !is_root && !has(System::ClickHouse) {
             tree.children(home)
                 .for_each(|id| self.set(id, Role::State(applications[0].reason)));
@@ -200,10 +206,12 @@ impl Roles<'_> {
             let is_of_another = at_home(tree, id).any(|it| it.system != System::ClickHouse);
             !is_of_another && tree.name(id) != "task_queue" && tree.content(id).ephemeral_owner.is_none()
         };
+        // A fragment is XML that ClickHouse's configuration can include with `from_zk`.
         let has_fragment = || tree.walk_from(id).any(|id| is_fragment(tree, id));
 
         if is_listed(FRAGMENT_DIRECTORIES, tree.name(id)) {
-            // Its data may not be known yet, and its children may have any name.
+            // The directory is adopted whole if it has fragments and no runtime state. Otherwise it stays
+            // `Mixed`, and its children are classified individually. Their data may not have been read yet.
             let is_directory = has_fragment() && tree.walk_from(id).all(is_plain);
             let role = Role::Configuration(System::ClickHouse);
             return self.set(
@@ -233,6 +241,8 @@ impl Roles<'_> {
         let path = self.tree.path(id);
         let system = match self.roles.get(&id) {
             Some(Role::State(reason)) => return division.skipped.push(Skipped::new(&path, reason)),
+            // A znode whose descendants have different roles is divided, unless it belongs to no application
+            // and has too many children for a mount each.
             Some(Role::Mixed(reason))
                 if reason.is_some() || self.homes.contains(&id) || tree.children(id).len() <= MOUNTS_MAX =>
             {
@@ -247,6 +257,7 @@ impl Roles<'_> {
             _ => System::Other,
         };
 
+        // The candidate must ignore the runtime state and the other applications within it.
         let foreign = |below: NodeId| match self.roles.get(&below)? {
             Role::State(reason) => Some(Skipped::new(&tree.path(below), reason)),
             _ => (self.homes.contains(&below) && below != id)
@@ -279,6 +290,7 @@ impl Roles<'_> {
         let Some(reason) = first.or(reason.map(str::to_owned)) else {
             return;
         };
+        // If no child became a candidate, the report lists the parent alone as skipped.
         if division.candidates.len() == candidates {
             division.skipped.truncate(skipped);
             division.skipped.push(Skipped::new(&path, &reason));

@@ -176,6 +176,7 @@ impl<S: Service> Admitting<'_, S> {
             } => {
                 let session = run.connection.session();
                 let stored = ledger::update(session, |ledger, reading| {
+                    // Record a host's failed deploy now, because this sync may lift the stop that reports it.
                     if may_lift_stop && let Some(watch) = &rules.watch {
                         ledger.note_failed_hosts(reading, &rules.hosts, watch, session.time());
                     }

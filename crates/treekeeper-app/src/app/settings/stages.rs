@@ -53,6 +53,7 @@ fn checked(keys: &StageKeys) -> Result<Stage, String> {
     Ok(Stage {
         name: keys.name.clone(),
         soak,
+        // By default, a commit has its soak time plus a margin to pass the stage.
         timeout: read("timeout", &keys.timeout)?.unwrap_or(soak + GRACE),
         needs_approval: keys.approve,
         max_parallel: keys.max_parallel,
@@ -67,6 +68,7 @@ fn checked(keys: &StageKeys) -> Result<Stage, String> {
 /// Parses a weekly deployment window. Without `days`, it opens every day.
 fn window(keys: &WindowKeys) -> Result<Window, String> {
     let day = |name: &String| {
+        // A day is written in full or as its first three letters.
         let is_named = |day: &&str| {
             [*day, &day[..3]]
                 .iter()
@@ -83,6 +85,7 @@ fn window(keys: &WindowKeys) -> Result<Window, String> {
 
     let time = |value| {
         let text = text(value);
+        // The parser knows no hour 24, and needs "9:00" as "09:00".
         let padded = if text == "24:00" {
             "00:00".to_owned()
         } else {
@@ -112,6 +115,7 @@ fn window(keys: &WindowKeys) -> Result<Window, String> {
 /// Parses a freeze. If its end is a date without a time, it includes that whole day.
 fn freeze(keys: &FreezeKeys) -> Result<Freeze, String> {
     let zone = zone(keys.zone.as_deref())?;
+    // `of_day` maps a date without a time to the day whose start is meant.
     let moment = |value, of_day: fn(Date) -> Option<Date>| {
         let text = text(value);
         let local = if text.contains(':') {
@@ -119,6 +123,7 @@ fn freeze(keys: &FreezeKeys) -> Result<Freeze, String> {
         } else {
             text.parse().ok().and_then(of_day).map(DateTime::from)
         };
+        // A time with its own UTC offset ignores the configured zone.
         let moment = text
             .parse::<Timestamp>()
             .ok()

@@ -80,6 +80,7 @@ impl<P: Process> Daemon<P> {
             let ended = self.run_once(&queued, connection, cancel).await;
             let ended = ended.unwrap_or_else(|problem| (&problem).into());
 
+            // A shutdown or a lost session ends our leadership, so a failure says nothing about the action.
             let is_cut_off = self.runtime.is_cancelled(cancel)
                 || connection.session().is_over()
                 || connection.session().id() != elected;
@@ -181,6 +182,7 @@ impl<P: Process> Daemon<P> {
             check_deployed(reviewed, connection.session()).await?;
         }
 
+        // Forget the earlier heals, so that even znodes that keep drifting back are healed at once.
         self.heals(connection.session()).await?.forgive(path.as_ref());
         let bounds = HealScope {
             held: Vec::new(),
@@ -231,11 +233,13 @@ pub async fn queue<C: ClusterClient>(
         request: Box::new(request.clone()),
     };
     if let Action::Rollback(body) = &mut stored.request.action {
+        // Resolve the commit now: if a sync runs first, "one deployment back" would mean another one.
         rollback::fix_target(body, session).await?;
     }
 
     let data = serde_json::to_vec(&stored).unwrap_or_else(|_| unreachable!("it is plain JSON"));
     match create_own(session, &format!("{REQUESTS_PATH}/{name}"), &data).await {
+        // `false` means that the znode already existed.
         Ok(false) if is_abort => Ok(Some(Conclusion::done(
             "Nothing to do: an abort is already queued.",
         ))),

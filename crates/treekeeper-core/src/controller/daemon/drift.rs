@@ -58,6 +58,7 @@ impl<P: Process> Daemon<P> {
 
         self.compared = Some(deployed.clone());
         let receipt = self.measure(&deployed, None, connection, cancel).await;
+        // Compute the desired tree's digest in the background, before a sync needs it.
         connection.hash_ahead();
         self.note_roots(&receipt);
         let drift = Drift::measured(&receipt);
@@ -68,6 +69,8 @@ impl<P: Process> Daemon<P> {
             return Ok((Ending::Succeeded, heals));
         }
 
+        // A requested heal also runs the reloads and commands that earlier syncs still owe. Automatic work
+        // leaves them to the watcher, so that it never waits for Solr.
         let backlog = match healing {
             HealMode::Requested(_) => Backlog::Run,
             HealMode::Automatic(_) | HealMode::Off => Backlog::LeftToWatcher,
@@ -79,6 +82,8 @@ impl<P: Process> Daemon<P> {
         if let Some(bounds) = bounds
             && drift.is_found()
         {
+            // If an application has refused the deployed files and no rollback was possible, the drift is a
+            // restored backup or an operator's fix, and must stay.
             match self
                 .known
                 .reading()
@@ -165,7 +170,8 @@ impl<P: Process> Daemon<P> {
             return true;
         };
 
-        // Such a parent becomes drift when the last znode that it holds is deleted.
+        // A spared parent is not in the commit, and is kept only for other clients' znodes below it. It
+        // becomes drift when the last of them is deleted, so it is compared too.
         let mut widened = changes.clone();
         let parents = self
             .spared_parents
@@ -294,6 +300,7 @@ impl<P: Process> Daemon<P> {
                         .warn(&format!("{lack}, so drift is detected only at each rescan"));
                 }
             }
+            // `watching` stays empty, so the next call tries again.
             Err(WatchError::Failed) => {}
         }
 

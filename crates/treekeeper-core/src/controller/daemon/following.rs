@@ -139,9 +139,11 @@ impl<P: Process> Daemon<P> {
             _ => None,
         };
 
+        // Poll now if the target has changed, or an earlier poll was skipped for lack of a target.
         if std::mem::take(&mut following.is_deferred) || is_other {
             self.handle_event(Event::PollBy(self.now()));
         }
+        // Another cluster stores a stop that this one has yet to apply.
         if in_stage.is_stop_due {
             self.handle_event(Event::CoordinationChanged);
         }

@@ -40,6 +40,7 @@ impl<P: Process> Daemon<P> {
 
         let now = self.now();
         let heals = self.heals(connection.session()).await?;
+        // The record of earlier heals decides which changes are reverted now, and which have to wait.
         let verdict = heals.judge(plan, &deployed.revision, bounds, now);
         if let Some(at) = verdict.again_at {
             self.handle_event(Event::CompareBy(at));
@@ -57,6 +58,7 @@ impl<P: Process> Daemon<P> {
         }
 
         self.known.heal_failure = None;
+        // Each mark is the fingerprint of one change to revert.
         let mut marks = verdict.healing;
         let mut receipts = Vec::new();
         while !marks.is_empty() && receipts.len() < ATTEMPTS_MAX {

@@ -135,6 +135,8 @@ impl<P: Process> Daemon<P> {
             following: FleetSubscription::of(membership.as_ref()),
             membership,
             settings,
+            // Webhooks signal that the branch may have moved, and refreshes ask for a new read of the
+            // cluster.
             hooks: controls.hooks.subscribe(),
             refreshes: controls.refreshes.subscribe(),
             publisher: Arc::new(StatusPublisher::new(process.clone(), controls.settings.clone())),
@@ -144,6 +146,7 @@ impl<P: Process> Daemon<P> {
             runtime,
             process,
             connection: None,
+            // The remaining fields are filled in as the daemon reads the cluster and runs tasks.
             known: Observations::default(),
             accounted_at: None,
             compared: None,
@@ -193,6 +196,7 @@ impl<P: Process> Daemon<P> {
                 self.reconfigure().await;
             }
             self.handle_fleet_updates().await;
+            // A refresh is a request to read the cluster again and publish its status.
             if self.refreshes.has_changed() {
                 drop(self.refreshes.take());
                 self.handle_event(Event::CoordinationChanged);
@@ -236,12 +240,14 @@ impl<P: Process> Daemon<P> {
         self.publish();
     }
 
-    /// Sleeps until `until`, the next heartbeat or an event. The idle session can be lent out meanwhile.
+    /// Sleeps until `until`, the next heartbeat or an event, such as a request for the cached live tree.
     async fn wait(&mut self, until: Moment, cancel: &CancelOf<P>) {
         let time = until.saturating_sub(self.now());
         self.process
             .record(Progress::Waiting(time, self.reconciler.role()));
 
+        // These events only end the sleep, and the main loop handles them: a git webhook (`hooks`), new
+        // settings, a request to refresh the status, a shutdown, the timer, or an update from the fleet.
         let plainly = async {
             let controls = first(
                 self.hooks.changed(),
@@ -259,6 +265,8 @@ impl<P: Process> Daemon<P> {
             WakeReason::Plainly
         };
         let by_watches = async { WakeReason::ByWatches(self.changed().await) };
+        // Plans for the API and the dashboard run on another connection. They borrow this session's cached
+        // live tree instead of reading every znode again.
         let by_loan = async { WakeReason::ByLoan(self.process.next_loan().await) };
 
         match first(by_watches, first(plainly, by_loan)).await {

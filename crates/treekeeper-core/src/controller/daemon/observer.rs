@@ -153,12 +153,15 @@ impl<P: Process> Observer<P> {
             none => none.insert(self.service.connect().await?).session(),
         };
         let at = whole_seconds(self.runtime().time());
+        // This read satisfies only the refresh requests that were made before it began.
         let refresh = self.refreshes.newest();
         let mut observation =
             Membership::observe(self.membership.as_ref(), session, &self.service.rules()).await?;
 
+        // The amendment is dropped if the daemon has published a newer status than `edition`.
         self.publisher.amend(edition, |known| {
             if let Some(earlier) = known.observation() {
+                // If the pauses have become unreadable, keep their last known value.
                 observation.records.pauses.remember(&earlier.records.pauses);
             }
             let mut read = ReadingReport::of(
@@ -172,6 +175,7 @@ impl<P: Process> Observer<P> {
                     known.cluster = Some((before, at));
                     return;
                 }
+                // This read does not compare the tree, so the same commit keeps its known drift.
                 Some((before, _)) if before.commit == read.commit => {
                     read.drift = before.drift;
                     read.files = before.files;
@@ -221,6 +225,7 @@ impl<P: Process> Observer<P> {
             let Some(changes) = self.reported().filter(WatchedChanges::may_affect_tree) else {
                 continue;
             };
+            // "Unverified" tells readers of the status that the tree may have changed since its comparison.
             let mark_unverified = || self.publisher.amend(edition, |known| known.is_unverified = true);
             if changes.everything || compares || before.is_unverified {
                 mark_unverified();
@@ -229,6 +234,7 @@ impl<P: Process> Observer<P> {
 
             let began = self.runtime().now();
             let at = whole_seconds(self.runtime().time());
+            // This timer marks the tree during a slow comparison. It never finishes, so it cancels nothing.
             let slow = async {
                 self.runtime().sleep(COMPARED_WITHIN).await;
                 mark_unverified();

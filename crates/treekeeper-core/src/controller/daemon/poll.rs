@@ -51,6 +51,7 @@ impl<P: Process> Daemon<P> {
         connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Ending, Problem> {
+        // In a fleet, the poll is deferred until the shared fetch or the stage provides a target.
         let Some(trigger) = self.poll_trigger() else {
             return Ok(if self.known.git_failure.is_some() {
                 Ending::Failed
@@ -109,7 +110,8 @@ impl<P: Process> Daemon<P> {
         cancel: &CancelOf<P>,
     ) {
         if let Some(plan) = receipt.synced_plan() {
-            // The daemon's own sync of the same commit, as after its state was deleted, writes no new values.
+            // Reset the heal counts of the znodes that got new values. The daemon's own sync of the same
+            // commit, as after its state was deleted, writes no new values.
             if let Some(heals) = &mut self.replica.heals
                 && (origin == SyncOrigin::Requested || !heals.are_of(receipt.revision.as_ref()))
             {
@@ -235,6 +237,7 @@ impl<P: Process> Daemon<P> {
             cancel,
         };
 
+        // The event `VcsVersion` carries the commit that the task has resolved.
         let logging = async {
             while let Some(event) = events.next().await {
                 if choice == CommitChoice::Newest

@@ -91,6 +91,7 @@ impl ClusterObservation {
         let ledger = match &self.verdicts {
             Some(Observed::Known(ledger)) => Arc::clone(ledger),
             Some(Observed::Unreadable { fault, .. }) => return fault.clone().into(),
+            // A cluster without a health watch has no verdicts, so its ledger only names the commit.
             None => Arc::new(Ledger {
                 current: self.cluster.current(),
                 ..Ledger::default()

@@ -144,10 +144,11 @@ async fn note_files(
         return Ok(());
     }
 
-    // An obstacle is in the live tree, and can go away.
+    // An `OBSTACLE` error is caused by the live tree and can go away, so it does not make the files invalid.
     let ended = Ending::of(receipt);
     let is_invalid = ended.needs_another_commit && !ended.codes.contains(&Code::OBSTACLE);
     let error = if is_invalid { ended.reasons.first() } else { None };
+    // A successful plan lifts this cluster's earlier rejection of the files.
     let is_cleared = was_rejected && matches!(receipt.outcome, Outcome::Planned);
     if error.is_some() || is_cleared {
         let note = |ledger: &mut Ledger, _: &_| {

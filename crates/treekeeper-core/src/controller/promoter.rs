@@ -222,6 +222,8 @@ impl Promoter {
         facts: &Facts,
         now: Timestamp,
     ) -> (BTreeMap<String, ClusterDecision>, Option<Timestamp>) {
+        // Each view holds the decision of one stage. A backlog tracks how long commits have waited for that
+        // stage.
         let views = facts.views(now);
         let mut before = self.backlogs();
         let name = |view: &StageView| facts.stages[view.index].name.clone();
@@ -308,7 +310,8 @@ impl Promoter {
                 .chain(starting_for)
                 .fold(SLEEP_MAX, Duration::min);
 
-            // A poll that was deferred waits for the branch, or for the first reading of a new cluster.
+            // A cluster is woken when its decision changes. A new tip or a new configuration wakes all of
+            // them, since a deferred poll waits for the branch or for the first reading of a new cluster.
             let outline = Some((facts.branch.tip().cloned(), configurations));
             let concerns_all = std::mem::replace(&mut last_outline, outline) != last_outline;
             for (name, decision) in targets {

@@ -124,6 +124,7 @@ async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<E
         .filter_map(|recorded| recorded.entry.as_ref().ok())
         .map(|entry| (entry.kind, entry.commit.as_str()))
         .collect();
+    // Repairs, and deployments that a rollback has undone, do not count as steps.
     let found = |steps| ring::back(entries.iter().copied(), deployed.as_str(), steps);
     let passed_over = recorded.iter().filter_map(|recorded| {
         let reason = recorded.entry.as_ref().err()?;

@@ -84,6 +84,7 @@ impl Source {
         while !runtime.is_cancelled(cancel) {
             let began = runtime.now();
             let mut next = self.fetched();
+            // Requests are numbered, and a fetch serves only those that arrived before it began.
             next.answered = *requests.take();
             let result = fetch(next.branch.tip().cloned()).await;
             if runtime.is_cancelled(cancel) {
@@ -110,6 +111,7 @@ impl Source {
                 }
             }
 
+            // Failed fetches are retried with exponential backoff, up to the poll interval.
             retry = if next.failure.is_some() {
                 (retry * 2).min(self.poll)
             } else {

@@ -31,6 +31,8 @@ pub async fn claim<S: Service>(
         cluster: member.name.clone(),
     };
 
+    // A turn is one of the `max_parallel` places in which clusters deploy at once. The witnesses are a few
+    // clusters of the fleet whose ledgers store the claims on these places.
     let witnesses: Vec<Member> = facts.witnesses(&member).into_iter().cloned().collect();
     // With two witnesses one is enough: requiring both would tolerate no outage.
     let needed = witnesses.len().div_ceil(2);
@@ -76,6 +78,7 @@ pub async fn release<S: Service>(
     session: &Session<S>,
 ) -> Option<()> {
     let member = facts.member(cluster)?;
+    // Every deployed commit has a verdict, so a claim without one was never used.
     let is_unused =
         |own: &Ledger, turn: &Turn| turn.cluster == cluster && own.verdict(&turn.commit).is_none();
     let mut witnesses = facts.witnesses(member);
@@ -83,6 +86,7 @@ pub async fn release<S: Service>(
         let mut turns = witness.health.ledger.turns.iter();
         turns.any(|turn| is_unused(&member.health.ledger, turn))
     });
+    // A holder or a waiter of the cluster lock may be a sync that is about to use the claim.
     if witnesses.is_empty() || !session.contenders(service.rules().lock).await.ok()?.is_empty() {
         return None;
     }

@@ -83,6 +83,7 @@ pub fn similar_to(wanted: &str) -> Vec<Entry> {
     let wanted = normal(wanted);
     let all = entries();
 
+    // First assume a typing error in a code or a name.
     let codes: Vec<String> = all
         .iter()
         .map(|entry| entry.code.as_str().to_lowercase())
@@ -100,6 +101,7 @@ pub fn similar_to(wanted: &str) -> Vec<Entry> {
             .collect();
     }
 
+    // Otherwise search the names and titles for each word, except short ones such as "the".
     let named = |entry: &Entry| {
         let mut parts = wanted.split('-').filter(|part| part.len() > 3);
         parts.any(|part| entry.name.contains(part) || entry.title.to_lowercase().contains(part))

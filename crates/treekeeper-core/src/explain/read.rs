@@ -32,6 +32,7 @@ pub fn entries() -> Vec<Entry> {
 
 /// Reads one section, without the `#` of its heading.
 fn entry(section: &'static str) -> Option<Entry> {
+    // The heading has the form `CODE name: title`.
     let (heading, body) = section.split_once('\n')?;
     let (code, rest) = heading.split_once(' ')?;
     let (name, title) = rest.split_once(": ")?;
@@ -44,6 +45,8 @@ fn entry(section: &'static str) -> Option<Entry> {
         fix: String::new(),
     };
 
+    // The body has an explanation, then indented samples under lines such as `Wrong:`, and then a `Fix: `
+    // paragraph.
     let mut in_fix = false;
     for line in body.lines() {
         if let Some((kind, label)) = heading_of_sample(line) {

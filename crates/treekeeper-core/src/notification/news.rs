@@ -81,6 +81,8 @@ impl NotifiedState {
             });
         };
 
+        // An ongoing state, such as drift, is notified once when it begins. Only the end of a stop is
+        // notified too.
         for (event, holds, text) in lasting(report, now) {
             match holds {
                 Some(true) if self.lasting.insert(event) => add(event, &text, report.commit.as_ref()),
@@ -144,12 +146,15 @@ impl NotifiedState {
             // Without a record of earlier notifications, older failures are not reported.
             let is_new = |derived: &VerdictEvent| match (&notified, failed) {
                 (Some(notified), _) => !notified.contains(&derived.key),
+                // Release 0.3.0 stored only when the last failed watch began, and whether its rollback was
+                // notified.
                 (None, Some((since, is_back))) if since == derived.since => {
                     derived.event == Event::RolledBack && !is_back
                 }
                 (None, _) => Some(derived.since) >= latest,
             };
             for derived in events.into_iter().filter(is_new) {
+                // Keep the record in the format of 0.3.0 up to date too.
                 if derived.event != Event::VerdictOverdue {
                     self.failed = self
                         .failed
@@ -215,6 +220,7 @@ impl NotifiedState {
             .chain(self.step_failed)
             .max();
 
+        // An owed reload is notified once, when an attempt first ends without a verdict.
         if !std::mem::replace(&mut self.is_delayed, steps.is_delayed) && steps.is_delayed {
             news.extend(steps.owed.clone());
         }
@@ -252,6 +258,7 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Str
         listed(&report.contested, NAMED_MAX)
     );
 
+    // These conditions take precedence over `Stalled` in a status, so they hide whether a stall has ended.
     let stalled = match report.state {
         Condition::Stopped
         | Condition::Paused

@@ -98,6 +98,8 @@ impl Outbox {
     ) -> Observed {
         let before = (self.notified.clone(), self.status.clone());
         let news = self.notified.news(report, now);
+        // A sink receives either events or commit statuses. `until` says when a commit's status becomes a
+        // success.
         let until = sinks.iter().find_map(|sink| match sink.interest {
             Subscription::Commits(until) => Some(until),
             Subscription::Events(_) => None,
@@ -125,6 +127,7 @@ impl Outbox {
             }
         }
 
+        // A full outbox drops its oldest messages.
         let dropped = self.messages.len().saturating_sub(MESSAGES_MAX);
         self.messages.drain(..dropped);
         Observed::News { dropped }

@@ -83,6 +83,7 @@ pub(super) fn statuses(
 
 /// Returns the status of the newest commit. The text has no counts, so that it changes only when the state does.
 fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
+    // There is no status until the cluster has been read.
     report.observed_at.as_ref()?;
     let commit = report.target.clone()?;
     let is_deployed = report.commit.as_ref() == Some(&commit);

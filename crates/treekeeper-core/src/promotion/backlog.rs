@@ -39,11 +39,15 @@ impl Backlog {
     pub fn after(&self, facts: &Facts, view: &StageView, now: Timestamp) -> Backlog {
         let branch = &facts.branch;
         let stage = &facts.stages[view.index];
+        // The age of a commit is the number of newer commits, so `behind` belongs to the cluster that lags
+        // most.
         let ages = facts
             .members_of(view.index)
             .filter_map(|it| branch.age(it.current()?));
         let behind = ages.max();
 
+        // A commit waits if a cluster lacks it, the earlier stages let it through, and this stage has not
+        // rejected it.
         let is_waiting = |commit: &Revision| {
             branch
                 .age(commit)
@@ -93,6 +97,7 @@ impl Backlog {
         } else {
             stage.soak + stage.timeout
         };
+        // The stage is stuck once the first cluster that owes a verdict has reached the limit.
         let ends = open
             .iter()
             .filter_map(|(name, (_, since))| Some((since.checked_add(limit).ok()?, name)));

@@ -189,6 +189,7 @@ impl<'a> StageEvaluator<'a> {
         });
         let commit = ready.next().or(held);
 
+        // Find the newest commit that waits for an approval, so that operators can be asked for it.
         let lacks_approval = |candidate: &&Revision| {
             let lacks = |member: &Member| matches!(self.gate(member, candidate), Some(Wait::Approval { .. }));
             self.stage.needs_approval
@@ -208,6 +209,7 @@ impl<'a> StageEvaluator<'a> {
                 targets.insert(member.name.clone(), target);
             }
         }
+        // The decision expires when the turns may change, or when the stage's next deployment window opens.
         let turn_at = commit.and_then(|commit| self.take_turns(commit, first, &mut targets));
         let opens_at = Some(self.stage.calendar.opens_at(self.now)).filter(|at| *at > self.now);
 
@@ -270,14 +272,18 @@ impl<'a> StageEvaluator<'a> {
 
     /// Returns until when the stage keeps its commit; `None` if the commit has passed, cannot pass, or has timed out.
     fn kept_until(&self, commit: &Revision) -> Option<Timestamp> {
+        // The baseline is the commit that a cluster had before its ledger existed, so it starts no timeout.
         let is_new = |member: &&Member| member.health.ledger.baseline.as_ref() != Some(commit);
+        // The commit cannot pass if a gate keeps it from a reachable cluster. A stop and a pending comparison
+        // of trees are only temporary.
         let is_stuck = |member: &Member| {
             let is_lasting = |wait| !matches!(wait, Wait::Stopped { .. } | Wait::Comparison { .. });
             member.unavailable.is_none()
                 && self.needs(member, commit)
                 && self.gate(member, commit).is_some_and(is_lasting)
         };
-        // The next commit may capture a manual change.
+        // Nor can the commit pass while its znodes are overwritten, and the next commit may capture that
+        // manual change.
         let is_edited = |member: &Member| {
             let watched = member
                 .verdict(commit)
@@ -313,6 +319,7 @@ impl<'a> StageEvaluator<'a> {
         commit: Option<&Revision>,
         unapproved: Option<&Revision>,
     ) -> Option<SyncTarget> {
+        // An incomplete sync is finished, unless the stage has a newer commit.
         if let Some(applying) = &member.health.applying
             && commit.is_none_or(|commit| !self.facts.branch.is_newer(commit, Some(applying)))
         {
@@ -332,6 +339,7 @@ impl<'a> StageEvaluator<'a> {
             .chain(invalid)
             .find(|commit| self.needs(member, commit))?;
 
+        // A freeze or a closed deployment window holds back every commit that an operator has not promoted.
         let closed = || {
             if self.has_grant(member, commit, Grant::Promote) {
                 None
@@ -346,6 +354,7 @@ impl<'a> StageEvaluator<'a> {
         let wait = self.gate(member, commit).or(approval);
         Some(SyncTarget {
             commit: commit.clone(),
+            // A cluster also waits while another one may store a stop for it that cannot be read.
             wait: wait.or_else(|| self.unread_stops(member)).or_else(closed),
         })
     }

@@ -108,6 +108,7 @@ impl ClusterHealth {
         let is_deployed = applying.is_none() && ledger.current.is_some();
         let is_paused = cluster.version() == Ok(ClusterVersion::Paused);
 
+        // `lag` says why the hosts are not known to run the commit.
         let lag = match cluster.host_fault_summary() {
             _ if !is_deployed => None,
             Some(why) => Some((ClusterBlocker::Unknown, why)),
@@ -115,6 +116,7 @@ impl ClusterHealth {
             None => Some((ClusterBlocker::Converging, "hosts have not converged".to_owned())),
         };
 
+        // `trouble` is the most serious reason why the cluster cannot deploy another commit.
         let trouble = match (stop, cluster.pin()) {
             (Some(stop), _) => Some((ClusterBlocker::Stopped, stop.to_string())),
             (_, Some(pin)) => Some((

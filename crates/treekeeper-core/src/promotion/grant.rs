@@ -69,6 +69,7 @@ impl Ledger {
     pub fn apply(&mut self, cluster: &str, ruling: &LedgerChange, now: Timestamp) {
         match ruling {
             LedgerChange::Approval(approval) => self.approve(approval.clone()),
+            // A withdrawal is an operator's `reject`. It replaces an earlier withdrawal of the same commit.
             LedgerChange::Withdrawal(commit, cause) => {
                 self.rejections
                     .retain(|it| it.commit != *commit || !it.is_withdrawal());
@@ -85,6 +86,7 @@ impl Ledger {
                     tree: None,
                 });
             }
+            // A retry lifts the rejections and drops any promotion, so the commits must pass the gates again.
             LedgerChange::Retry(commits) => {
                 self.approvals
                     .retain(|it| it.grant != Grant::Promote || !commits.contains(&it.commit));
@@ -124,6 +126,8 @@ impl Facts {
             CommitAction::Promote => approval(Grant::Promote),
             CommitAction::Retry => self.retried(&stages, commit).map(LedgerChange::Retry),
             CommitAction::Reject => {
+                // A rejection only prevents deployments, so a cluster of this or a later stage must still
+                // lack the commit.
                 let lacks_it = |member: &Member| {
                     member.stage >= Some(first) && self.branch.is_newer(commit, member.current())
                 };
@@ -150,6 +154,7 @@ impl Facts {
             };
 
             match &rejection.cause {
+                // Invalid files and a revert in git need a new commit.
                 Cause::Invalid { .. } | Cause::Reverted { .. } => {
                     return Err(CommitActionError::Final(rejection));
                 }
@@ -160,6 +165,7 @@ impl Facts {
                 Cause::Failed | Cause::RolledBack | Cause::Withdrawn { .. } => {}
             }
 
+            // Only the newest rejected commit on the branch can be retried.
             if let Some(newer) = self
                 .rejected(stage)
                 .find(|it| self.branch.age(it).is_some() && self.branch.is_newer(it, Some(commit)))
@@ -214,6 +220,7 @@ impl Facts {
         now: Timestamp,
     ) -> Result<Approval, CommitActionError> {
         let rejection = self.rejection(stage, commit);
+        // An approval needs a commit that the earlier stages let through, whereas a promotion skips them.
         let fault = match grant {
             _ if self.branch.age(commit).is_none() => Some(Wait::OffBranch),
             Grant::Approve if !self.stages[stage].needs_approval => {
@@ -240,6 +247,7 @@ impl Facts {
             grant,
             by: by.to_owned(),
             at: now,
+            // Note the newest rejection so far, since only a later one cancels this approval.
             despite: self
                 .branch
                 .newest(self.rejected(stage).filter(|it| *it != commit))

@@ -229,6 +229,7 @@ impl Verdict {
         self.watch.responses.is_some()
     }
 
+    /// Returns the verdict of a commit whose watch begins now. `tree` is the digest of its desired tree.
     fn new(commit: Revision, tree: Option<String>, now: Timestamp) -> Verdict {
         Verdict {
             commit,
@@ -362,11 +363,15 @@ impl Ledger {
         };
         let tree = state.and_then(|state| state.tree_sha256.as_deref());
         let mut new = Verdict::new(commit.clone(), tree.map(short_digest), now);
+        // Orphans are top-level znodes that no file defines. A rollback compares them to find those it left
+        // behind.
         let orphans = state.iter().flat_map(|state| &state.orphans).take(ORPHANS_MAX);
         new.watch.orphans = orphans
             .map(|root| printable(&format!("/{root}")).into_owned())
             .collect();
 
+        // `left` and `place` are the indexes of the old and the new commit in the verdicts, which are oldest
+        // first.
         let left = self
             .current
             .replace(commit.clone())
@@ -378,10 +383,12 @@ impl Ledger {
             return self.go_back(place, new);
         }
 
+        // If the commit was deployed before the ledger existed, its failure causes no rollback or stop.
         new.watch.only_reports = self.verdicts.is_empty() && self.baseline.as_ref() == Some(&commit);
         new.outside_stages =
             self.stage.is_some() && cluster.pin().is_none() && !self.admitted.contains(&commit);
         if let Some(previous) = left.map(|left| &mut self.verdicts[left]) {
+            // A commit that changes nothing in the cluster continues the watch of the previous one.
             if new.watch.tree.is_some() && new.watch.tree == previous.watch.tree && !has_changed_acls {
                 new.inherit(previous);
             }
@@ -443,6 +450,8 @@ impl Ledger {
 
     /// Rejects every commit that a rollback to the verdict at `place` has undone. `None` is before all verdicts.
     fn go_back(&mut self, place: Option<usize>, mut new: Verdict) {
+        // A target that has passed is not watched again, so a recheck must show that the cluster has
+        // recovered.
         let is_unwatched = place.is_some_and(|place| self.verdicts[place].state == VerdictState::Passed);
         let undone = &mut self.verdicts[place.map_or(0, |place| place + 1)..];
 
@@ -469,6 +478,7 @@ impl Ledger {
         // A failure of the rollback's target must not cause another rollback.
         new.watch.only_reports = true;
         match place.map(|place| &mut self.verdicts[place]) {
+            // The target was replaced before it passed, so its watch starts again.
             Some(old) if old.state == VerdictState::Superseded => *old = new,
             Some(old) => {
                 old.watch.tree = new.watch.tree;

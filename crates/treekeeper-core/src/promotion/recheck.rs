@@ -40,6 +40,7 @@ impl Ledger {
         rules: &WatchRules,
         now: Timestamp,
     ) {
+        // After a rollback, the last verdict is that of the failed commit.
         let Some(verdict) = self.verdicts.last_mut() else {
             return;
         };

@@ -91,7 +91,8 @@ impl Facts {
             return Vec::new();
         };
 
-        // The next commits are compared with the trees that could hold them back, or that hold a turn.
+        // The next commits are compared with two groups. A suspect holds back every commit with the same
+        // tree, and an unjudged commit holds a turn because its health period is not over.
         let mut wanted = self.suspects(member);
         let is_compared = !wanted.is_empty();
         let unjudged = self.unjudged(member);
@@ -105,6 +106,7 @@ impl Facts {
             let is_other = |commit: &Revision| unjudged.iter().any(|(other, _)| *other != commit);
             let next = newest.chain(deployed).filter(|it| self.branch.age(it).is_some());
             let next = next.filter(|it| member.verdict(it).is_none() && (is_compared || is_other(it)));
+            // `None` means that no digest of the commit's tree is stored.
             let next: Vec<Stored> = next.map(|it| (it, None)).collect();
             if !next.is_empty() {
                 wanted.extend(unjudged.iter().chain(&next));

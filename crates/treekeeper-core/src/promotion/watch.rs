@@ -108,6 +108,7 @@ impl HostsState {
             return HostsState::Converging;
         };
 
+        // An agent whose deploy failed may have stopped the cluster, with its error as the reason.
         if let Some(note) = cluster.stop_note()
             && cluster.is_stopped_by_failure_of(&commit)
         {
@@ -195,6 +196,7 @@ impl Ledger {
         if let Some(begun) = verdict.watch.responses {
             return WatchStep::Response(begun);
         }
+        // After a rollback, the checks continue until the cluster is healthy again.
         if let Some(failed) = self.rechecked() {
             return WatchStep::CheckIn(failed.until_check(rules.every, now));
         }
@@ -202,6 +204,7 @@ impl Ledger {
             return WatchStep::Nothing;
         }
 
+        // The same tree has already passed, so only the stage's timeout needs a timer.
         if verdict.watch.is_proven {
             if verdict.overdue {
                 return WatchStep::Nothing;
@@ -213,6 +216,7 @@ impl Ledger {
         // A healthy commit is checked early when that starts or completes its healthy time.
         let left = |goal: Duration| goal.saturating_sub(Duration::from_millis(verdict.healthy_ms));
         let interval = match (hosts, verdict.failures) {
+            // No healthy time counts while a reload is owed or the commit's znodes are overwritten.
             _ if verdict.owed.is_some() || verdict.differs.is_some() => rules.every,
             (HostsState::Converged, 0) if !verdict.watch.is_counting => Duration::ZERO,
             (HostsState::Converged, 0) if !verdict.watch.is_settled => rules.every.min(left(rules.period)),
@@ -247,6 +251,7 @@ impl Ledger {
         rules: &WatchRules,
         now: Timestamp,
     ) {
+        // A check after a rollback shows whether the cluster has recovered, and judges no commit.
         if self.rechecked().is_some() {
             return self.note_recheck(result, hosts, rules, now);
         }
@@ -274,6 +279,8 @@ impl Ledger {
         verdict.reason = result.err().map(shortened);
         checks::add(&mut verdict.checks, verdict.reason.as_deref(), now);
         verdict.failures = result.map_or(verdict.failures.saturating_add(1), |()| 0);
+        // A commit is settled after the health period. To pass, it must also stay healthy for the stage's
+        // soak.
         verdict.watch.is_settled |= is_good && verdict.healthy_ms >= milliseconds(rules.period);
         let failed_checks = verdict.watch.failed_checks.saturating_add(result.is_err().into());
         verdict.watch.failed_checks = failed_checks;
@@ -343,6 +350,7 @@ impl Verdict {
     pub fn sentence(&self) -> String {
         let commit = &self.commit;
         let reason = self.reason.as_deref().unwrap_or_default();
+        // `left` lists the commit's top-level znodes that the rollback did not remove.
         let left = (!self.left.is_empty()).then(|| format!(", which left {}", listed(&self.left, NAMED_MAX)));
         let back = self
             .rolled_back_to

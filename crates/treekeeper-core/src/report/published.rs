@@ -108,6 +108,8 @@ impl Published {
         if self.health.reason == Some(HealthReason::Unreachable) {
             return Err(printable(&self.sentence).into_owned());
         }
+        // Rebuild the data of `/hosts`. The status prints its null (ALL STOP) as `None`, and its false
+        // (paused) as `False`.
         let version = match self.version.as_deref() {
             None => return Err(printable(&self.sentence).into_owned()),
             Some("None") => serde_json::Value::Null,
@@ -116,6 +118,7 @@ impl Published {
         };
 
         let host = |host: &PublishedHost| {
+            // The daemon could not read this host, so its version must stay unreadable here.
             let version = if host.state == HostState::Unknown.into_str() {
                 RecordFault::denied(HOSTS_PATH).into()
             } else {

@@ -58,6 +58,7 @@ pub fn run(spec: &CommandSpec, directory: &Path, cancel: &CancellationToken) -> 
     let unwritable = |error| Failed::new(format!("cannot write {OUTPUT}: {error}"));
     let output = Output::open(directory).map_err(unwritable)?;
     let [out, errors] = output.handles().map_err(unwritable)?;
+    // The command records its process in `directory`, so that an agent can find it again after a crash.
     let mut command = leftover::noted(program);
     command
         .args(arguments)
@@ -72,6 +73,7 @@ pub fn run(spec: &CommandSpec, directory: &Path, cancel: &CancellationToken) -> 
         .map_err(|error| Failed::new(format!("{program} {}", ProgramError::NotStarted(error))))?;
 
     let started = Instant::now();
+    // While the command runs, limit the disk space of its log, and check for cancellation and the deadline.
     let ended = process.with_grace(spec.grace).wait(|_| {
         output.trim();
         ProgramError::check_limits(cancel, started, spec.timeout)
@@ -83,6 +85,7 @@ pub fn run(spec: &CommandSpec, directory: &Path, cancel: &CancellationToken) -> 
     } else {
         output.tail(&spec.secret_names)
     };
+    // Trimming leaves zeros at the start of the log, so it is rewritten with only its last lines.
     output.compact();
     leftover::forget(directory);
 

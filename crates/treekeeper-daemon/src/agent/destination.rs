@@ -78,6 +78,7 @@ impl Destination {
             if old_mode != Some(mode.mode()) {
                 copy_to.set_permissions(mode)?;
             }
+            // The whole path becomes the file name, since all mount points share the `spare` directory.
             let name = self.path.to_string_lossy().replace('/', ",");
             let file = NewFile::write(&spare.join(name), MARK, bytes, 0o600)?;
             return Ok(Staged {
@@ -89,6 +90,7 @@ impl Destination {
         if let Some(directory) = self.path.parent() {
             DirBuilder::new().recursive(true).mode(0o755).create(directory)?;
         }
+        // The file can hold secrets, so it stays private until it has its final owner.
         let file = NewFile::write(&self.path, MARK, bytes, 0o600)?;
 
         let new = fs::metadata(file.path())?;

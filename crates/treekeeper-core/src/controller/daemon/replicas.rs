@@ -29,6 +29,8 @@ impl<P: Process> Daemon<P> {
         session: &SessionOf<P>,
         observation: &ClusterObservation,
     ) -> Result<(), Problem> {
+        // The election also shares the leader's name and its git failure, which a standby shows in its
+        // status.
         let data = self.process.identity(&self.rules.actor);
         let git_failure = self
             .known
@@ -69,7 +71,8 @@ impl<P: Process> Daemon<P> {
     /// Applies the pauses. While they are unreadable, automatic syncs and self-healing count as paused.
     fn hold(&mut self, ClusterObservation { cluster, records, .. }: &ClusterObservation) {
         let now = self.runtime.time();
-        // An interrupted sync sets the same version as a pause, but must be finished.
+        // Host deploys are paused by a special version in `/hosts`. An interrupted sync leaves the same
+        // version, but must be finished.
         let hosts = cluster.version() == Ok(ClusterVersion::Paused) && !cluster.state.is_applying();
         let pauses = match records.pauses.known() {
             Ok(pauses) => pauses,
@@ -126,6 +129,7 @@ impl<P: Process> Daemon<P> {
                     self.actions.push_back(queued(id, request));
                     continue;
                 }
+                // The branch may have moved, for example because a standby has received a webhook.
                 Request::Poll => self.fetch_soon(),
                 Request::Expired(id, request) => {
                     let expired =
@@ -133,7 +137,8 @@ impl<P: Process> Daemon<P> {
                     self.conclude(session, &queued(id, request), &(&expired).into())
                         .await;
                 }
-                // The watch has already aborted the operation.
+                // The ZooKeeper watch on the queue has already aborted the operation, so only the result is
+                // recorded.
                 Request::Abort(Some(abort)) => {
                     self.conclude(
                         session,
@@ -142,6 +147,8 @@ impl<P: Process> Daemon<P> {
                     )
                     .await;
                 }
+                // An abort from release 0.2.0 and an invalid request have no id to answer, so they are only
+                // deleted.
                 Request::Abort(None) | Request::Unknown => {}
             }
             session.delete(&path).await?;

@@ -29,6 +29,8 @@ impl<P: Process> Daemon<P> {
 
         // The generation only grows, unless ZooKeeper was restored from a backup.
         if (1..last.generation).contains(&state.generation) {
+            // A pin keeps the cluster at a commit after a rollback. If the restore lost it, `keep_pin` writes
+            // it again.
             let lost = last.pin.clone().filter(|pin| Some(pin) != cluster.pin());
             let rewind = Rewind {
                 noticed_at: self.time(),

@@ -58,6 +58,8 @@ impl<P: Process> StageTask<P> {
                 continue;
             }
 
+            // There are two kinds of work. Every replica computes the tree digests that the promotion rules
+            // lack, and the leader copies the stage's rejections (`shared`) into this cluster's ledger.
             let changes = promoter.changes();
             let is_leader = self.publisher.is_leader();
             let work = promoter.about(&stage.cluster, |facts, member| {

@@ -34,6 +34,7 @@ impl<P: Process> Watcher<P> {
         let mut connection = None::<ConnectionOf<P>>;
         let mut last_failure = None;
         while !runtime.is_cancelled(cancel) {
+            // After every reading of the cluster, the daemon signals whether there is anything to watch.
             let is_due = *self.is_due.take();
             let next = if is_due {
                 Box::pin(self.step(&mut connection, cancel)).await
@@ -97,6 +98,7 @@ impl<P: Process> Watcher<P> {
             self.process.announce(Notice::RolledBack(receipt)).await;
         }
 
+        // An earlier reload may have skipped inactive Solr replicas. They are polled until all are reloaded.
         let steps = Steps {
             service: &service,
             session: connection.session(),

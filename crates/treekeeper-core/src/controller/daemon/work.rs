@@ -81,7 +81,8 @@ impl<P: Process> Daemon<P> {
             }
         };
 
-        // A server reports earlier writes before it answers a read.
+        // A server sends the watch events of earlier writes before it answers a read, so the watches have
+        // reported every write up to the last read. Without watches, the task reads the tree itself.
         let reported_until = match self.watching {
             Some(_) => self.known.cluster.as_ref().map(|(_, read_at)| *read_at),
             None => Some(self.time()),
@@ -96,6 +97,7 @@ impl<P: Process> Daemon<P> {
             self.process.record(Progress::Audited);
         }
 
+        // A task that looks for drift sets `accounted_at`, the time up to which it has seen every write.
         let is_scan = watching.is_some() || matches!(work, Work::Compare | Work::Heal);
         let done = if connection.is_usable() {
             self.work_on(work, &changes, &mut connection, cancel).await
@@ -108,6 +110,8 @@ impl<P: Process> Daemon<P> {
             None
         };
 
+        // The cluster is not read again if only managed znodes were written and nobody has requested a
+        // refresh.
         let refresh = self.controls.refreshes.newest();
         if changes.are_only_paths()
             && connection.is_usable()
@@ -145,6 +149,7 @@ impl<P: Process> Daemon<P> {
         let observation = self.record_observation(observation, read_at);
         self.refreshed = refresh;
         if work.is_poll() || work == Work::RunAction {
+            // Count the commits that the cluster lacks, from the fleet's shared fetch if it follows one.
             self.known.behind = match self.following {
                 Some(_) => self.behind_source(),
                 None => self.behind(&observation.cluster).await,
@@ -193,6 +198,7 @@ impl<P: Process> Daemon<P> {
         self.apply_fleet_stop(connection, cancel).await?;
 
         Ok(match work {
+            // The caller has opened the session, and the election follows with its next observation.
             Work::Join => Ending::Succeeded,
             Work::Deploy => self.poll(Mode::Apply, connection, cancel).await?,
             Work::Plan => self.poll(Mode::Plan, connection, cancel).await?,
@@ -214,6 +220,7 @@ impl<P: Process> Daemon<P> {
                 .run_action(connection, cancel)
                 .await
                 .map(|()| Ending::Succeeded)?,
+            // A standby passes a webhook on to the leader.
             Work::Forward => Replica::forward(connection.session())
                 .await
                 .map(|()| Ending::Succeeded)?,
@@ -267,6 +274,8 @@ impl<P: Process> Daemon<P> {
         observation: ClusterObservation,
         at: Timestamp,
     ) -> Arc<ClusterObservation> {
+        // `compared` is the commit that drift is measured against, and `synced` is the one that our task
+        // deployed.
         let compared = Compared::of(&observation.cluster).ok();
         let is_other = std::mem::replace(&mut self.compared, compared.clone()) != compared;
         let synced = self.synced.take();
@@ -280,6 +289,7 @@ impl<P: Process> Daemon<P> {
         self.process.record(Progress::Read(&report));
         let before = self.known.cluster.as_ref().map(|(before, _)| &before.commit);
         let target = self.known.newest.as_ref().map(|newest| &newest.commit);
+        // The deployed commit has changed, and not to the one that this daemon wants to deploy.
         if before.is_some_and(|before| *before != report.commit) && target != report.commit.as_ref() {
             self.handle_event(Event::DeployedByOther);
             if self.is_staged() {

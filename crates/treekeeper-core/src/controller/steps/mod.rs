@@ -51,6 +51,8 @@ impl<S: Service> Steps<'_, S> {
             receipt.follow_up.end = settled.unwrap_or_else(|problem| {
                 FollowUpEnd::Owed(format!("a reload may be owed: {}", problem.message()))
             });
+            // Once nothing is owed, reload the Solr replicas that an earlier reload skipped because they were
+            // inactive.
             if receipt.follow_up.end == FollowUpEnd::Done
                 && let Err(problem) = self.catch_up(receipt).await
             {
@@ -95,6 +97,7 @@ impl<S: Service> Steps<'_, S> {
         let began = runtime.now();
         loop {
             let stored = follow_ups::read(self.session).await?;
+            // If nothing is due, another process may have run our steps, and its result counts as ours.
             let Some(owed) = stored.due(None) else {
                 return Ok(results::end_by_others(&stored, receipt));
             };
@@ -122,6 +125,7 @@ impl<S: Service> Steps<'_, S> {
     /// Runs the owed steps under the claim, and repeats them if another operation wrote meanwhile.
     async fn run_claimed(&self, receipt: &mut Receipt) -> Result<FollowUpEnd, Problem> {
         for _ in 0..ROUNDS_MAX {
+            // An empty update still records the deployed commit in the ledger.
             let (ledger, cluster) = ledger::update(self.session, |_, _| {}).await?;
             let stored = follow_ups::read(self.session).await?;
             let Some(due) = ledger.due_follow_ups(&stored) else {
@@ -131,7 +135,9 @@ impl<S: Service> Steps<'_, S> {
                 return Ok(without_attempt(&ledger, &stored, receipt));
             };
 
-            // The commit's own reload may have seen a hand edit, which this heal has reverted.
+            // With `deploys`, a refusal fails the commit. That also applies to a heal or a repair of a commit
+            // that is still watched, since the commit's own reload may have seen the manual edit instead of
+            // its files.
             let is_watched = ledger.is_on_trial();
             let owed = &Owed {
                 deploys: owed.deploys || (is_watched && matches!(owed.kind, Kind::Heal | Kind::Repair)),

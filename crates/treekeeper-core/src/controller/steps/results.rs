@@ -63,9 +63,12 @@ pub(super) async fn record(
     }: Round,
 ) -> Result<FollowUpEnd, Problem> {
     let session = steps.session;
+    // Results are ordered by severity: done, broken before, no verdict, refused.
     let worst = results.iter().map(|(_, result)| result).max().cloned();
     // After a rollback, a refusal means that the application still runs the bad commit, so the step stays owed.
     let is_retried = owed.kind == Kind::Rollback && matches!(worst, Some(StepResult::Refused(_)));
+    // Only the steps of a deployment judge the commit. A refusal fails it, and the repair of a broken
+    // collection (`is_fix`) is noted because a rollback past the commit would break that again.
     let judged = if owed.deploys && !is_retried {
         commit.as_ref()
     } else {
@@ -80,6 +83,7 @@ pub(super) async fn record(
         _ => None,
     };
 
+    // Update the log of failures, and the list of Solr replicas that still need a reload.
     let note = |log: &mut FailureLog| {
         for (step, result) in &results {
             note(
@@ -97,6 +101,8 @@ pub(super) async fn record(
         follow_ups::update_skipped(session, |skipped| skipped.apply(&replicas)).await?;
     }
 
+    // The unfinished steps replace the stored records. A step that has failed the commit stays owed, so that
+    // the next commit cannot pass with the refused files.
     let why_still_owed = |result: &StepResult| match result {
         StepResult::NoVerdict(why) => Some(why.clone()),
         StepResult::Refused(why) => (failed.is_some() || is_retried).then(|| why.clone()),
@@ -111,6 +117,7 @@ pub(super) async fn record(
         steps: left.map(|(step, _)| step.clone()).collect(),
         attempt: mildest.map(|result| Attempt {
             at: session.time(),
+            // Postponed steps did not run, because the cluster is stopped or a sync is incomplete.
             count: if is_postponed {
                 0
             } else {

@@ -43,6 +43,7 @@ impl<S: Service> Steps<'_, S> {
             skipped.configsets.remove(&reload.configset);
         }
         let cluster = self.session.read_cluster(Depth::Versions).await?;
+        // Nothing is reloaded while the cluster is stopped or a sync is incomplete.
         if obstacle(&cluster).is_some() {
             return Ok(());
         }
@@ -54,6 +55,7 @@ impl<S: Service> Steps<'_, S> {
             .until_cancelled(self.cancel, attempt)
             .await
             .unwrap_or_default();
+        // The attempt was cancelled, or had nothing to do.
         if result == CatchUp::default() {
             return Ok(());
         }
@@ -71,6 +73,7 @@ impl<S: Service> Steps<'_, S> {
             reason,
         });
         let change = |record: &mut SkippedReplicas| {
+            // If a newer reload has skipped replicas meanwhile, this attempt must not clear its entries.
             if record.generation == skipped.generation {
                 record.apply(&result.replicas);
                 record.failure.clone_from(&failure);

@@ -41,6 +41,8 @@ pub async fn observe_with<C: ClusterClient>(
     // A record of owed steps is created with its commit, so it must be read after the cluster.
     let (contenders, follow_ups) = join(session.contenders(rules.lock), follow_ups::observe(session)).await;
     let follow_ups = follow_ups?;
+    // The contenders are the holder and the waiters of the lock. If an ACL hides them, the status names the
+    // path.
     let contenders = match contenders {
         Err(error) if C::is_denied(&error) => {
             cluster
@@ -51,6 +53,8 @@ pub async fn observe_with<C: ClusterClient>(
         contenders => contenders?,
     };
 
+    // Only a cluster with a health watch has verdicts. Its ledger is brought up to date in memory, and not
+    // stored.
     let verdicts = match records.ledger.known() {
         _ if rules.watch.is_none() => None,
         Err(fault) => Some(fault.clone().into()),

@@ -64,10 +64,13 @@ impl<'a, S: Service> Watch<'a, S> {
     /// Fails if the ledger cannot be read or written, a stop fails, or the step is cancelled.
     pub async fn step(&self, connection: &mut S::Connection) -> Result<WatchState, Problem> {
         let session = &connection.session().clone();
+        // `unless` ends a call on cancellation. With an empty change, `record` only brings the ledger up to
+        // date.
         let stored = self
             .unless(async { Ok(follow_ups::read(session).await?) })
             .await?;
         let seen = self.unless(self.record(session, |_, _| {})).await?;
+        // The response to a failure, which is a rollback or a stop, comes before any owed step.
         let is_responding = seen.ledger.current_verdict().is_some_and(Verdict::is_responding);
         let can_run = self.settings.has_steps && !is_responding;
         if !can_run || seen.ledger.due_follow_ups(&stored).is_none() {
@@ -119,7 +122,8 @@ impl<'a, S: Service> Watch<'a, S> {
         }
 
         let mut commit = receipt.revision.clone();
-        // One more than the attempts at a rollback, for the decision that follows them.
+        // Each `judge` makes one attempt at the response. The extra round ends the response if no rollback
+        // succeeded.
         for _ in 0..=ROLLBACKS_MAX {
             if !seen.ledger.current_verdict().is_some_and(Verdict::is_responding) {
                 break;
@@ -187,6 +191,7 @@ impl<'a, S: Service> Watch<'a, S> {
             return Err(Failure::interrupted().into());
         }
 
+        // A healthy check does not count for the commit if another client has overwritten its znodes.
         let differing = self.differing(connection, seen, verdict).await;
         let note = |ledger: &mut Ledger, hosts: &HostsState| {
             // Otherwise another commit was deployed meanwhile, or another process has run this check.
@@ -212,6 +217,8 @@ impl<'a, S: Service> Watch<'a, S> {
         seen: &WatchState,
         verdict: &Verdict,
     ) -> Result<Vec<String>, Problem> {
+        // The comparison matters only while a new deployment collects healthy time, or must pass for its
+        // stage.
         let proves_nothing = self.rules.required().is_zero() && !self.settings.is_in_stage;
         if proves_nothing || !seen.ledger.is_on_trial() || seen.hosts != HostsState::Converged {
             return Ok(Vec::new());
@@ -278,6 +285,8 @@ impl<'a, S: Service> Watch<'a, S> {
         let next = match ledger.due(&hosts, &self.rules, self.service.runtime().time()) {
             WatchStep::Nothing => None,
             WatchStep::CheckIn(time) => Some(time),
+            // The number counts the earlier attempts at a rollback or a stop, so the first attempt starts at
+            // once.
             WatchStep::Response(0) => Some(Duration::ZERO),
             WatchStep::Response(_) => Some(RETRY_PAUSE),
         };

@@ -39,12 +39,16 @@ impl<S: Service> Watch<'_, S> {
         begun: u32,
     ) -> Result<WatchState, Problem> {
         let session = &connection.session().clone();
+        // A refused reload without a configured response, and a failure in another cluster of the stage,
+        // always ask for a rollback. For these, `stop` only ends the response and does not stop the cluster.
         let is_default = failed.only_rolls_back();
         let on_failure = if is_default {
             OnFailure::Rollback
         } else {
             self.rules.on_failure
         };
+        // If an application refuses the very first commit, only the backup of that sync can bring the old
+        // data back.
         if on_failure == OnFailure::Rollback
             && last_good.is_none()
             && failed.refusal().is_some()
@@ -54,6 +58,7 @@ impl<S: Service> Watch<'_, S> {
             return self.stop(connection, failed, Some(&why)).await;
         }
 
+        // An error holds the reason why a rollback is impossible, or `None` if no rollback was wanted.
         let target = match (on_failure, last_good) {
             (OnFailure::Rollback, _) if begun >= ROLLBACKS_MAX => Err(Some("every attempt was interrupted")),
             (OnFailure::Rollback, None) if is_default => Err(Some("no earlier commit is known to work")),
@@ -108,6 +113,8 @@ impl<S: Service> Watch<'_, S> {
             lock_wait_min: LOCK_WAIT,
             ..SyncRequest::default()
         };
+        // The rollback removes the top-level znodes that were created during `undone_syncs`, and writes the
+        // backup copies in `overwritten` back.
         let attempt = async |undone_syncs, overwritten| {
             let trigger = Trigger::AutomaticRollback {
                 failed: failed.commit.clone(),
@@ -154,6 +161,7 @@ impl<S: Service> Watch<'_, S> {
     /// Restores the backup of the failed commit if no other one was ever deployed, and returns its number.
     async fn restore_first_sync(&self, connection: &mut S::Connection, failed: &Verdict) -> Option<u64> {
         let history = connection.session().history().await.ok()?;
+        // An unreadable entry may have been a deployment, so it counts as one.
         let mut deployments = history
             .iter()
             .filter(|it| it.entry.as_ref().map_or(true, |entry| entry.kind.is_deployment()));

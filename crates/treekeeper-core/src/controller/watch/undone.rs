@@ -35,6 +35,8 @@ impl Undone {
 
         let mut undone = Undone::default();
         let mut oldest = BTreeMap::new();
+        // Walk back to the target, or to an entry whose times are unknown. Older copies of a znode replace
+        // newer ones.
         for recorded in history.iter().rev() {
             let entry = recorded.entry.as_ref().ok();
             let Some(entry) = entry.filter(|entry| entry.commit != target.as_str() && entry.locked_ms > 0)
@@ -42,7 +44,8 @@ impl Undone {
                 break;
             };
 
-            // A heal creates the znodes of the last sync again.
+            // A sync lasts from its request for the lock to its history entry. The newest range has no end,
+            // since a later heal may have created that sync's znodes again.
             let end_ms = if undone.syncs.is_empty() {
                 i64::MAX
             } else {
@@ -55,6 +58,7 @@ impl Undone {
 
             match service.read_backup(session, recorded.number).await {
                 Ok(backup) => {
+                    // A backup also has entries for replaced ACLs, which hold no data.
                     let copies = backup.znodes.into_iter().filter(|copy| copy.replaced.is_data());
                     oldest.extend(copies.map(|copy| (copy.path.clone(), copy)));
                 }

@@ -46,7 +46,9 @@ impl ExportedRules {
         let mut rules: BTreeMap<(usize, &Acl), Vec<String>> = BTreeMap::new();
         for (path, acl) in &acls {
             match path.parent().and_then(|parent| acls.get(&parent)) {
+                // The parent's rule ends in `/**`, and so covers this znode.
                 Some(above) if above == acl => {}
+                // A glob would read the `*` as a wildcard.
                 _ if path.as_str().contains('*') => exported.left_out.push(path.as_str().to_owned()),
                 _ => rules
                     .entry((path.names().count(), acl))
@@ -55,6 +57,8 @@ impl ExportedRules {
             }
         }
 
+        // If the session has exactly one login, the rules name it by `SELF`, even where the server has masked
+        // its hash. An `ip` identity needs no credentials, and an ACL cannot name `super`.
         let own: Vec<&Identity> = session
             .iter()
             .filter(|it| !["ip", "super"].contains(&&*it.scheme))
@@ -129,6 +133,7 @@ impl ExportedRules {
             out.push_str("\n# Add these to the machine configuration:\n# [acl.principals]\n");
         }
         for (name, label) in &self.principals {
+            // A digest identity includes a password hash, which belongs in a file and is not printed.
             let _ = if label.starts_with("digest:") {
                 writeln!(
                     out,

@@ -130,6 +130,7 @@ impl CaptureReport {
         }
 
         let line = |znode: &CapturedZnode| {
+            // Name only those of the znode's files that the capture has changed in the end.
             let edited = |file: &&String| self.files.binary_search_by(|it| it.file.cmp(file)).is_ok();
             let files: Vec<&str> = znode.files.iter().filter(edited).map(String::as_str).collect();
             let files = match (znode.files.is_empty(), files.is_empty()) {
@@ -171,6 +172,7 @@ impl CaptureReport {
             printable(&format!("{path} was {drift}, but cannot be captured: {reason}")).into_owned()
         });
 
+        // The `[ownership]` rules leave these znodes to applications, so their changes are not drift.
         let owned = [
             (
                 &self.create_only,

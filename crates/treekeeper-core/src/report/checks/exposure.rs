@@ -64,7 +64,8 @@ impl Exposure {
         let anyone = |path: &ZnodePath| acls.get(path).map_or(0, Acl::anonymous_permissions);
         let nodes: Vec<(NodeId, ZnodePath)> = tree.walk_from(start).map(|id| (id, tree.path(id))).collect();
 
-        // A znode can be deleted only after its children.
+        // Collect the znodes that an anonymous client cannot delete. Deleting needs the permission on the
+        // parent, and a znode can be deleted only after its children, so the walk goes upwards.
         let mut lasting = BTreeSet::new();
         for (_, path) in nodes.iter().rev() {
             let is_guarded = path.parent().is_none_or(|parent| anyone(&parent) & DELETE == 0);
@@ -77,10 +78,13 @@ impl Exposure {
             znodes: nodes.len(),
             ..Exposure::default()
         };
+        // This maps each open znode to the index of its row in `found.open`.
         let mut groups: BTreeMap<&ZnodePath, usize> = BTreeMap::new();
         for (id, path) in &nodes {
             let node = tree.content(*id);
             let granted = anyone(path);
+            // Look for secrets that anyone can read. The parts of a backup that hold only an index or an ACL
+            // have none.
             if node.is_unread() || !acls.contains_key(path) {
                 found.unreadable.push(path.as_str().to_owned());
             } else if granted & READ != 0

@@ -58,6 +58,7 @@ impl HardeningReport {
         hosts: &ZnodePath,
         znodes: impl Iterator<Item = (&'a ZnodePath, HardeningArea, Option<&'a Acl>)>,
     ) -> HardeningReport {
+        // An area is a group of treekeeper's znodes that should have the same ACL.
         let areas = HardeningArea::ALL.map(|area| {
             let (agents, readers) = area.permissions();
             let report = AreaReport {
@@ -79,6 +80,8 @@ impl HardeningReport {
             report.znodes += 1;
             if !live.is_some_and(|live| live.is_same_as(wanted)) {
                 report.differing += 1;
+                // The server may mask the hashes of digests. Fill in the known ones, so that they do not show
+                // as differences.
                 let known: Vec<Identity> = wanted.grants().map(|(identity, _)| identity).collect();
                 let live = live.map(|live| live.completed(&known));
                 differing.push(Difference {
@@ -140,6 +143,7 @@ impl HardeningReport {
         } in &self.areas
         {
             let [agents, readers] = [agents, readers].map(|it| if it.is_empty() { "-" } else { it });
+            // Syncers always have every permission: create, delete, read, write and admin.
             text += &format!("{name:width$}  cdrwa    {agents:6}  {readers:7}  {differing} of {znodes}\n");
         }
 

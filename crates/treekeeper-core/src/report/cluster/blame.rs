@@ -257,6 +257,7 @@ impl BlameReport {
 }
 
 impl UndefinedZnode {
+    /// Returns the sentence that explains why a znode exists although no file defines it.
     fn text(&self) -> String {
         let explanation = match self.why {
             UndefinedWord::Ephemeral => format!(
@@ -297,6 +298,7 @@ impl DefinedReport {
 
         out.push_str(&format!("\nfile    {}\n", self.place.reported()));
         for other in &self.others {
+            // A property overrides its other definitions, whereas several lines can define a znode together.
             let word = match self.property_text {
                 Some(_) => "over",
                 None => "and",
@@ -320,10 +322,11 @@ impl DefinedReport {
             out.push_str(&format!("owner   an application: {}\n", owner.text));
         }
         out.push_str(match self.live {
+            // An application may change its own znode, so no comparison is shown.
             _ if self.owner.is_some() => "",
             LiveWord::Same => "live    matches the files\n",
-            // A difference from a commit that is not deployed is not drift.
             LiveWord::NotCompared => "live    encrypted, not compared\n",
+            // A difference from a commit that is not deployed is not drift.
             LiveWord::Differs | LiveWord::Missing if self.deployed.is_none() => "live    differs\n",
             LiveWord::Differs => "live    differs: `treekeeper diff` shows the drift, and how to repair it\n",
             LiveWord::Missing => "live    missing: `treekeeper diff` shows how to repair it\n",

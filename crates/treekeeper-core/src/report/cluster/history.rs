@@ -181,6 +181,7 @@ impl HistoryReport {
                 }
                 Deployment::Known(known) => {
                     let number = known.number;
+                    // Losses are znodes that were not backed up, and older backups that were evicted.
                     text.extend(known.losses().map(|loss| format!("(number {number} {loss})\n")));
                     text.extend(
                         known
@@ -349,6 +350,7 @@ impl Deployment {
             return None;
         };
 
+        // This is the number of znodes that the deployment copied into its backup.
         let saved = match known.saved {
             0 => String::new(),
             saved => format!(", {saved} saved"),

@@ -267,6 +267,7 @@ impl HostRow {
             .as_ref()
             .map(|version| version.chars().take(12).collect());
 
+        // A drained host is one that an operator has taken out of service.
         let state = match (self.state, &self.drained) {
             (HostState::Missing, Some(drained)) => format!("drained {drained}"),
             (HostState::Missing, None) => self.absence.clone(),
@@ -338,6 +339,8 @@ impl RolloutReport {
         }
 
         let has_it = |host: &Host| host.known_version().is_some_and(|version| rollout.is_of(version));
+        // The canaries deploy first. The other hosts wait for the pending canaries, and then for the end of
+        // the soak.
         let (pending, opens) = match rollout::awaited(rollout, &canaries) {
             RolloutCondition::Canaries(pending) => (pending, None),
             RolloutCondition::Until(at) => (Vec::new(), Timestamp::from_millisecond(at).ok()),
@@ -347,6 +350,7 @@ impl RolloutReport {
         let left = cluster.hosts.iter().filter(lacks_it).count();
 
         let is_there = |name: &String| cluster.hosts.iter().any(|host| host.name == *name);
+        // Canaries that went offline after the other hosts began to deploy do not start the rollout again.
         let is_over = if pending.is_empty() {
             left == 0 || rollout.canaries.is_empty()
         } else {

@@ -262,6 +262,7 @@ impl BreakReport {
         ]
     }
 
+    /// Explains what the removal of a lock candidate means for the client that created it.
     fn meaning(&self) -> String {
         let by_treekeeper = CandidateOwner::of(&self.removed.data).map(|syncer| (syncer.by, syncer.pid));
         match (by_treekeeper, self.role) {
@@ -275,6 +276,7 @@ impl BreakReport {
                 "treekeeper on {} (process {pid}) was waiting for the lock, and now gives up",
                 printable(&by)
             ),
+            // Lock clients create ephemeral candidates, so a persistent one was created by hand.
             (None, Role::Holds) if !self.removed.ephemeral && !self.removed.unread => {
                 "it was created manually; other tools that rely on it do not recheck the lock, \
                  so make sure that none is running"

@@ -149,6 +149,7 @@ impl ReadingReport {
             error: host.error.clone(),
             repair_error: host.truncated_repair_error(),
         };
+        // The first contender holds the lock, and the others wait for it.
         let mut lock = contenders.iter().map(CandidateReport::of);
         let pauses = records
             .pauses
@@ -325,6 +326,8 @@ impl ReadingReport {
         }
 
         if cluster.deployed().is_some() {
+            // Suggest a repair only if it could run. `files` is set if the configuration now reads the files
+            // differently than the last sync did.
             let is_refused = self.stopped
                 || self.files.is_some()
                 || self.holder.is_some()
@@ -479,6 +482,8 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjec
         lines.push(format!("          started by {by} at {at}"));
     }
 
+    // A commit with the same tree as the deployed one is only recorded as seen, and `/hosts` keeps its
+    // version.
     let seen = state.seen.as_ref();
     if let Some(seen) = seen.filter(|seen| Some(*seen) != state.commit.as_ref()) {
         lines.push(format!("seen      {seen:.12}, which has the same tree"));

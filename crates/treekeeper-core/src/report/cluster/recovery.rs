@@ -69,6 +69,7 @@ impl FailedDeployReport {
                 "roll back to {}",
                 target.as_deref().unwrap_or("the previous deployment")
             ),
+            // Without a known good commit, the argument `1` goes back by one deployment.
             command: SyncCommand::forced(Command::Rollback, target.or(Some("1".to_owned()))).to_string(),
         };
 
@@ -138,7 +139,8 @@ impl FailedDeployReport {
         }
     }
 
-    /// Replaces the sync or the rollback by a step that comes first, unless `--force` overrides all of its blockers.
+    /// Corrects the suggested sync or rollback if `--force` does not override all of its blockers. A sync is
+    /// replaced by a plan. A rollback gets the options that it needs, or is dropped if there are none.
     pub(crate) fn respect_blockers(&mut self, command: Command, blockers: &[Blocker]) {
         let forced = SyncCommand::forced(command, None);
         let needs_more = |blocker: &&Blocker| {
@@ -178,7 +180,7 @@ impl FailedDeployReport {
         }
     }
 
-    /// Replaces the sync of a newer commit, if its stage would refuse it, by the step that comes first.
+    /// Replaces the suggested sync by an approval or a wait, if the stage holds back its commit, `held`.
     pub(crate) fn respect(&mut self, held: &Revision, wait: &Wait) {
         // A fix that the stage has not chosen yet is still the one to wait for.
         let may_be_fix =
@@ -220,7 +222,7 @@ impl NextStep {
 }
 
 impl HoldReport {
-    /// Returns every hold of a cluster.
+    /// Returns every hold of a cluster (a stop, a pause or a pin), each with the command that lifts it.
     pub fn all(cluster: &ClusterReading, pauses: &[Pause]) -> Vec<HoldReport> {
         let version = cluster
             .hosts_node

@@ -47,6 +47,7 @@ pub fn reasons_with_hosts_counted(blockers: &[Blocker]) -> Vec<Reason> {
 /// Returns the hints for a receipt's blockers: the safe step for each, and then one command that overrides them all.
 pub fn remedies(receipt: &Receipt, command: Command) -> Vec<String> {
     let found = receipt.found_blockers();
+    // This is `None` if the sync was refused before it had a plan, which may have further blockers.
     let all = receipt.all_blockers();
     let blockers = all.as_deref().unwrap_or(found);
 
@@ -60,6 +61,7 @@ pub fn remedies(receipt: &Receipt, command: Command) -> Vec<String> {
 
     let requested = SyncCommand::of(receipt, command);
     match requested.overriding(blockers) {
+        // Do not suggest the command that was just run.
         Some(forced) if forced.command == requested => {}
         Some(forced) if all.is_some() => {
             hints.push(format!("to {}, run `{}`", forced.consequences(), forced.command))

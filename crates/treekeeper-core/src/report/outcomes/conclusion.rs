@@ -88,6 +88,7 @@ impl Conclusion {
             .to_owned();
 
         lines.extend(follow_up::errors(receipt));
+        // `result` is the one-line summary. For invalid files, it is their first error.
         let mut ended = Conclusion::new(Exit::of_receipt(receipt), lines);
         match &receipt.outcome {
             Outcome::Invalid(_) => {

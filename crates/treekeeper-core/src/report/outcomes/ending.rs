@@ -117,6 +117,7 @@ pub struct StaleItemReport {
 impl Ending {
     /// Returns the outcome of an operation, with secrets masked.
     pub fn of(receipt: &Receipt) -> Ending {
+        // These are the items that have changed since a saved plan was made, and so make it stale.
         let moved = |moved: &StaleItem| StaleItemReport {
             path: moved.path.clone(),
             expected: moved.expected.clone(),
@@ -149,6 +150,7 @@ impl Ending {
             restricted: receipt.restricted.clone(),
             backup: receipt.backup.clone(),
             commit: receipt.revision.clone(),
+            // This is the name that release 0.1.0 had for `commit`.
             revision: receipt.revision.clone(),
             branch: receipt.branch.clone(),
             stays_at: receipt.stays_at.clone(),
@@ -163,6 +165,7 @@ impl Ending {
             },
             snapshot: None,
             directory: None,
+            // The zxid dates the tree that was planned, which an applied plan has changed since.
             zxid: match receipt.outcome {
                 Outcome::Applied => None,
                 _ => receipt.zxid.map(|zxid| zxid.0),

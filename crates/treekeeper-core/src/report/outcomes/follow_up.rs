@@ -43,6 +43,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
         lines.extend(crate::report::cluster::backup::backup(rollback));
     }
 
+    // An unfinished step is the error if the operation itself has succeeded, and otherwise only a warning.
     match (follow_up_failure(receipt), &receipt.follow_up.end) {
         (Some((_, code, why)), _) => lines.push(Line::Problem {
             word: Word::Error,
@@ -53,6 +54,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
         (None, FollowUpEnd::Done) => {}
     }
 
+    // After an automatic rollback, the hint depends on the steps of the rollback.
     let mut end = &receipt.follow_up.end;
     if let Some(rollback) = &receipt.follow_up.rollback {
         end = &rollback.follow_up.end;

@@ -131,6 +131,7 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
         Ending::Unpinned {
             pin: Some((pin, cluster)),
         } => texts(unpinned(pin, cluster)),
+        // The caller reports these as errors.
         Ending::Refused(_) | Ending::Failed(_) | Ending::Unknown(_) => Vec::new(),
     }
 }

@@ -246,6 +246,7 @@ impl From<Failure> for Problem {
 }
 
 impl From<&RecordFault> for Problem {
+    /// Describes a record that cannot be read, with a hint on how to recover and what that loses.
     fn from(fault: &RecordFault) -> Problem {
         if fault.is_denied() {
             return Problem::new(Kind::Denied, fault.to_string())
@@ -272,6 +273,7 @@ impl From<&RecordFault> for Problem {
             path if path.starts_with(OWED_PREFIX) => {
                 "use the release that wrote it, or run `treekeeper sync --drop-reload`".to_owned()
             }
+            // Any other record is taken to be the znode of a host.
             _ => "restart the agent of that host, or delete the znode".to_owned(),
         };
         Problem::error(fault.to_string())

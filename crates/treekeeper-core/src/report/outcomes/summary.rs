@@ -77,10 +77,12 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
     let Some(plan) = &receipt.plan else {
         return lines;
     };
+    // The commit has the deployed tree, which `same_tree` has already reported.
     if receipt.stays_at.is_some() && plan.is_empty() {
         return lines;
     }
 
+    // Spared znodes stay although no file defines them.
     let spared = spared_texts(&plan.spared).into_iter();
     let noted = spared
         .chain(receipt.notes.iter().cloned())

@@ -76,6 +76,8 @@ impl Invocation {
             return line.to_owned();
         };
 
+        // The lists are command names, separated by spaces. A daemon can run the `REMOTE` commands, and
+        // `LOCAL` has the other commands for one cluster. An option's scope says which commands accept it.
         let is_in = |names: &str| names.split(' ').any(|it| it == *name);
         let takes = |scope: Scope| match scope {
             Scope::Server => is_in(REMOTE) && !arguments.iter().any(|it| LOCAL_OPTIONS.contains(it)),
@@ -92,6 +94,7 @@ impl Invocation {
         };
 
         let word = |value: &str| shell_word(&printable(value));
+        // Hints use `FILE` as a placeholder for the saved plan.
         let mut line = match &self.plan_file {
             Some(file) if is_in("apply plan") => line.replacen(" FILE", &format!(" {}", word(file)), 1),
             _ => line.to_owned(),

@@ -222,16 +222,18 @@ fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String
         ..DisplayOptions::default()
     };
 
+    // The plan goes into a fenced code block of limited size.
     let mut fence = BoundedText {
         is_full: view.value_width.is_none(),
         ..BoundedText::default()
     };
     // Writing to a bounded text cannot fail.
     let _ = write_plan(&mut fence, plan, &receipt.batches, &options);
-    // The comment begins with the summary.
+    // Remove the plan's closing summary, since the comment begins with it.
     fence.unwrite(&summary(plan, &receipt.batches));
 
     out.push_str("\n<details>\n<summary>The full plan</summary>\n\n");
+    // Move the signs to the first column, so that the code host colours the block as a diff.
     fence.marked = true;
     fence.end("diff", "`treekeeper plan`", out);
     out.push_str("\n</details>\n");

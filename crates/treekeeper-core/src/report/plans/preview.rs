@@ -54,16 +54,20 @@ impl MaskedPlan {
         let command = self.command();
         let mut lines = Vec::new();
         match self.kind {
+            // The plan belongs to a command's run or dry run.
             PlanKind::Run(_) => {
                 lines = ending::lines(receipt, command);
                 if !quiet {
                     lines.extend(summary::lines(receipt, ""));
                 }
             }
+            // The plan shows a past deployment.
             PlanKind::Done => return receipt.warnings.iter().cloned().map(Line::Warning).collect(),
+            // There is no plan, so the messages say why.
             _ if !self.is_made() => return ending::lines(receipt, command),
             PlanKind::Drift if quiet || self.plan.is_empty() => return lines,
             PlanKind::Drift => return self.repair_hints(),
+            // The plan shows the changes that a sync would make.
             PlanKind::Pending => {
                 lines.extend(
                     receipt

@@ -69,6 +69,8 @@ impl FleetReport {
     pub fn of(facts: &Facts, statuses: &BTreeMap<String, ClusterStatus>, now: Timestamp) -> FleetReport {
         let cell = |member: &Member, view: Option<&StageView>| {
             let mut cell = ClusterReport::of(member, view, statuses.get(&member.name)?);
+            // Other clusters store a stop that this one has not applied yet. `min` keeps a more troubled
+            // state.
             if cell.state != ClusterCondition::Stopped && facts.stop_due(member).is_some() {
                 cell.state = cell.state.min(ClusterCondition::Blocked);
                 cell.detail = [&cell.detail, STOP_DUE]
@@ -228,6 +230,7 @@ impl FleetReport {
             lines.push(String::new());
         }
 
+        // The text ends with a legend of the commits' subjects.
         let known = self.commits().into_iter().filter(|id| self.subjects.has(id));
         lines.extend(known.map(|id| self.subjects.name(&id)));
         lines.pop_if(|line| line.is_empty());
@@ -246,6 +249,7 @@ impl ClusterReport {
         let health = status.health.clone();
         let (of_sync, of_health) = ClusterCondition::of(status);
 
+        // The sync status and the health have one reason each, which can hide a stop, a pin or a pause.
         let of_blocker = member
             .health
             .trouble
@@ -266,6 +270,8 @@ impl ClusterReport {
             });
 
         let target = view.and_then(|view| view.decision.targets.get(&member.name).cloned());
+        // A cluster is suspect if it still has a commit that has failed elsewhere, or that an operator has
+        // rejected.
         let rejection_warning = if let Some(view) = view
             && let Some(commit) = member.current()
             && !member
@@ -381,6 +387,9 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
         return "Waiting for the first fetch".to_owned();
     };
 
+    // The stage waits for a cluster where its commit has not passed, unless that cluster only needs an
+    // approval, or has a rejected commit and nothing to deploy. Unreachable clusters, and those that were
+    // deployed without the gates, are always named.
     let is_open = |cluster: &&ClusterReport| {
         let member = facts.member(&cluster.name).zip(decision.commit.as_ref());
         let is_unapproved = |target: &SyncTarget| matches!(target.wait, Some(Wait::Approval { .. }));

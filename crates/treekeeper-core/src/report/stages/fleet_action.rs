@@ -103,6 +103,7 @@ impl FleetActionReport {
                 .clusters
                 .iter()
                 .any(|it| matches!(it.exit(), Exit::Done | Exit::Unknown));
+            // `stored_in` counts the clusters that store the stop on behalf of those that it did not reach.
             lines.extend(match self.stored_in {
                 0 if is(ActionKind::Stop) => Some(Line::Warning(format!(
                     "no cluster stores the stop for {names}: repeat the command"
@@ -152,6 +153,7 @@ impl FleetActionReport {
         }
 
         let named = |(line, names): (Line, Vec<&str>)| {
+            // Commands in the text get the option that selects the first of these clusters.
             let text = Invocation::of_cluster(names[0]).text(line.text());
             let others = if names.len() > 1 && text != line.text() {
                 ", and likewise for the others"

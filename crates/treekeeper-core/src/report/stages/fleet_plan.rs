@@ -92,6 +92,8 @@ impl FleetPlan {
                 "no plan"
             };
             let reasons = group.reasons.iter().map(|reason| format!("{word}: {reason}"));
+            // Commands in hints and reasons get the option that selects the group's first cluster. The other
+            // lines can quote znode data, and stay unchanged.
             let reader = Invocation::of_cluster(group.clusters.first().map_or("", String::as_str));
             let is_hint = |line: &str| line.starts_with("hint: ") || line.starts_with("note: ");
             let line = |line| {

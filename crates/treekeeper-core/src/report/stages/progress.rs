@@ -168,6 +168,8 @@ impl CommitProgress {
             }
             CommitState::Stopped => (Exit::Stopped, Code::STOPPED),
             CommitState::Superseded => (Exit::Unknown, Code::OUTCOME_UNKNOWN),
+            // The remaining states can still change, so before the timeout `None` tells the caller to keep
+            // waiting.
             CommitState::Converging => timeout.and(Some((Exit::NotConverged, Code::NOT_CONVERGED)))?,
             _ => timeout.and(Some((Exit::Unknown, Code::OUTCOME_UNKNOWN)))?,
         };
@@ -213,6 +215,7 @@ impl StageProgress {
         };
         let clusters: Vec<ClusterProgress> = facts.members_of(view.index).map(&mut cluster).collect();
 
+        // A rejection applies to the whole stage. Otherwise the cluster that is furthest behind decides.
         let (state, detail) = match view.rejection(commit) {
             Some(rejection) => {
                 let verdict = facts.member(&rejection.cluster).and_then(|it| it.verdict(commit));
@@ -244,6 +247,8 @@ impl StageProgress {
 fn summary(facts: &Facts, clusters: &[ClusterProgress], commit: &Revision) -> (CommitState, String) {
     let healthy_ms =
         |cluster: &ClusterProgress| Some(facts.member(&cluster.name)?.verdict(commit)?.healthy_ms);
+    // States sort from failed to passed. Among soaking clusters, the one with the least healthy time comes
+    // first.
     let rank = |cluster: &&ClusterProgress| match cluster.state {
         CommitState::Unknown => (CommitState::Unreachable, None),
         CommitState::Soaking => (cluster.state, healthy_ms(cluster)),
@@ -333,6 +338,7 @@ fn without_verdict(
         return of_unavailable(cause);
     }
 
+    // First come the reasons why the commit does not reach this cluster at all.
     match (wait, member.current().filter(is_newer)) {
         (Some(wait @ Wait::Rejected(_)), _) => return (CommitState::Blocked, wait.to_string()),
         (_, Some(newer)) => return superseded(newer),
@@ -349,6 +355,8 @@ fn without_verdict(
         _ => {}
     }
 
+    // The commit has reached the stage, and waits at most for an operator, a time, its turn or the cluster
+    // itself.
     match (&member.unavailable, &member.health.trouble, wait) {
         (_, Some((ClusterBlocker::Stopped, why)), _) if member.unavailable.is_none() => {
             (CommitState::Stopped, why.clone())

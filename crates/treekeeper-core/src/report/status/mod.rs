@@ -155,11 +155,14 @@ impl ClusterStatus {
     /// Returns the status that follows from these observations.
     pub fn of(known: &Observations) -> ClusterStatus {
         let (sync, health, state) = parts::judge(known);
+        // This is the outcome of the last poll, if that did not succeed and its reasons still apply.
         let poll = known.obstacle();
         let newest = known.newest.as_ref();
         let target = newest.map(|newest| newest.commit.clone());
         let (mut cluster, observed_at) = known.cluster.clone().unzip();
 
+        // A failed deploy suggests next steps, both in the status and in its reading. Correct both copies, so
+        // that they suggest no command that the stage or a gate would refuse.
         let mut failed_deploy = cluster
             .as_ref()
             .and_then(|cluster| cluster.failed_deploy_before(target.as_ref()));
@@ -266,6 +269,8 @@ fn problems(known: &Observations) -> Vec<String> {
         });
 
     let steps = known.cluster.iter().flat_map(|(reading, _)| {
+        // The first sentence is about the owed steps, which are no problem until an attempt ends without a
+        // verdict.
         let is_running = reading.after_sync.owed.is_some() && !reading.after_sync.is_delayed;
         reading.after_sync.sentences().skip(usize::from(is_running))
     });

@@ -201,6 +201,7 @@ pub(super) fn judge(known: &Observations) -> (SyncStatus, Health, Condition) {
     let is_converging = reading.hosts.iter().any(|host| host.behind)
         || reading.has_vanished_hosts()
         || reading.after_sync.owed.is_some();
+    // The arms are in order of precedence: the first condition that applies hides the others.
     let condition = match sync.reason {
         _ if reading.stopped => Condition::Stopped,
         _ if reading.paused || known.sync_pause().is_some() => Condition::Paused,
@@ -235,11 +236,13 @@ fn commit_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncRe
             format!("{:.12}", newest.commit)
         });
 
+    // This is the outcome of the last poll, if that did not succeed and its reasons still apply.
     let poll = known.obstacle();
     let is_behind = known.is_behind();
     let has = |code: Code| poll.is_some_and(|poll| poll.codes.contains(&code));
     let why = poll.and_then(|poll| poll.reasons.first());
     let is_blocked = poll.is_some_and(|poll| match poll.outcome {
+        // A stop alone blocks nothing if the cluster already has the newest commit.
         OutcomeWord::Refused => is_behind || poll.codes != [Code::STOPPED],
         OutcomeWord::Planned => is_behind,
         _ => poll.needs_another_commit,
@@ -263,6 +266,7 @@ fn commit_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncRe
             };
             (reason, format!("{target} is not deployed: {why}"))
         }
+        // The configuration now reads the files differently than the last sync did.
         _ if reading.files.is_some() => (SyncReason::Blocked, reading.files.clone()?),
         _ if known.is_stalled => {
             let why = why.map(|why| format!(": {why}")).unwrap_or_default();
@@ -282,6 +286,8 @@ fn commit_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncRe
             SyncReason::Pending,
             format!("{target} is planned and waiting for a sync"),
         ),
+        // `is_complete` marks the observations of a command. A daemon may still be waiting for its first
+        // poll.
         _ if reading.commit.is_none() && known.is_complete => {
             (SyncReason::Pending, "no commit is deployed".to_owned())
         }
@@ -308,8 +314,10 @@ fn tree_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncReas
             SyncReason::Incomparable,
             format!("the tree cannot be compared: {why}"),
         ),
+        // Only a daemon compares later; the observations of a command are complete.
         _ if is_due && !known.is_complete => (SyncReason::Observing, "a comparison is due".to_owned()),
         _ => {
+            // The stage has released a commit for this cluster, which the last poll may not have seen.
             if let Some(released) = &known.released
                 && reading.reading().current().as_ref() != Some(released)
             {
@@ -356,6 +364,7 @@ fn health_fault(known: &Observations, reading: &ReadingReport) -> Option<(Health
     };
 
     let when = |holds: bool, text: &str| holds.then(|| text.to_owned());
+    // The faults are in order of severity, and the first one that has a message applies.
     let faults = [
         (HealthReason::Failed, failure.or(on_hosts)),
         (

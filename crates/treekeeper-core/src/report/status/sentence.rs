@@ -23,10 +23,12 @@ pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus
     let Some(cluster) = known.reading() else {
         return "The daemon is starting.".to_owned();
     };
+    // A failed deployment, an overdue verdict or an owed reload comes first.
     if let Some(sentence) = of_deployment(cluster, state) {
         return sentence;
     }
 
+    // This sentence describes only the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
     let own = &cluster.status;
     let message = &sync.message;
     if state == Condition::Unknown
@@ -57,6 +59,7 @@ pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus
         {
             format!("Drift is {}.", cluster.drift.counted())
         }
+        // Automatic syncs are paused, but host deploys are not.
         (Condition::Paused, _) if !cluster.paused => {
             known.sync_pause().map_or(own.clone(), |pause| pause.reported())
         }

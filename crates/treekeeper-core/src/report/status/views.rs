@@ -148,6 +148,8 @@ impl ClusterStatus {
             return Finding::unknown(&self.health.message);
         };
 
+        // Start from the finding about the version and the hosts. A problem with `Level::Ok` only adds text
+        // to it.
         let found = monitor::cluster(reading.reading(), now);
         let health = &self.health;
         let found = match health.reason {
@@ -168,6 +170,7 @@ impl ClusterStatus {
             _ => found,
         };
 
+        // Without a repository, the sync status is unknown and is left out.
         let is_checked = reading.drift != super::Drift::Unknown(super::UnknownDrift::NoRepository);
         if self.sync.status == SyncState::Synced || !is_checked {
             return found;
@@ -178,6 +181,7 @@ impl ClusterStatus {
     /// Returns the status as text; safe to print. With `has_times`, the text includes the times of the observations.
     pub fn text(&self, has_times: bool, subjects: &Subjects, now: Timestamp) -> String {
         let row = |name: &str, value: &str| format!("{name:<10}{value}");
+        // A row omits its message if the headline already contains it.
         let brief = |word: &str, text: String, message: &str| {
             let is_in_sentence = self.sentence.to_lowercase().contains(&message.to_lowercase());
             if is_in_sentence { word.to_owned() } else { text }
@@ -223,7 +227,8 @@ impl ClusterStatus {
             );
 
         for (name, text) in others {
-            // The indented lines of two conflicts can be equal.
+            // Skip a text that is already shown, except for indented lines, which can be equal for two
+            // conflicts.
             if text.starts_with(' ') || !lines.iter().any(|line| line.contains(&text)) {
                 lines.push(row(name, &text));
             }
@@ -259,6 +264,7 @@ impl ClusterStatus {
                 .then(|| "branch    not fetched yet; --fetch looks for newer commits".to_owned());
         };
 
+        // Name the newest commit that the stage holds back, or else the commit that is to be deployed.
         let tip = self.held_back.last().map(|it| it.commit.as_str());
         let target = if self.is_behind {
             self.target.as_ref().map(Revision::as_str)

@@ -49,6 +49,7 @@ impl ClusterCondition {
         let of_sync = sync.reason.and_then(|reason| match reason {
             SyncReason::Unreachable => Some(Is::Unreachable),
             SyncReason::Blocked if status.waits_for_hosts => Some(Is::Converging),
+            // The health already reports a stop.
             SyncReason::Blocked if status.codes == [Code::STOPPED] => None,
             SyncReason::Blocked | SyncReason::Stalled => Some(Is::Blocked),
             SyncReason::Pinned => Some(Is::Pinned),
@@ -96,6 +97,9 @@ impl ClusterStatus {
             .held_back
             .iter()
             .any(|held| Some(&held.commit) == self.target.as_ref());
+        // These states can apply beside the sync status and the health. A suspect cluster has a commit that
+        // was rejected or has failed elsewhere, and an ungated one got its commit without the gates of its
+        // stage.
         let aspects = [
             (Is::Stopped, self.is_stopped),
             (

@@ -60,6 +60,7 @@ fn condition(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> S
         return format!("Convergence is unknown: {why}.");
     }
 
+    // A host that went offline while it deployed this version counts as lagging.
     let vanished = cluster.vanished_hosts(&version.to_string()).count();
     let hosts = cluster.hosts.len() + vanished;
     let missing = match missing(cluster).len() {

@@ -343,7 +343,8 @@ fn checked(gss: &Functions, call: impl FnOnce(*mut u32) -> u32) -> Result<u32, E
     }
 
     let offset = minor.cast_signed().wrapping_sub(KRB5_BASE);
-    // The mechanism's own message is the specific one.
+    // For a Kerberos error or GSS_S_FAILURE (13), the minor status has the specific message. The kinds are
+    // GSS_C_MECH_CODE (2) and GSS_C_GSS_CODE (1).
     let (status, kind) = if (0..256).contains(&offset) || major >> 16 == 13 {
         (minor, 2)
     } else {

@@ -36,6 +36,7 @@ impl Machine for Agent {
         Timestamp::now()
     }
 
+    /// Passes an event of the agent protocol on to the log, the service manager or the metrics.
     fn note(&mut self, note: Note) {
         match note {
             Note::Info(text) => tracing::info!(target: NOTE, "{text}"),
@@ -44,8 +45,10 @@ impl Machine for Agent {
             Note::Ready => service_manager::ready(),
             Note::Stopping => service_manager::stopping(),
             Note::Deploying => self.metrics.begin(),
-            // Reload the sources: the deploy may or may not have got as far as storing them.
+            // The commands of one attempt have ended. Reload the stored subtrees that files are rendered
+            // from, because the attempt may or may not have got as far as storing new ones.
             Note::Ran => self.upkeep.sources = Sources::kept(self.directory.path()),
+            // The deploy was abandoned, because `/hosts` changed or this host lost its rollout slot.
             Note::Overtaken => self.metrics.rest(),
             Note::Ended {
                 failed: None,
@@ -183,6 +186,8 @@ impl Machine for Agent {
         self.repair_if_due(convergence).await
     }
 
+    /// Raises ALL STOP for a version that failed on this host. Returns false if the session has ended, so
+    /// that the next session must try again.
     async fn stop(&self, session: &Session, version: Value, why: String) -> bool {
         let reason = format!("{} failed: {why}", ClusterVersion::from_value(&version).short());
         let host = self.rules.hosts.join(&self.rules.host);

@@ -54,6 +54,7 @@ pub fn check(settings: &AgentSettings) -> Result<(), Problem> {
 /// # Errors
 /// The first problem.
 pub fn check_without_writing(settings: &AgentSettings) -> Result<(), Problem> {
+    // Every configured program must exist, and so must the interpreter of a script.
     let of_files = settings.files.iter().flat_map(|file| [&file.check, &file.reload]);
     for words in [&settings.deploy, &settings.after].into_iter().chain(of_files) {
         if let Some(program) = words.first()
@@ -71,6 +72,7 @@ pub fn check_without_writing(settings: &AgentSettings) -> Result<(), Problem> {
 
     let mut destinations = BTreeSet::new();
     for file in &settings.files {
+        // This fails if the file's template is unreadable or invalid.
         file.format()?;
         let found = Destination::of(&file.path);
         let found =
@@ -134,6 +136,7 @@ async fn preview_on(
         let step = convergence.next(node.as_ref());
         let at = node.as_ref().map_or(DataVersion(0), |node| node.data_version);
 
+        // A deploy reads all subtrees again; otherwise the agent starts from those stored on disk.
         let mut sources = match step {
             AgentStep::Deploy(_) => Sources::default(),
             _ => Sources::kept(&settings.run_directory),
@@ -168,6 +171,7 @@ async fn preview_on(
                 preview.deploys = Some(ClusterVersion::from_value(&version).to_string());
             }
             AgentStep::Rest(why) => preview.held = why.hindrance(),
+            // The version has failed here, so the agent would raise ALL STOP and deploy nothing.
             AgentStep::Stop { .. } => {}
         }
         preview.add_work(settings, &files);

@@ -53,6 +53,7 @@ impl Agent {
         session: &Session,
         at: DataVersion,
     ) -> Result<Option<Watch<Self>>, ZkError> {
+        // Every sync writes the state znode, so the returned watch tells the caller when to read again.
         let mut synced = None;
         if !self.settings.files.is_empty() {
             let (state, watch) = session.watch(STATE_PATH).await?;
@@ -66,11 +67,13 @@ impl Agent {
             .upkeep
             .sources
             .refreshed(session, &self.rules.hosts, at, &self.settings.files);
+        // New subtrees are stored in the run directory before they are used; `None` means no change.
         let taken = match read.await {
             Ok(None) => Ok(()),
             Ok(Some(read)) => read
                 .keep(self.directory.path())
                 .map(|()| self.upkeep = RepairState::new(read)),
+            // A sync wrote during the read, which may therefore mix two versions. Keep the old subtrees.
             Err(SourcesError::Overtaken) => return Ok(synced),
             Err(SourcesError::Failed(failed)) => Err(failed),
             Err(SourcesError::Session(error)) => return Err(error),
@@ -117,6 +120,7 @@ impl Agent {
             return Ok(());
         }
 
+        // The commands get the environment of a deploy from the host's current version to the same one.
         let spec = self.order(
             convergence.own().unwrap_or(&Value::Null),
             convergence.own(),

@@ -98,9 +98,11 @@ impl Sources {
     ) -> Result<Option<Sources>, SourcesError> {
         let mut read = Sources::default();
         if files.is_empty() {
+            // No files are configured, so any stored subtrees are dropped.
             return Ok((*self != read).then_some(read));
         }
 
+        // The generation counts the syncs that wrote. It is `None` if the state is absent or unreadable.
         read.generation = generation(session).await?;
         let has_moved = read.generation.is_some() && read.generation != self.generation;
         let wanted: BTreeSet<&ZnodePath> = files.iter().map(|file| &file.from).collect();
@@ -108,6 +110,7 @@ impl Sources {
             return Ok(None);
         }
 
+        // The state lists the znodes with decrypted data. Only a subtree without any is marked `plain`.
         let decrypted = zk::decrypted_below(session, "").await?;
         let mut failed = None;
         for file in files {

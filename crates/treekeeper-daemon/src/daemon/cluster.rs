@@ -45,6 +45,8 @@ impl Running {
         log: &dyn Log,
         cancel: &CancellationToken,
     ) -> Result<Running, Problem> {
+        // Through this channel, plans for the dashboard and the API get the live tree from the daemon's watch
+        // cache. The daemon answers whenever it has no other work.
         let (cache, borrowers) = CacheClient::new();
         let (daemon, handle, mut notices) = Daemon::new(settings);
         let (notifier, recipients) = watch::channel(notifier);

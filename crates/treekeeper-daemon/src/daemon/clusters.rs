@@ -48,6 +48,7 @@ impl<'a> Clusters<'a> {
         let mut names = Vec::new();
         let mut clusters = Vec::new();
         for (cluster, (supervisor, notifier)) in settings.clusters.iter().zip(configured.clusters.drain(..)) {
+            // A configuration without `[clusters]` has one cluster, whose key is `None`.
             let name = settings.has_sections.then(|| cluster.cluster_name());
             match self.running.get(&name) {
                 Some(running) => running.configure(supervisor, notifier),
@@ -60,6 +61,7 @@ impl<'a> Clusters<'a> {
             names.push(name);
         }
 
+        // Each task returns whether it ended without a panic, which `end` checks at shutdown.
         for (_, removed) in self.running.extract_if(.., |name, _| !names.contains(name)) {
             removed.cancel.cancel();
             self.tasks.spawn(async move { removed.ended.await.is_ok() });
@@ -76,6 +78,7 @@ impl<'a> Clusters<'a> {
         std::mem::replace(&mut self.replaced, self.cancel.child_token()).cancel();
         while self.tasks.try_join_next().is_some() {}
 
+        // The new fleet's task fetches its branches until the next reload or the shutdown.
         let own = Arc::clone(&fleet);
         let replaced = self.replaced.clone();
         self.tasks.spawn(async move {

@@ -63,6 +63,8 @@ impl LoadedConfiguration {
         let repositories = fleet.repositories()?;
         let sources = sources(fleet, &repositories)?;
 
+        // Each cluster gets the connection options of all clusters. Invalid options are skipped here, because
+        // building their own cluster reports them below.
         let peer = |cluster: &settings::Settings| Some((cluster.cluster_name(), connection(cluster).ok()?));
         let peers: Peers = Arc::new(fleet.clusters.iter().filter_map(peer).collect());
 
@@ -162,6 +164,7 @@ fn cluster(
 
     let mut syncer = settings.syncer(connection, None, actor())?;
     syncer.policy.for_daemon(schedule.drift, on_drift);
+    // Without `[clusters]` there is no shared git source, so the cluster caches its own commits.
     let repository = match membership.source {
         Some(_) => repository,
         None => settings.repository()?.with_cache(),

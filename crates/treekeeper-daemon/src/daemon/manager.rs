@@ -25,6 +25,7 @@ pub(super) async fn report(mut server_config: watch::Receiver<ServerConfig>) {
 
         // A reload can change the set of clusters, so the outer loop then subscribes again.
         while !server_config.has_changed().unwrap_or(false) {
+            // The service is ready as soon as one cluster has been read.
             if !is_ready
                 && published
                     .iter()
@@ -45,6 +46,7 @@ pub(super) async fn report(mut server_config: watch::Receiver<ServerConfig>) {
                 service_manager::alive();
             }
 
+            // Waiting consumes a configuration change, so it is marked again for the loop's condition.
             let news = select_all(published.iter_mut().map(|it| Box::pin(changed(it))));
             tokio::select! {
                 _ = news => {}

@@ -68,6 +68,7 @@ pub async fn run(
     let scheme = if configured.tls.is_some() { "https" } else { "http" };
     log.serving(format!("{scheme}://{address}"))?;
 
+    // Start the clusters. The reloader then owns them, and sends each new configuration to the server.
     let mut clusters = Clusters::new(log, cancel);
     let fleet = clusters.follow(&mut configured)?;
     let promoter = Arc::clone(&fleet.promoter);
@@ -95,6 +96,7 @@ pub async fn run(
     );
 
     service_manager::stopping();
+    // Wait for all clusters to end; the result is false if one has panicked.
     if reloader.clusters.end().await {
         Ok(())
     } else {

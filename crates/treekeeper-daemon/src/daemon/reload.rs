@@ -140,6 +140,7 @@ impl Reloader<'_> {
         let serve = fleet.shared.serve()?;
         let server_config = &self.server_config;
 
+        // Unchanged single sign-on settings keep their fetched keys, because the provider may be down.
         let oidc = fleet
             .shared
             .oidc()
@@ -162,7 +163,8 @@ impl Reloader<'_> {
             renewed.extend(both.map(|result| result.map_err(|problem| fleet.of_cluster(settings, problem))));
         }
 
-        // With the old principals, it would enforce the ACLs of a host that was removed.
+        // New ZooKeeper credentials or ACL principals need the whole configuration to be applied again. With
+        // the old principals, the daemon would keep granting access to a host that was removed.
         if must_reconnect || principals(&self.configuration) != self.principals {
             renewed.push(self.take(self.configuration.clone()));
         }

@@ -58,6 +58,7 @@ pub(super) fn call(forge: &Forge, status: &CommitStatus, cluster: &str) -> Call 
 
 /// Returns a commit status as the JSON that the forge expects.
 fn body(forge: &Forge, status: &CommitStatus, cluster: &str) -> Value {
+    // The context is the name of the status check. GitHub refuses characters beyond U+FFFF.
     let context: String = replace_wide_characters(&format!("treekeeper/{cluster}"))
         .chars()
         .take(CONTEXT_MAX)

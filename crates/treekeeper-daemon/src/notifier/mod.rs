@@ -98,6 +98,7 @@ struct RecipientState {
 type Delivery = (usize, Message, SendResult);
 
 impl Notifier {
+    /// Returns an idle notifier. It opens its `store`, the outbox in ZooKeeper, only once this replica leads.
     fn new(handle: Handle, settings: NotifierSettings) -> Notifier {
         let NotifierSettings {
             connection,
@@ -181,6 +182,7 @@ impl Notifier {
 
     /// Updates the outbox with the answered messages and the new events.
     async fn update_outbox(&mut self, snapshot: &Snapshot) -> Result<(), ZkError> {
+        // Only the leader notifies, so a standby closes its session to the outbox in ZooKeeper.
         if !snapshot.is_leader {
             if let Some(store) = self.store.take() {
                 store.close().await;
@@ -188,6 +190,7 @@ impl Notifier {
             return Ok(());
         }
 
+        // Do not connect during the pause after a failure, or while ZooKeeper is known to be down.
         let is_early = self.started.elapsed() < self.store_at;
         if self.store.is_none() && (is_early || snapshot.outage.is_some()) {
             return Ok(());
@@ -197,10 +200,12 @@ impl Notifier {
             None => Store::open(&self.connection).await?,
         };
 
+        // Recipients that were disabled or removed lose their queued messages, and get no new ones.
         let open = self.recipients.iter().filter(|state| state.attempts.is_open());
         let sinks: Vec<Sink> = open.map(|state| state.recipient.sink.clone()).collect();
         let names: Vec<&str> = sinks.iter().map(|sink| sink.name.as_str()).collect();
         let now = Timestamp::now();
+        // The nonce makes the ids of new messages unique across clusters.
         let nonce = uuid::Uuid::new_v4().simple().to_string();
         let mut lost = 0;
         let changed = store.change(|outbox| {
@@ -267,6 +272,7 @@ impl Notifier {
             let cluster = self.cluster.clone();
             let client = self.client.clone();
             let mut message = message;
+            // Add `--server` and `--cluster` to the commands that the text suggests.
             if let Content::News(news) = &mut message.content {
                 news.text = self.invocation.text(&news.text).into_owned();
             }
@@ -287,6 +293,7 @@ impl Notifier {
         };
         state.is_busy = false;
         let answer = state.attempts.answered(&id, sent.answer, sent.asked, now, jitter);
+        // `send` needs the forge's last status to skip the transitions that the forge would refuse.
         if let (DeliveryOutcome::Delivered, Content::Status(status)) = (answer, content) {
             state.status = Some(status);
         }

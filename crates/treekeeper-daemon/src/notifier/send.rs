@@ -43,6 +43,7 @@ pub(super) async fn send(channel: &Channel, message: &Message, cluster: &str, cl
         Ok(reply) => {
             let status = reply.status().as_u16();
             let asked = requested_pause(&reply, Timestamp::now());
+            // `least` is the pause before a retry if the recipient requests none. 410 Gone disables it.
             let (answer, least) = match (status, forge) {
                 (200..=299, _) => (DeliveryOutcome::Delivered, Duration::ZERO),
                 (410, _) => (DeliveryOutcome::SinkGone, Duration::ZERO),

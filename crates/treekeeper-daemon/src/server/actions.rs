@@ -72,6 +72,8 @@ pub(super) async fn take(
         return answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None);
     }
 
+    // Approving, promoting, rejecting and retrying a commit concern whole stages. Every other action goes to
+    // this cluster's supervisor.
     let submitted = match UnresolvedCommitRequest::of(&request.action) {
         Some(requested) => context.grant(caller, requested, &request).await,
         None => Ok(context.handle.submit(request).await),

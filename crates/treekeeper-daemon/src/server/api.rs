@@ -77,6 +77,7 @@ pub(super) async fn output(
         return bad_request("this daemon does not know the command or one of its options");
     };
 
+    // A checked plan sends transactions to ZooKeeper. They cannot commit, but a viewer may not send them.
     let role = if query.checks_on_server() {
         Role::Operator
     } else {
@@ -420,6 +421,7 @@ async fn respond_with(context: &RequestContext, query: ClusterQuery, has_text: b
             Value::from(text)
         ))
     };
+    // Render with shorter and shorter lists until the response fits the size limit.
     fitting(with_text)
 }
 

@@ -187,10 +187,12 @@ impl RequestContext {
         let options = options
             .map_err(|error| Problem::usage(format!("invalid `options`: {error}")))?
             .unwrap_or_default();
+        // `grant` asks for the preview of an action on the commit, such as an approval.
         let preview = match (planned.grant, &commit) {
             (Some(action), Some(commit)) => SyncPreview::of_grant(action, commit),
             _ => SyncPreview {
                 revision: commit.as_ref().map(Revision::to_string).or(options.revision),
+                // A check sends transactions to ZooKeeper, which a viewer may not do.
                 check: false,
                 ..options
             },
@@ -234,6 +236,7 @@ impl RequestContext {
         }
         check_stages(&facts.stages)?;
 
+        // The lookup fails for an unknown commit.
         self.fleet.commit(requested.commit).await?;
 
         // Take the facts again, because they may have changed while the commit was looked up.

@@ -116,6 +116,7 @@ pub(super) async fn admit(
     request: Request,
     next: Next,
 ) -> Response {
+    // Take the status's change counter before any read, so that the response is at least this new.
     let generation = context.changes().get().generation();
     let (parts, body) = request.into_parts();
     let caller = match admitted(&context, policy, scope, &parts).await {
@@ -190,6 +191,7 @@ async fn admitted(
         AccessPolicy::Everybody | AccessPolicy::SignedWebhooks => return Ok(None),
         AccessPolicy::Metrics if context.server_config.borrow().has_open_metrics => return Ok(None),
         AccessPolicy::Anonymous | AccessPolicy::SigningOn => {
+            // These routes need no role, but another site must not submit their forms.
             return if request.method.is_safe() || browser::is_from_here(headers, host) {
                 Ok(None)
             } else {
@@ -202,7 +204,8 @@ async fn admitted(
     };
 
     let credentials = credentials(context, headers).await;
-    // Without tokens, a viewer's form needs no cookie, so any site could submit it.
+    // Prevent cross-site request forgery wherever the browser needs no explicit token: it sends cookies by
+    // itself, and if no tokens are configured, a viewer's form needs no credentials at all.
     let is_ambient = match credentials {
         Credentials::Cookie(_) => true,
         Credentials::Nothing => policy == AccessPolicy::Form(Role::Viewer),
@@ -250,6 +253,7 @@ async fn credentials(context: &RequestContext, headers: &HeaderMap) -> Credentia
             .tokens
             .holder(&TokenHash::of(token))
             .cloned();
+        // An unknown token with treekeeper's prefix is invalid. Any other may be a proxy's or an OIDC token.
         if holder.is_some() || token.starts_with(PREFIX) {
             return Credentials::Token(holder.ok_or_else(|| Rejection::Invalid(WRONG.to_owned())));
         }
@@ -265,7 +269,8 @@ async fn credentials(context: &RequestContext, headers: &HeaderMap) -> Credentia
     let Some(token) = token else {
         return Credentials::Nothing;
     };
-    // A proxy may add the token for any page that the browser is on.
+    // A proxy may add the token even to a request that another site has caused. Such a token counts as a
+    // cookie, so that the check against cross-site request forgery applies.
     let is_cross_site = headers
         .get("sec-fetch-site")
         .is_some_and(|site| site != "same-origin");

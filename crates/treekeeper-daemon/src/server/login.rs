@@ -63,6 +63,7 @@ pub(super) async fn begin(
         .holder(&TokenHash::of(token))
         .is_none()
     {
+        // The result is false once this client has exceeded its rate limit for invalid tokens.
         return if context.count_invalid_token(peer) {
             page(
                 &context,
@@ -80,6 +81,7 @@ pub(super) async fn begin(
         };
     }
 
+    // The cookie holds the encrypted token. `identity` tells apart daemons that share a host name.
     let Some(session) = sessions::seal(token, Timestamp::now().as_second()) else {
         return StatusCode::INTERNAL_SERVER_ERROR.into_response();
     };

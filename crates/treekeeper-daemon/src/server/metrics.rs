@@ -121,9 +121,11 @@ impl MetricSources<'_> {
             texts.push(encoded(&registry)?);
         }
 
+        // `stages` pairs the state of the fleet with each stage's backlog of waiting commits.
         for (name, backlog) in self.stages.1 {
             texts.push(encoded(&stage_metrics::of(self.stages.0, name, backlog))?);
         }
+        // OpenMetrics allows each metric family only once, so the texts cannot simply be concatenated.
         Ok(merged(&texts))
     }
 

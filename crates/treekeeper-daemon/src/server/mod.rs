@@ -223,6 +223,7 @@ async fn accept(listener: TcpListener, context: &Arc<Server>, cancel: &Cancellat
         let _ = stream.set_nodelay(true);
         let routes = routes.clone();
         let cancel = cancel.child_token();
+        // At the connection limit, this closes the oldest connection of the client that has the most.
         let slot = connections.admit(peer.ip(), cancel.clone());
         let tls = context.server_config.borrow().tls.clone();
         tokio::spawn(async move {

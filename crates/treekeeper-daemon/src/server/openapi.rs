@@ -38,6 +38,7 @@ pub(super) fn document(operations: &[Operation], error: Shape) -> Value {
     schemas.extend(answers.take_definitions(true));
 
     for operation in operations {
+        // Viewers can only read, and every operation that needs a higher role is an action.
         let method = if operation.role == Role::Viewer {
             "get"
         } else {
@@ -103,7 +104,7 @@ fn described(operation: &Operation, method: &str) -> Value {
 
     let parameter = |(name, schema): (&String, &Value)| {
         let mut schema = schema.clone();
-        // A query has no null.
+        // An optional field has the types `[T, "null"]`, but a query parameter cannot be null.
         if let Some(kind) = schema["type"].get(0) {
             schema["type"] = kind.clone();
         }

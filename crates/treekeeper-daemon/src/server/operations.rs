@@ -94,8 +94,11 @@ pub fn answers() -> impl Iterator<Item = (&'static str, super::openapi::Shape)> 
 
 #[rustfmt::skip]
 fn readings() -> Vec<Entry> {
+    // Each GET route lists the types of its parameters and its response, and then its path, the name of the
+    // response's schema, its handler and its summary.
     let mut events = reading::<Nothing, Nothing, _>("/api/v1/events", "", events::events,
         "Server-sent events that name the changed resources; Last-Event-ID resumes the stream");
+    // An event stream has no JSON schema.
     events.0.answer = None;
     vec![
         reading::<Nothing, ClusterStatus, _>("/api/v1/status", "serve-status", api::status,

@@ -76,6 +76,7 @@ fn choose(server: Arc<Server>, request: &mut Request, prefix: &str) -> (RequestC
         replace_start(request, &format!("{api}{own}"), api);
         pages.0 = if api.is_empty() { own } else { String::new() };
     }
+    // If the request names no cluster, the first one stands in; `is_chosen` tells whether it was meant.
     let cluster = Arc::clone(named.unwrap_or(&fleet.clusters[0]));
 
     // Without a configured URL, use the one by which the client has reached the server.

@@ -189,6 +189,7 @@ async fn measured(
     Extension(caller): Extension<Caller>,
 ) -> Response {
     let kind = [(header::CONTENT_TYPE, metrics::CONTENT_TYPE)];
+    // With `[clusters]`, shared sources fetch from git; otherwise the only cluster fetches by itself.
     let is_fleet = !context.fleet.sources.is_empty();
     let clusters = context
         .clusters()

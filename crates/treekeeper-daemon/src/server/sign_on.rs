@@ -117,6 +117,7 @@ pub(super) async fn callback(
         }
     };
 
+    // A lifetime of 0 deletes the cookie of the pending sign-in.
     let used = (header::SET_COOKIE, browser::pending_cookie(&pending.state, "", 0));
     let session = match holder.map(|holder| sessions::seal_holder(&holder, &oidc, now)) {
         Ok(Some(session)) => session,
@@ -135,6 +136,8 @@ pub(super) async fn callback(
         &session,
         SESSION_MAX.as_secs(),
     );
+    // Continue from a page of our own: browsers do not send a `SameSite=Strict` cookie along a chain of
+    // redirects that began on another site.
     let onward = (header::REFRESH, format!("0; url={}{}", prefix.0, pending.next));
     let page = SignedOn {
         frame: Frame::bare("Signed in"),

@@ -78,6 +78,7 @@ impl ActionHandler {
         let taken = match &request.action {
             // An abort needs no session, so that it also works on an operation that hangs.
             Action::Abort if self.snapshot.borrow().is_leader => {
+                // The abort signal has receivers only while an operation runs.
                 let is_running = self.controls.aborts.has_receivers();
                 self.controls.aborts.set(());
                 Ok(ActionHandling::Done(aborted(is_running)))
@@ -135,12 +136,15 @@ async fn take(
     request: &ActionRequest,
     id: &str,
 ) -> Result<ActionHandling, Problem> {
+    // Only the leader takes the cluster lock or can abort its operation. `queue` returns an outcome at once
+    // if there is nothing to queue.
     if request.action.takes_lock() || request.action == Action::Abort {
         return Ok(queue(connection.session(), request, id)
             .await?
             .map_or(ActionHandling::Queued, ActionHandling::Done));
     }
 
+    // Any replica runs the other actions, such as a stop, without progress updates or cancellation.
     let (updates, _) = engine::updates();
     let updates = &updates;
     let cancel = &CancellationToken::new();

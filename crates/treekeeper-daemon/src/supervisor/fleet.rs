@@ -237,13 +237,14 @@ impl Fleet {
         clusters.sort_by_key(|cluster| facts.stage(cluster.stage.as_deref().unwrap_or_default()));
         let mut reads = Vec::new();
         for cluster in &clusters {
-            // All stages plan the tip, so that their plans fold.
+            // All stages plan the branch's tip, so that identical plans can be shown as one.
             let tip = if cluster.stage.is_some() {
                 facts.branch.tip().map(Revision::to_string)
             } else {
                 None
             };
             let revision = preview.revision.clone().or(tip);
+            // A cluster fetches by itself only if there is no shared git source.
             let fetch = preview.fetch && self.sources.is_empty();
             let query = Query::Plan(Preview::Sync(SyncPreview {
                 revision,
@@ -272,6 +273,8 @@ impl Fleet {
         facts: Facts,
     ) -> Result<AuditEntry, Problem> {
         let fleet = Arc::clone(self);
+        // Store the decision in the ledgers of the clusters concerned. That needs a thread of its own,
+        // because the futures of a session cannot move between threads.
         let stored = on_thread(async move || {
             let connection = |name: &str| {
                 let cluster = fleet
@@ -305,6 +308,7 @@ impl Fleet {
 
             // Reachable clusters go first, so that an outage does not delay them.
             clusters.sort_by_key(|it| it.handle.snapshot.borrow().outage.is_some());
+            // An action that takes the cluster lock is queued for each leader; the others run here.
             if running.request().action.takes_lock() {
                 let queue = async |cluster: &Cluster| {
                     running.note(
@@ -339,6 +343,7 @@ impl Fleet {
 
         let shown = async {
             let _ = done.await;
+            // Read the resumed clusters again, so that the next page does not show them as stopped.
             if matches!(action.request().action, Action::Resume(_)) {
                 self.refresh_stopped().await;
             }

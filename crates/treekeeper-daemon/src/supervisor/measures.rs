@@ -126,6 +126,7 @@ impl DaemonMetrics {
         // Propagation is measured from the webhook, or else from the start of the poll that found the commit.
         let mut times = self.times();
         let triggered_at = times.webhook_at.take().unwrap_or(began);
+        // `coming` is the commit that awaits deployment, so repeated polls count its detection only once.
         if matches!(receipt.outcome, Outcome::InSync) {
             times.coming = None;
         } else if let Some(revision) = &receipt.revision
@@ -139,6 +140,7 @@ impl DaemonMetrics {
 
         if matches!(receipt.outcome, Outcome::Applied) {
             self.sync_seconds.observe(began.elapsed().as_secs_f64());
+            // The same start time later measures how long the commit took to reach all hosts.
             times.converging = times.coming.take().map(|(_, triggered_at)| triggered_at);
             if let Some(triggered_at) = times.converging {
                 self.propagated("applied", triggered_at.elapsed());

@@ -68,6 +68,7 @@ impl Daemon {
                 .membership
                 .as_ref()
                 .map(|(it, _)| Arc::clone(&it.promoter)),
+            // This closed channel is a placeholder until `lending` supplies the requests for the watch cache.
             borrowers: Arc::new(Mutex::new(CacheClient::new().1)),
         };
 

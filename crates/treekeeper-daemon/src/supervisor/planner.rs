@@ -67,6 +67,7 @@ impl Planner {
         ))
         .await;
 
+        // Keep the session for the next plan. It is closed after an idle period in which the count stays.
         kept.connection = Some(connection);
         kept.plans += 1;
         self.forget_after(kept.plans);

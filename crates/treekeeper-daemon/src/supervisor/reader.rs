@@ -203,12 +203,14 @@ impl Sources {
         &self,
         query: &mut Query,
     ) -> Result<(Option<Revision>, Option<String>), Problem> {
+        // The result is the branch's newest commit, if known, and a warning if that may be out of date.
         let name = match query {
             Query::Status { fetch } => return self.newest(*fetch).await,
             Query::Plan(Preview::Sync(sync)) => match &mut sync.revision {
                 Some(revision) => revision,
                 None => return self.newest(sync.fetch).await,
             },
+            // A target can also count deployments back, which needs no lookup in git.
             Query::Plan(Preview::Rollback { target, .. })
                 if matches!(Target::parse(target), Target::Revision(_)) =>
             {
@@ -246,6 +248,7 @@ impl Sources {
             return Ok((Some(known), None));
         }
 
+        // Fetch through the fleet's shared source if there is one. `None` means a timeout.
         let fetched = match &self.source {
             Some(source) => tokio::time::timeout(FETCH_MAX, source.refresh())
                 .await

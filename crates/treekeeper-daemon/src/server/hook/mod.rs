@@ -263,6 +263,7 @@ pub(super) async fn receive(
     body: Body,
 ) -> Response {
     let mut verifier = context.hooks.verifier(&headers, Timestamp::now().as_second());
+    // The whole body is verified, but only its beginning is kept, to find the repository and the branch.
     let kept = match read(body, &mut verifier).await {
         Ok(kept) => kept,
         Err(refusal) => {
@@ -278,13 +279,16 @@ pub(super) async fn receive(
 
     let verified = verifier.verify();
     match verified {
+        // Each cause of a refusal is logged only once until the next valid webhook.
         Ok(()) => context.hooks.seen().logged.clear(),
         Err(refusal) => context.log_refusal(refusal),
     }
 
+    // Pushes to another branch or repository, and repeated deliveries, trigger no fetch.
     let verdict = context.hooks.conclude(&headers, verified.is_ok(), &kept);
     if verdict == HookOutcome::Accepted {
         context.fleet.hook();
+        // A burst of webhooks must not push all other entries out of the activity log.
         if context.hooks.seen().is_worth_a_note() {
             context.fleet.note(&Note::new(
                 ActivityKind::Hook,

@@ -86,6 +86,8 @@ impl HookSecrets {
 
     /// Begins to verify a request with these headers; `now` is in seconds since 1970.
     pub(super) fn verifier(&self, headers: &HeaderMap, now: i64) -> Verifier {
+        // A forge sends either the secret itself as a token, or an HMAC of the body. Any of the configured
+        // secrets, which are in `self.0`, may match.
         let token = headers.get(TOKEN);
         let signatures = SIGNATURES
             .iter()
@@ -105,6 +107,7 @@ impl HookSecrets {
         let mut verifier = Verifier {
             is_known: token.is_some_and(|token| self.knows(token.as_bytes())),
             checks,
+            // This is the reason to report if neither the token nor a signature matches.
             otherwise: match (self.0.is_empty(), is_signed) {
                 (true, _) => Refusal::NoSecret,
                 (_, false) => Refusal::Unsigned,

@@ -109,8 +109,10 @@ impl Oidc {
             .authorization_endpoint
             .as_deref()
             .unwrap_or_default();
+        // Refuse an endpoint without TLS, unless it is on this machine.
         endpoint(url)?;
 
+        // `openid` is always sent, below. Google and Entra ID fail a sign-in that asks for `groups`.
         let scopes = self
             .settings
             .scopes

@@ -173,6 +173,7 @@ pub(crate) async fn activity(
     let mut activities = context.handle.activity().activities;
 
     // Count before filtering, so that every kind keeps its filter link.
+    // Each link has a label, a count, an address, and whether it is selected.
     let mut kinds: Vec<(&'static str, usize, String, bool)> = Vec::new();
     for activity in &activities {
         let kind = activity.kind.into_str();

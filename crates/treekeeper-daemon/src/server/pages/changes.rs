@@ -95,12 +95,14 @@ impl Changes {
         let mut roots: Vec<_> = roots.into_iter().collect();
         let deletes = |changes: &[ListedChange<'_>]| changes.iter().any(|change| is_delete(change));
         roots.sort_by_key(|(_, changes)| !deletes(changes));
+        // These lines list the znodes that are kept, and the obstacles to the plan.
         let rest = plan
             .rest_lines()
             .into_iter()
             .map(|(colour, text)| Line::new(colour, text))
             .collect();
 
+        // One top-level znode was requested: show it expanded, and paginate its changes.
         if !part.root.is_empty() {
             roots.retain(|(name, _)| *name == part.root);
             let root = |(name, changes)| Root::new(name, changes, part.from, ROWS_MAX, true, plan, part);
@@ -188,9 +190,11 @@ impl ChangeView {
         ChangeView {
             tone,
             word,
+            // The first line may end with the time of the znode's last write, in parentheses.
             written: first.split_once("  (").map_or(String::new(), |(_, written)| {
                 written.trim_end_matches(')').to_owned()
             }),
+            // `Changes::written` adds the defining line and its commit later.
             place: String::new(),
             commit: String::new(),
             path,

@@ -37,6 +37,7 @@ pub(super) fn highlighted(name: &str, lines: &[NumberedLine]) -> Vec<Line> {
         .find_map(|(_, line)| line.trim_start().chars().next());
     let format = Format::of_name(name).or(match first {
         _ if name.ends_with(".properties") => Some(Format::Properties),
+        // Dubbo stores its routing and override rules as YAML under these names.
         _ if name.ends_with("-router") || name.ends_with(".configurators") => Some(Format::Yaml),
         Some('<') => Some(Format::Xml),
         Some('{' | '[') => Some(Format::Json),

@@ -68,6 +68,7 @@ pub(crate) async fn fleet(
     Extension(context): Extension<Arc<RequestContext>>,
     Extension(caller): Extension<Caller>,
 ) -> Response {
+    // The table has the newest commits, and older ones that clusters run or would roll back to.
     let rows = rows(&context.fleet.promoter.facts());
     let known = commit::read(&context, rows.iter().map(Revision::to_string).collect()).await;
     let report = context.fleet_report(&caller);
@@ -98,6 +99,7 @@ pub(crate) async fn fleet(
         problems: report.problems,
         stages: report.stages.into_iter().map(card).collect(),
         pipeline: Pipeline::of(&offers, &rows, &known),
+        // Only a configuration with `[clusters]` has shared git sources.
         has_names: !context.fleet.sources.is_empty(),
     };
     show(StatusCode::OK, &page)

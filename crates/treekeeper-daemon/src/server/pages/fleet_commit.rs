@@ -49,6 +49,7 @@ pub(crate) async fn page(
         Err(problem) => return answer::problem(&problem),
     };
 
+    // In each visible stage, compare the commit with the one that each cluster had before it.
     let mut changes = Vec::new();
     for stage in (0..facts.stages.len()).filter(|it| caller.sees(Some(&facts.stages[*it].name))) {
         changes.push(
@@ -62,6 +63,7 @@ pub(crate) async fn page(
         commit::read(&context, vec![commit.to_string()])
     );
 
+    // The page shows this commit's row of the pipeline table, with the buttons that the caller may use.
     let offers = Offers {
         context: &context,
         caller: &caller,

@@ -93,6 +93,7 @@ async fn page(
     caller: &Caller,
     subject: Subject,
 ) -> Result<FormPage, Problem> {
+    // An approval or a promotion admits a commit to one stage. A rejection or a retry needs only a commit.
     let needs_stage = form.admits() || form.kind == ActionKind::Rollback;
     if needs_stage && (subject.stage.is_none() || subject.commit.is_empty()) {
         return Err(Problem::usage("`stage` and `commit` are required"));
@@ -138,6 +139,7 @@ async fn page(
 
     // A denial does not fail the request, because a viewer may still see the preview.
     let mut judged = context.permits(caller, &facts, stage, role);
+    // The stop form is usable if the caller may stop any scope.
     if !page.scopes.is_empty() {
         judged = Ok(());
     }
@@ -153,6 +155,7 @@ async fn page(
         judged = context.permits_on_commit(caller, &facts, &request, role);
         if judged.is_ok() {
             page.warnings = warnings(&request, &facts);
+            // Decide the request without storing the result, to learn whether it would be refused.
             judged = ruling(&request, &facts).map(drop);
         }
     }
@@ -174,6 +177,7 @@ impl FormPage {
     /// Adds the commit and its changes in the stage, if there is one, and the checks of a rollback.
     async fn review(&mut self, offers: &Offers<'_>, stage: Option<usize>, commit: &Revision) {
         let Offers { context, facts, .. } = *offers;
+        // An approval or a promotion also brings the earlier commits that the stage still lacks.
         let mut admitted: &[Revision] = match stage {
             Some(stage) if self.form.admits() => admitted(facts, stage, commit),
             _ => &[],
@@ -185,6 +189,7 @@ impl FormPage {
             let Some(stage) = stage else {
                 return FleetPlan::default();
             };
+            // A rollback shows the difference between each cluster's current commit and the target.
             let Some(action) = self.form.on_commit() else {
                 return context
                     .fleet
@@ -205,6 +210,7 @@ impl FormPage {
         if let Some(stage) = stage
             && self.form.kind == ActionKind::Rollback
         {
+            // A rollback must be forced if a cluster is stopped, or its hosts may not have converged.
             let is_held = |member: &Member| {
                 member.health.lag.is_some()
                     || matches!(member.health.trouble, Some((ClusterBlocker::Stopped, _)))
@@ -275,6 +281,7 @@ pub(crate) async fn submit(
 
     if form.on_commit().is_some() {
         let response = actions::take(&context, &caller, form.kind, body).await;
+        // Only an accepted action has an id; any other response is an error to show.
         return match response.extensions().get::<ActionId>() {
             Some(_) => Redirect::to("/fleet").into_response(),
             None => response,

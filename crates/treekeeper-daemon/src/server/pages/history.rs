@@ -82,6 +82,7 @@ impl Row {
             by: known.by.clone(),
             kind: known.kind_text(),
             is_deployment: known.is_deployment(),
+            // `saved` counts the znodes that were backed up; the losses are skipped and evicted backups.
             saved: known.saved,
             failures: known
                 .losses()
@@ -93,6 +94,7 @@ impl Row {
             changed: known.changed,
             deleted: known.deleted,
             took: known.took(),
+            // A commit that has failed or was rejected in this cluster gets no rollback link.
             back: if can_return_to(status, &known.commit) {
                 address("/orders/rollback", &[("target", &commit.id)])
             } else {
@@ -215,7 +217,8 @@ pub(crate) async fn deployment(
         status.commit.as_ref().map(Revision::as_str),
     );
 
-    // The button stays if the plan takes long, because its form plans again.
+    // Plan the rollback, and hide its button if no override would get it accepted: such a plan has no
+    // `Review`. The button stays if the query fails or takes long, because its form plans again.
     let mut may_go_back = may(&context, &caller, ActionKind::Rollback.role());
     if may_go_back && row.is_deployment && !row.is_deployed {
         let planned = read_optional(&context, ClusterQuery::rollback(known.commit.clone())).await;

@@ -96,6 +96,7 @@ struct Row {
 }
 
 impl Row {
+    /// Returns the table row of a host. A failed deploy is shown in preference to a failed repair.
     fn new(host: &HostRow) -> Row {
         let absence = (host.state == HostState::Missing).then(|| since(host.absence()));
         let drained = host.drained.as_ref().map(|drained| format!("drained {drained}"));
@@ -182,6 +183,7 @@ fn page(frame: Frame, report: &HostsReport, filter: &HostFilter) -> HostsPage {
         .filter(|(_, count)| *count > 0)
         .map(|(word, count)| (word, count, filter.address(word, ""), word == filter.state))
         .collect();
+    // Filter links are useless if all hosts have the same state and no state is selected.
     if states.len() < 2 && filter.state.is_empty() {
         states.clear();
     }

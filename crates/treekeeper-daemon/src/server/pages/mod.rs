@@ -96,6 +96,7 @@ impl Frame {
         let report = &report.borrow().report;
         let state = report.word();
         let is_stopped = report.is_stopped;
+        // Only a page about a single cluster shows a cluster's name and state in its header.
         let is_of_one = context.is_chosen && part != "/fleet";
 
         Frame {
@@ -121,6 +122,8 @@ impl Frame {
             tags: tags(&report.sync, &report.health).into(),
             invocation: context.invocation(),
             is_stopped,
+            // On a stopped cluster, the button resumes it. A visitor who is not signed in sees the button
+            // too, and its form explains how to sign in.
             may_stop: caller.holder.as_ref().is_none_or(|holder| {
                 holder.role
                     >= if is_stopped && is_of_one {

@@ -87,6 +87,7 @@ impl Offers<'_> {
                 .flat_map(|it| &it.health.ledger.approvals);
             approvals.any(|it| it.commit == *commit && it.grant == Grant::Promote)
         };
+        // A promotion is offered only while all clusters of the stage wait, or all are blocked.
         let is_held = matches!(progress.state, Waiting | Blocked)
             && progress.clusters.iter().all(|it| it.state == progress.state);
 

@@ -158,6 +158,7 @@ impl ActionForm {
 
     /// Returns the equivalent command, given the cluster's API URL and its deployed commit.
     fn command(&self, api: &str, params: &FormParams, deployed: &str) -> String {
+        // An action without an equivalent command is shown as a request to the API.
         let call = format!("{CALL} {}", shell_word(&format!("{api}/{}", self.name)));
         match self.name {
             "stop" => "treekeeper stop --reason 'REASON'".to_owned(),
@@ -280,6 +281,7 @@ pub(crate) async fn show_form(
         "sync" => Some(ClusterQuery::plan(None)),
         _ => None,
     };
+    // Planning a sync overwrites `params.commit`. Keep the link's commit, to tell if it was superseded.
     let linked = params.commit.clone();
     let outline = match query {
         Some(query) => match planned(&context, act, query, &mut params).await {
@@ -307,11 +309,13 @@ pub(crate) async fn show_form(
     };
 
     let report = context.handle.snapshot().report;
+    // A resume would repeat a failed deploy, so its form shows that failure and the steps to recover.
     let failed = if act.kind == ActionKind::Resume {
         Recovery::checked(&context, &caller, &report).await
     } else {
         None
     };
+    // Choose the commit that the action would deploy or revert to.
     let id = match act.name {
         "sync" | "heal" if !params.commit.is_empty() => Some(params.commit.as_str()),
         "sync" | "unpin" => report.target.as_ref().map(Revision::as_str),

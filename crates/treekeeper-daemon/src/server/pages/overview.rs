@@ -139,6 +139,8 @@ pub(crate) async fn overview(
 ) -> Response {
     let snapshot = context.handle.snapshot();
     let activities = context.handle.activity().activities;
+    // `order` is the id of the action that a form has just submitted. This replica's own record of it is the
+    // fallback if the lookup fails or takes long.
     let mut action = context.handle.action(&params.order);
     if !params.order.is_empty()
         && let Ok(Ok(read)) = tokio::time::timeout(ACTION_READ_MAX, context.action(&params.order)).await
@@ -220,6 +222,7 @@ fn headline(report: &ClusterStatus) -> (String, String) {
 /// Returns the parts of the overview that need only the snapshot.
 fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
     let report = &snapshot.report;
+    // Failed hosts come first and missing ones next, so that truncating the list drops them last.
     let missing = report.missing.iter().map(|host| HostView {
         name: host.name.clone(),
         tone: BAD,
@@ -237,6 +240,7 @@ fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
         let more = (lines.len() > LINES_MAX).then(|| format!("and {} more", lines.len() - LINES_MAX));
         lines.iter().take(LINES_MAX).cloned().chain(more).collect()
     };
+    // The lines that show both sides of a conflict are displayed apart from the other blockers.
     let conflict_lines = report
         .conflicts
         .as_ref()
@@ -313,6 +317,7 @@ fn delivery_steps(report: &ClusterStatus) -> [DeliveryStep; 4] {
             .unwrap_or_default()
     };
     let at = |time: Option<Timestamp>| time.map(utc).unwrap_or_default();
+    // The newest commit may be one that the stage holds back, and so be later than the sync's target.
     let newest = report
         .held_back
         .last()
@@ -403,6 +408,8 @@ async fn buttons(context: &RequestContext, caller: &Caller, report: &ClusterStat
             buttons.extend(form("pause"))
         }
         Condition::Paused | Condition::Blocked | Condition::Stalled | Condition::Pending => {
+            // There is a sync button only if a plan shows that the sync would be accepted, if necessary with
+            // overrides.
             let sync = review(context, caller, Role::Operator, ClusterQuery::plan(None))
                 .await
                 .map(|review| review.sync_button());

@@ -103,6 +103,7 @@ impl Outline {
             is_empty: plan.count() == 0,
             reasons,
             remedies: plan.remedies().iter().map(|hint| capitalized(hint)).collect(),
+            // The review is the command that would apply this plan, with the overrides that it needs.
             review: Review::of(plan),
             warnings: ending
                 .warnings
@@ -166,6 +167,7 @@ async fn page(
     )
     .await;
     let outline = Outline::of(plan, places, part);
+    // A plan that no override would get accepted has no review, and so no button.
     let review = outline.review.as_ref();
     let button = if is_drift {
         review.and_then(Review::heal_button)
@@ -173,6 +175,7 @@ async fn page(
         review.map(Review::sync_button)
     };
 
+    // A page that shows only some of the changes links back to the whole plan.
     let is_part = !params.root.is_empty() || params.from > 0;
     show(
         StatusCode::OK,

@@ -52,6 +52,7 @@ async fn level(context: &RequestContext, path: &ZnodePath) -> Level {
         .await;
     let (siblings, total) = match listed.as_deref() {
         Ok(Answer::Level(level)) => (&level.children[..], level.total),
+        // If the parent cannot be listed, show the znode alone.
         _ => (&[][..], 1),
     };
 

@@ -75,6 +75,7 @@ impl Collections {
             }
         }
 
+        // Collections with a problem come first, so that truncating the table drops them last.
         table.rows.sort_by_key(|row| row.reload.tone == GOOD);
         table.omitted = table.rows.len().saturating_sub(ROWS_MAX);
         table.rows.truncate(ROWS_MAX);

@@ -137,6 +137,7 @@ pub(crate) async fn tree(
     let mut page = page(frame, &path, tab, level, znode, &drifted, files);
     page.levels = side_tree::levels(&context, &path).await;
 
+    // The data tab also shows the children's values, unless reading them fails or takes long.
     if tab == "data" && !level.children.is_empty() {
         let paths = level
             .children
@@ -166,6 +167,7 @@ fn page(
     files: Option<Files>,
 ) -> TreePage {
     let of = |path: &str, tab: &str| address("/tree", &[("path", path), ("tab", tab)]);
+    // The steps are the breadcrumb links from the root to this znode.
     let mut steps = vec![("/".to_owned(), of("/", ""))];
     for prefix in path.prefixes() {
         let name = prefix.rsplit('/').next().unwrap_or_default();
@@ -342,6 +344,7 @@ fn owned(owner: &OwnerReport) -> String {
 fn defined(found: &DefinedReport) -> Files {
     let place =
         |place: &treekeeper_core::report::blame::PlaceReport| format!("{}:{}", place.file, place.line);
+    // `besides` has the properties without a line in git: the znode's type, and those that are only live.
     let rows = found.properties.iter().chain(&found.besides);
     let rows = rows.map(|property| {
         let (live, text) = &property.live;
@@ -370,6 +373,7 @@ fn defined(found: &DefinedReport) -> Files {
     let change = &found.last_change;
     Files {
         sentence: match found.live {
+            // An ownership rule leaves this znode to an application, so a difference is expected.
             _ if found.owner.is_some() => found.owner.as_ref().map(owned).unwrap_or_default(),
             LiveWord::Same => "The live znode matches the deployed commit.".to_owned(),
             LiveWord::Differs if !text.is_empty() && text.iter().all(|row| row.is_same) => {

@@ -133,6 +133,8 @@ impl Hashing {
 /// Returns the digest of a tree, given the hashes of its nodes.
 fn of_tree(desired: &DesiredTree, hashes: impl Iterator<Item = TreeHash>) -> String {
     let mut parts = Parts::default();
+    // Equal nodes can still give different plans, so the digest also covers where undefined znodes are
+    // deleted (trimmed), the ownership rules and the ACL rules.
     for (root, scope) in &*desired.roots {
         parts.add(root.as_bytes());
         parts.add(match scope {

@@ -228,8 +228,10 @@ pub fn lay_out(number: u64, first: usize, originals: &[OriginalZnode], part_byte
     let mut parts: Vec<(Vec<u8>, Option<Acl>)> = Vec::new();
     let mut located = Vec::with_capacity(originals.len());
     for ((acl, copy_acl), group) in groups {
+        // Each part begins with the ACL. However long that is, a quarter of the size remains for data.
         let head_bytes = DataPart::encode(acl, &[]).len();
         let part_bytes = part_bytes.saturating_sub(head_bytes).max(part_bytes.div_ceil(4));
+        // The group's data are concatenated and then cut into parts, so a znode can span several.
         let mut stream = Vec::new();
         for original in group {
             // An empty znode at the end of a full part still points into it, for its ACL.

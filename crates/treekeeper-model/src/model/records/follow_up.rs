@@ -157,6 +157,8 @@ impl Owed {
             let same = self.steps.iter_mut().find(|it| it.name() == step.name());
             match (same, step) {
                 (Some(FollowUpStep::Reload(older)), FollowUpStep::Reload(newer)) => {
+                    // Collections that were reloaded before the newer write must be reloaded again. For each
+                    // Solr search handler to check afterwards, the newer record's entry wins.
                     older.done = newer.done;
                     older
                         .untried_handlers
@@ -166,6 +168,7 @@ impl Owed {
                 }
                 (Some(FollowUpStep::Hook { paths, .. }), FollowUpStep::Hook { paths: newer, .. }) => {
                     paths.extend(newer);
+                    // If the list is too large, the deepest paths are replaced by their parents.
                     *paths = bounded(std::mem::take(paths));
                 }
                 (_, step) => self.steps.push(step),

@@ -151,7 +151,10 @@ impl Inheritance<'_> {
             .map(|(identity, _)| identity)
             .chain(session.iter().cloned())
             .collect();
+        // ZooKeeper can mask the password digests in an ACL. Restore those that we know; `hidden` has the
+        // permissions of the entries that cannot be restored.
         let (acl, hidden) = model.unmasked(&known);
+        // Only a hardened cluster has stored principals, and there the restored ACL is used as it is.
         if self.principals.is_some() && !acl.0.is_empty() {
             return (acl, false);
         }

@@ -188,6 +188,7 @@ impl Pauses {
     ///
     /// Where there are too many paths, their ancestors are paused instead.
     pub fn with_healing_of(&self, paths: &[ZnodePath], pause: &Pause) -> Pauses {
+        // Drop expired pauses. Only those that restores of backups have set may be merged below.
         let lasting = self.lasting(pause.at).cloned();
         let (mut restored, mut pauses): (Vec<Pause>, Vec<Pause>) = lasting.partition(Pause::is_of_a_restore);
 

@@ -149,7 +149,7 @@ const LONG_BYTES_MIN: usize = 60;
 
 /// Appends a long multi-line text in triple quotes; returns whether the value is such a text.
 ///
-/// The original reads one line for each value, so it cannot read this form.
+/// zc.zkdeployment reads one line for each value, so it cannot read this form.
 pub fn write_lines(value: &Value, out: &mut String) -> bool {
     let text = match value {
         Value::String(text) => text.as_str(),
@@ -170,6 +170,7 @@ pub fn write_lines(value: &Value, out: &mut String) -> bool {
             '\n' => out.push('\n'),
             // Editors remove blanks at the end of a line.
             ' ' if next == Some('\n') => out.push_str("\\x20"),
+            // A quote at the end or before another quote could close the string early.
             '\'' if matches!(next, None | Some('\'')) => out.push_str("\\'"),
             character => match u8::try_from(character).ok().filter(u8::is_ascii) {
                 Some(b'\'') => out.push('\''),

@@ -209,15 +209,18 @@ impl ClusterState {
         ClusterState {
             schema: STATE_SCHEMA,
             repository: None,
+            // No sync has recorded how the files are read: their directory, overlay mode and mounts.
             meaning: None,
             configured_path: None,
             branch: None,
             generation: 0,
             phase: Phase::Clean,
             commit: None,
+            // `from`, `to` and `interrupted` describe a sync that is being applied.
             from: None,
             to: None,
             interrupted: Vec::new(),
+            // No rollback has left commits behind whose ownership rules still matter.
             left: None,
             ignores: false,
             sync_id: String::new(),
@@ -228,13 +231,16 @@ impl ClusterState {
             identities: Vec::new(),
             decrypted: SecretPaths::default(),
             tree_sha256: None,
+            // `seen` is the newest commit that is known to have the same tree as the deployed one.
             seen: None,
             seen_sha256: None,
             stop: None,
             by: by.to_owned(),
             at: at.to_owned(),
+            // Roots are the tops of the managed subtrees, and orphans are former roots that await pruning.
             roots: RootNames::default(),
             orphans: BTreeSet::new(),
+            // This counts the invalid names in the stored list of roots.
             odd_roots: 0,
             roots_version: None,
             created: None,
@@ -242,6 +248,7 @@ impl ClusterState {
             hosts: HostsPath::default(),
             grants: KeptGrants::default(),
             outcomes: Vec::new(),
+            // This preserves the fields that a newer release has written.
             extra: serde_json::Map::new(),
         }
     }

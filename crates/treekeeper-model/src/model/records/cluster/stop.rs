@@ -103,11 +103,12 @@ impl FailedDeploy {
             .filter(|host| host.error.is_some() && !is_retrying(host));
         let mut hosts: Vec<String> = failing.clone().map(|host| host.name.clone()).collect();
         if hosts.is_empty() {
-            // The znode of the host is gone with its agent.
+            // A host's znode disappears with its agent, but the stop's note still names the failed host.
             let note = cluster.stop_note().filter(|note| note.is_failure)?;
             hosts.push(printable(&note.by).into_owned());
         }
 
+        // The last good commit is one that a failed host still runs, or else any host that is behind.
         let last_good = failing
             .chain(&lagging)
             .find_map(|host| host.known_version()?.revision());

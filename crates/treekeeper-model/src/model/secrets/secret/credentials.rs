@@ -42,6 +42,7 @@ pub(super) fn is_credential(name: &str, value: &str, extra: &SecretNames) -> boo
         return false;
     }
 
+    // Of a placeholder such as `${NAME:default}`, only the default can be a secret.
     let value = default_of(value.trim());
     let is_code = value.starts_with(['{', '[', '<', '|', '>', '&', '*', '$', '#']) || value.contains('(');
     if is_code || value.contains(char::is_whitespace) || value.contains("://") || is_harmless(name, value) {
@@ -52,16 +53,19 @@ pub(super) fn is_credential(name: &str, value: &str, extra: &SecretNames) -> boo
     let spelled = NameWords::new(name);
     let words: Vec<&str> = spelled.words().map(|(_, word)| word).collect();
     match (&words[..], value.split_once(':')) {
+        // `user:password` is a credential, but `host:port`, a checksum or an AWS resource name is not.
         ([.., last], Some((user, password))) if LOGINS.contains(last) => {
             let is_port = password.parse::<u16>().is_ok() && (user.contains('.') || user == "localhost");
             !is_port && !default_of(password).is_empty() && !["sha256", "sha512", "arn"].contains(&user)
         }
+        // `auth` holds a credential unless it is a name, a switch or a mechanism such as `kerberos`.
         ([.., "auth"], None) => {
             let is_name = value.contains(['-', '_', '.', '/']) && is_words(value);
             !is_name
                 && !matches!(value, "0" | "1")
                 && !MECHANISMS.split(' ').any(|it| it.eq_ignore_ascii_case(value))
         }
+        // A key must look random, and not be a mere identifier such as `cache_key`.
         ([before @ .., "key"], None) => {
             let is_generated = value.split(['.', '/', '_']).any(is_random);
             is_generated && !before.iter().any(|word| PUBLIC_KEYS.contains(word))

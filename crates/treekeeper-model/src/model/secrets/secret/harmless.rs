@@ -68,6 +68,7 @@ pub(super) fn is_harmless(name: &str, value: &str) -> bool {
         return false;
     }
 
+    // Of a placeholder such as `${NAME:default}`, only the default can be a secret.
     let value = default_of(value);
     if value.is_empty() || is_in(SWITCHES, value) || is_file(name, value) {
         return true;
@@ -77,9 +78,11 @@ pub(super) fn is_harmless(name: &str, value: &str) -> bool {
     let spelled = NameWords::new(name);
     let words: Vec<&str> = spelled.words().map(|(_, word)| word).collect();
     let last = words.last().copied().unwrap_or_default();
+    // With a verb in the name, as in `require_password`, 0 and 1 are a switch.
     if matches!(value, "0" | "1") && words.iter().any(|word| is_in(VERBS, word)) {
         return true;
     }
+    // If the name ends in a word for a secret, as `db_password` does, even a number is a secret.
     if holds_secrets(name, SecretNames::built_in()) {
         return value.contains("://") && is_address(value, is_words);
     }

@@ -56,13 +56,17 @@ pub fn find(text: &str, extra: &SecretNames, found: &mut Vec<Range<usize>>) {
         unclosed: Cell::new(0),
         line: (0, 0),
         is_section_secret: false,
+        // In a JAAS login configuration, `user_admin="x"` sets a password.
         is_jaas: is_jaas(text.as_bytes()),
+        // These are the ranges of Kubernetes `Secret` manifests, whose data are secret under any key.
         manifests: places::manifests(text),
     };
+    // In a word list, such as Solr's synonyms, "password" is an ordinary word, so only `key=value` counts.
     if extra.is_word_list {
         return scan.assignments();
     }
 
+    // Jump to each byte that can introduce a value, and scan the syntax that it suggests.
     let mut at = scan.begin_line(0);
     while let Some(length) = scan.bytes[at..]
         .iter()
@@ -160,6 +164,7 @@ impl<'a> Scan<'a> {
                 || (is_harmless(name, unquoted(value)) && !is_configured(name, self.extra))
         };
 
+        // `{{` begins a template's placeholder, not an object.
         let (first, below) = value.split_once('\n').unwrap_or((value, ""));
         let is_object = first.starts_with('{') && value.ends_with('}') && !first.starts_with("{{");
         if !is_object && !scalar(name, first) {
@@ -218,6 +223,7 @@ impl<'a> Scan<'a> {
             }
             return self.add(key.name, value).unwrap_or(sign + 1);
         }
+        // Under an ambiguous name, such as `auth` or `key`, the form of the value decides.
         if let Some(value) = self.credential(&key, sign) {
             self.found.push(value.clone());
             return value.end;
@@ -288,6 +294,7 @@ impl<'a> Scan<'a> {
             .filter(|byte| matches!(byte, b'"' | b'\'' | b'`'));
         let (start, end) = match quote {
             Some(quote) => {
+                // The quotes are escaped if the text is itself inside a string: `\"password\": ...`.
                 let end = before[..before.len() - 1].trim_end_matches('\\').len();
                 let start = self.bytes[first..end].iter().rposition(|byte| *byte == quote)?;
                 (first + start + 1, end)

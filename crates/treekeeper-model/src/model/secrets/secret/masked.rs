@@ -19,6 +19,7 @@ pub fn mask_tree(tree: &mut LiveTree, extra: &SecretNames, decrypted: &SecretPat
         if decrypted.has(&path) {
             return (id, MASK.as_bytes().to_vec());
         }
+        // A sibling can make this znode secret, such as a znode `name` that holds `DB_PASSWORD`.
         let neighbors = Neighbors::of(&path, |other| {
             tree.find(other).map(|id| &tree.content(id).data[..])
         });
@@ -148,6 +149,7 @@ fn within(value: Value, extra: &SecretNames) -> Value {
                 .into(),
         ),
         Value::Array(items) => {
+            // A list may be a command line, in which an option marks the next item: `["--password", "x"]`.
             let secret = secret_argument_indexes(&items, extra);
             let item = |(place, item): (usize, Value)| {
                 if secret.binary_search(&place).is_ok() {

@@ -324,6 +324,8 @@ impl NameWords {
     /// across two words: `auto_kenya`.
     fn has_word_for_secret(&self) -> bool {
         let is_word = |start: usize, end: usize| {
+            // `letters` is the name without separators, and `edges` has its word boundaries. A match that
+            // spans words must begin at a boundary, and end at one apart from a plural `s` or digits.
             let is_edge = |place: usize| self.edges.binary_search(&place).is_ok();
             if (start + 1..end).any(is_edge) && !is_edge(start) {
                 return false;
@@ -332,6 +334,7 @@ impl NameWords {
             let rest = &self.letters[end..edge.copied().unwrap_or(end)];
             let is_whole = rest.trim_end_matches(|it: char| it.is_ascii_digit()).len()
                 <= usize::from(rest.starts_with('s'));
+            // Some endings make an unrelated word: `tokenizer`, `secretary`, `passwordless`.
             (is_whole || !(start + 1..end).any(is_edge))
                 && rest != "ed"
                 && !OTHER_WORDS.iter().any(|other| rest.starts_with(other))

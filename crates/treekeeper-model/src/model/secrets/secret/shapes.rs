@@ -122,6 +122,7 @@ fn length_of_encoded(bytes: &[u8]) -> usize {
 
     let is_of_key = |line: &[u8]| {
         let line = line.trim_ascii();
+        // Ignore base64 padding, and the end of a string literal in source code, such as `\n" +`.
         let text = &line[..line
             .iter()
             .rposition(|byte| !b"=\\n\"',+ ".contains(byte))
@@ -187,6 +188,7 @@ fn word_with_at(text: &str, word: Range<usize>, found: &mut Vec<Range<usize>>) {
 
         // An ssh user name is not a secret.
         let is_ssh = scheme.ends_with("ssh") || scheme.ends_with("sftp");
+        // A user name without a password may be a token. Placeholders such as `${PASSWORD}` are harmless.
         let is_secret = |at: &usize| match url[..*at].split_once(':') {
             Some((user, password)) => password.is_empty() || user.contains('{') || !is_placeholder(password),
             None => !is_ssh,
@@ -198,6 +200,7 @@ fn word_with_at(text: &str, word: Range<usize>, found: &mut Vec<Range<usize>>) {
             found.push(start..start + at);
         }
 
+        // This piece reaches up to the next `://`, so it ends with the next URL's scheme.
         scheme = url;
         start = end + 3;
     }
@@ -264,7 +267,7 @@ fn tokens(text: &str, found: &mut Vec<Range<usize>>) {
 
 /// Returns the range of the token at the start of a word.
 fn token(word: &[u8]) -> Option<Range<usize>> {
-    // Hashed passwords have parameters.
+    // A password hash begins with `$`, and separates its parameters with `$` and commas.
     let in_hash = |byte: u8| word[0] == b'$' && matches!(byte, b'$' | b',');
     let length = |start: usize| {
         let rest = word[start..].iter();
@@ -276,7 +279,7 @@ fn token(word: &[u8]) -> Option<Range<usize>> {
         if word.starts_with(scheme) {
             let end = scheme.len() + length(scheme.len());
             let credentials = &word[scheme.len()..end];
-            // Otherwise it may be a word of a sentence.
+            // Require a sign of encoding after the first letter, so that "Basic Authentication" is no token.
             let is_coded = credentials[1.min(credentials.len())..]
                 .iter()
                 .any(|byte| byte.is_ascii_digit() || byte.is_ascii_uppercase() || *byte == b'=');
@@ -284,11 +287,12 @@ fn token(word: &[u8]) -> Option<Range<usize>> {
         }
     }
 
+    // Each well-known prefix has a minimum number of characters that must follow it.
     let (start, least) = TOKENS
         .iter()
         .find(|(start, _)| start.as_bytes()[0] == word[0] && word.starts_with(start.as_bytes()))?;
     let rest = length(start.len());
-    // A JSON Web Token has parts.
+    // `eyJ` is the base64 of the start of a JSON object; only with a dot is it a JSON Web Token.
     let is_whole = *start != "eyJ" || word[..start.len() + rest].contains(&b'.');
     (rest >= *least && is_whole).then_some(0..start.len() + rest)
 }

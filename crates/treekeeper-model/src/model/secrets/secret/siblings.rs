@@ -51,6 +51,7 @@ pub fn secret_argument_indexes(items: &[Value], extra: &SecretNames) -> Vec<usiz
     let text = |item: &Value| match item {
         Value::String(text) => text.to_str_lossy().into_owned(),
         Value::Bytes(bytes) => String::from_utf8_lossy(bytes).into_owned(),
+        // Any other value only needs a stand-in that keeps its position in the command line.
         _ => "0".to_owned(),
     };
     let is_option = |item: &Value| match item {

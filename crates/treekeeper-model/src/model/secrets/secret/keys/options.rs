@@ -67,7 +67,7 @@ impl Scan<'_> {
         let end = start + rest.take_while(in_name).count();
         let name = &self.text[start..end];
 
-        // `-p'x'`, but not `'-p'`
+        // A value is attached in `-px` and `-p'x'`, but the quote in `'-p'` only closes the option.
         let is_quoted = |at: usize| matches!(self.bytes.get(at), Some(b'"' | b'\''));
         let is_attached = name.len() > 1 || (is_quoted(end) && !(place > 0 && is_quoted(place - 1)));
         let value = if name.is_empty() {
@@ -82,6 +82,7 @@ impl Scan<'_> {
                 _ => Some(start + 1..self.end_of_word(start + 1)),
             }
         } else {
+            // The option may take `user:password`, as in `curl -u me:x`.
             self.password_of_login(place, name, end)
         };
 
@@ -109,7 +110,8 @@ impl Scan<'_> {
 
         let words =
             command[start..].rsplit(|byte| !(byte.is_ascii_alphanumeric() || matches!(byte, b'-' | b'_')));
-        // Its `-p` is a port, and `sshpass` calls it.
+        // Search backwards for the program, and stop at ssh or scp: in `sshpass -p x ssh -p 22`, the second
+        // `-p` takes no password.
         let mut words = words.take_while(|word| !matches!(*word, b"ssh" | b"scp"));
         words.any(|word| {
             PASSWORD_OPTIONS.iter().any(|(program, option, argument)| {
@@ -194,6 +196,7 @@ impl Scan<'_> {
 
         let next = if is_item { next + 2 } else { next };
         match self.bytes.get(next)? {
+            // Another option or the end of the list follows, so there is no argument.
             b'-' | b']' | b'}' | b')' => None,
             quote if is_quote(quote) => Some(next + 1..self.end_of_quoted(next + 1, *quote, 0)),
             _ if next > end => Some(next..self.end_of_word(next)),

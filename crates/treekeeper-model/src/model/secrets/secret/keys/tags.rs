@@ -24,6 +24,7 @@ impl<'a> Scan<'a> {
         let content = start..start + self.text[start..].find('<').unwrap_or(self.text.len() - start);
         if self.looks_secret(name) {
             let close = self.closing_tag(name, start);
+            // In prose, `<token>` is a placeholder unless it is closed before the next tag of that name.
             let is_own = |close: usize| !self.text[start..close].contains(&self.text[place..name_end]);
             if self.is_placeholder(place, name_end, end) && !close.is_some_and(is_own) {
                 return name_end;

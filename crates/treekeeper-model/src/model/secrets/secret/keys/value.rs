@@ -25,6 +25,7 @@ impl Scan<'_> {
         let rest = &self.bytes[start..];
         // Python's prefixes of strings.
         let prefix = usize::from(matches!(rest, [b'u' | b'b' | b'r', b'"' | b'\'', ..]));
+        // The opening quote is escaped if the text is itself inside a string, as with JSON in JSON.
         let slashes = rest[prefix..].iter().take_while(|byte| **byte == b'\\').count();
         match rest.get(prefix + slashes) {
             Some(quote @ (b'"' | b'\'' | b'`')) => {
@@ -45,6 +46,7 @@ impl Scan<'_> {
     /// Returns the end of the quoted text that begins at `start`; its quotes are preceded by `slashes` backslashes.
     pub(super) fn end_of_quoted(&self, start: usize, quote: u8, slashes: usize) -> usize {
         let rest = self.searched(start);
+        // Two more quotes make this a triple-quoted string, as in Python or TOML.
         if slashes == 0 && rest.starts_with(&[quote, quote]) {
             let end = memchr::memmem::find(&rest[2..], &[quote; 3]);
             return end.map_or_else(|| self.end_of_unclosed(start + 2), |length| start + 2 + length);
@@ -55,7 +57,8 @@ impl Scan<'_> {
         for (length, byte) in rest.iter().enumerate() {
             match byte {
                 b'\\' => run += 1,
-                // Within a text that is itself quoted, each quote has more backslashes.
+                // Each level of quoting doubles the backslashes, so a literal one takes `2 * (slashes + 1)`.
+                // A closing quote has exactly `slashes` left over; any other quote is part of the value.
                 _ if *byte == quote && run % (2 * (slashes + 1)) == slashes => {
                     // On a later line, a quote before a word opens another value.
                     if !is_first_line && rest.get(length + 1).is_some_and(u8::is_ascii_alphanumeric) {

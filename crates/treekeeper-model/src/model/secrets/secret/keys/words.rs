@@ -39,11 +39,13 @@ impl Scan<'_> {
     pub(super) fn begin_line(&mut self, start: usize) -> usize {
         let end = self.end_of_line(start);
         let line = &self.text[start..end];
+        // A header such as `[credentials]` makes the values below it secret.
         self.section(line);
         if self.extra.names.is_empty() && !may_be_secret(line.as_bytes()) {
             return start;
         }
 
+        // Each word is judged with its index in the line and the four words before it, nearest first.
         let mut before = [""; 4];
         let mut place = 0;
         let mut at = 0;
@@ -91,7 +93,7 @@ impl Scan<'_> {
 
         let is = |word: &str, one_of: &[&str]| one_of.iter().any(|it| word.eq_ignore_ascii_case(it));
         let is_sql = is(word.text, &["by", "as"]) && word.before.iter().any(|it| is(it, &["identified"]));
-        // `IDENTIFIED BY PASSWORD 'x'`
+        // In SQL, the secret follows `IDENTIFIED BY`, but in `IDENTIFIED BY PASSWORD 'x'` it comes later.
         if is_sql && !is(&rest[..length], &["password"]) {
             return Some(length);
         }
@@ -107,7 +109,9 @@ impl Scan<'_> {
         let behind = rest[length..].trim_start();
         let is_last = behind.is_empty() || behind.starts_with('#');
         let is_identifier = || name.contains(['_', '-', '.']) || !name.contains(|it: char| it.is_lowercase());
+        // After a directive, as in `ENV PASSWORD x y`, the rest of the line is the value.
         let is_set = word.place == 1 && is(word.before[0], &DIRECTIVES);
+        // The other forms are `password "x"`, `login me password x`, and a short line like `password x`.
         let may_be_followed = quote.is_some()
             || is_set
             || is(word.before[1], &BEFORE_LOGIN)

@@ -280,7 +280,7 @@ impl Tokens {
     }
 }
 
-/// Parses one line of the token file.
+/// Parses one line of the token file: `NAME ROLE HASH`, optionally followed by `stages=A,B`.
 fn entry(line: &str) -> Result<(TokenHash, TokenHolder), TokenFileError> {
     let fields: Vec<&str> = line.split_whitespace().collect();
     let (name, role, hash, stages) = match fields[..] {
@@ -308,6 +308,7 @@ fn entry(line: &str) -> Result<(TokenHash, TokenHolder), TokenFileError> {
 
     match TokenHash::parse(hash) {
         Some(hash) => Ok((hash, holder)),
+        // The line has the token itself instead of its hash.
         None if hash.starts_with(PREFIX) => Err(TokenFileError::Token),
         None => Err(TokenFileError::Hash),
     }

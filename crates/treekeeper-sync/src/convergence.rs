@@ -117,6 +117,8 @@ impl Convergence {
             (_, Some(wanted)) => wanted,
         };
 
+        // `own` is the version last deployed here. The host is torn if another deploy has begun since,
+        // because it may then run a mix of two versions.
         if self.own.as_ref() == Some(wanted) && !self.is_torn {
             return AgentStep::Rest(Rest::Converged);
         }
@@ -125,6 +127,7 @@ impl Convergence {
         match &self.failed {
             Some(failed) if failed.version == *wanted && failed.at == node.data_version => {
                 match &failed.unstopped {
+                    // The agent has yet to raise ALL STOP for this failure.
                     Some(why) => AgentStep::Stop {
                         version: wanted.clone(),
                         why: why.clone(),

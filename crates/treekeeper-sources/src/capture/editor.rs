@@ -100,6 +100,8 @@ impl<'a> Editor<'a> {
     ) -> Result<(), Reason> {
         let mut edited = self.edit(drifted, read_deployed);
         let mut spliced = Vec::new();
+        // In a batch, the edit has only queued its text replacements. The batch rejects them if they overlap
+        // others, or if the file has mixed line endings.
         if let Some(batch) = &mut self.batch {
             if edited.is_err() {
                 batch.pending.clear();
@@ -125,6 +127,7 @@ impl<'a> Editor<'a> {
             }
         };
 
+        // Record which files were edited for this znode.
         self.captured.insert(
             path,
             replaced
@@ -178,6 +181,8 @@ impl<'a> Editor<'a> {
         read_deployed: &mut ReadDeployed<'_>,
     ) -> Result<Option<SharedBytes>, Reason> {
         let DriftedZnode { path, deployed, live } = drifted;
+        // This is a three-way merge of the working copy (`ours`) and the live tree, with the deployed commit
+        // as the base. `None` means that the znode does not exist on that side.
         let ours = self.znodes.get(path).cloned();
         let layers = self.layers_at(path);
         let is_mounted = !layers.is_empty();
@@ -194,6 +199,7 @@ impl<'a> Editor<'a> {
 
         // Any other edit replaces the whole znode, and must not overwrite a local change.
         let layout = layers.last().map(|declared| declared.mount.layout);
+        // Git's conversion of line endings to CRLF is not a local change.
         let is_checked_out = match (layout, &ours, deployed) {
             (Some(Layout::Files), Some(ours), Some(deployed)) => is_checkout(ours, deployed),
             _ => false,
@@ -202,6 +208,7 @@ impl<'a> Editor<'a> {
             return Err(Reason::Conflict);
         }
 
+        // A live znode needs a parent in the files; a deleted one must be a leaf and not a mount point.
         self.check_place(path, live.is_some(), &layers)?;
         match (layout, live) {
             (Some(Layout::Files), Some(live)) => self.write_mounted(path, live, &layers)?,
@@ -264,6 +271,8 @@ impl<'a> Editor<'a> {
         };
 
         let deployed = read_deployed(name);
+        // A deleted file must have equaled the deployed one. In an edited file, no removed line may occur
+        // more often in the user's version (`ours`) than in the deployed one.
         let is_deployed = self
             .files
             .get(name)

@@ -41,6 +41,7 @@ impl Editor<'_> {
                 .chain(below(&self.copy.others, name).map(|(path, _)| path));
             inside.any(|path| !path.is_empty())
         };
+        // A znode that is a directory keeps its own data in a file inside that directory.
         if is_directory(&name) {
             name = self
                 .file_with_data(declared, path)
@@ -83,11 +84,13 @@ impl Editor<'_> {
         let mut files: Vec<(&DeclaredMount, String)> = files.collect();
         for (number, (_, file)) in files.iter().enumerate() {
             self.write(file, None);
+            // Every file after the first was overridden, so a local change to it has not been detected yet.
             if number > 0 {
                 self.check_hidden(read_deployed)?;
             }
         }
 
+        // With `directory_files`, a remaining `.gitkeep` would still create the znode.
         for declared in layers.iter().filter(|declared| declared.mount.directory_files) {
             let marker = file_path::below(&place(&declared.mount, path), KEEP_FILE);
             if self.files.contains_key(&marker) {

@@ -76,6 +76,7 @@ impl Editor<'_> {
 
         let mut batch = Batch::default();
         for (at, drift) in by_mount {
+            // Parse each file once for all of its keys. The last layer comes first, because it takes effect.
             let mounts = self.layers_at(at).into_iter().rev().map(|it| &it.mount);
             let mounts = mounts.filter(|it| self.files.contains_key(&it.from));
             let files: Vec<_> = mounts.map(|it| (it, batch.text(&self.files, &it.from))).collect();
@@ -87,6 +88,7 @@ impl Editor<'_> {
             for drifted in drift {
                 let edits = match drifted.live.as_deref().map(std::str::from_utf8) {
                     Some(Ok(text)) => vec![Edit::Replace(text), Edit::Insert(text)],
+                    // Binary data cannot be the value of a key; `write_leaf` reports that.
                     Some(Err(_)) => Vec::new(),
                     None => vec![Edit::Remove],
                 };
@@ -126,6 +128,8 @@ impl Editor<'_> {
         let mut wanted = self.copy.znodes_of(layers, &files).unwrap_or_default();
         wanted.insert(path.clone(), data.clone());
 
+        // Take the first candidate edit after which the files evaluate to exactly the wanted znodes.
+        // `InsertLiterally` writes `name[0]` as a key instead of a list item.
         for edit in [
             Edit::Replace(text),
             Edit::Insert(text),
@@ -180,6 +184,7 @@ impl Editor<'_> {
             };
 
             self.take(declared, edited);
+            // This definition was overridden, so a local change to it has not been detected yet.
             if number > 0 {
                 self.check_hidden(read_deployed)?;
             }

@@ -59,7 +59,8 @@ pub fn capture(
 ) -> Result<Capture, Vec<Diagnostic>> {
     let before = copy.evaluate(&copy.files)?;
 
-    // A new child would turn an encrypted file into a directory.
+    // Decrypted znodes are never captured. Neither are their children, because a new child would turn an
+    // encrypted file into a directory.
     let is_secret = |drifted: &&DriftedZnode| {
         iter::successors(Some(drifted.path.clone()), ZnodePath::parent)
             .take(2)
@@ -200,6 +201,8 @@ impl Search<'_, '_> {
         }
 
         self.evaluations += 1;
+        // Evaluate the edited files, and check that they give exactly the intended tree. If they do not,
+        // bisect to find the changes that are at fault.
         match editor.proved() {
             Ok(desired) => {
                 self.editor = editor;

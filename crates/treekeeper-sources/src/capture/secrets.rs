@@ -28,6 +28,7 @@ pub fn files_with_secrets(
     let (tree, _) = treefile::parse_with(Arc::new(file), &limits, values);
 
     let source = &tree.source;
+    // A value written as `@"path"` is stored in that file, and any other value in the tree file.
     let file_of = |property: &FileProperty| {
         let line = source.bytes[property.at as usize..]
             .split(|byte| *byte == b'\n')
@@ -50,6 +51,7 @@ pub fn files_with_secrets(
                 .or_default()
                 .push((property.key.clone(), property.value.clone()));
         }
+        // Check each file's properties separately, so that only the file with the secret is reported.
         by_file.retain(|_, entries| {
             let data = encode(&Properties::from_entries(std::mem::take(entries))).unwrap_or_default();
             has_secrets(&path, &data, &rules.secret_names)

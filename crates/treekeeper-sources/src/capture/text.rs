@@ -31,6 +31,7 @@ impl TextFile {
     /// Decodes a file as UTF-8 or UTF-16, or else as Latin-1.
     pub fn new(bytes: &[u8]) -> TextFile {
         let utf16 = text_file::from_utf16(bytes);
+        // The byte order mark of little-endian UTF-16 is FF FE.
         let unit = if bytes.first() == Some(&0xff) {
             u16::to_le_bytes
         } else {
@@ -39,6 +40,7 @@ impl TextFile {
         let bytes = utf16.as_ref().map_or(bytes, String::as_bytes);
         let content = &bytes[text_file::text_start(bytes)..];
 
+        // Edits see only LF, so keep each line's real ending (LF, CRLF or CR) for writing the file back.
         let mut lines = Vec::new();
         let mut rest = content;
         while !rest.is_empty() {
@@ -77,6 +79,7 @@ impl TextFile {
     pub fn with(&self, edited: &str) -> Vec<u8> {
         let old: Vec<&str> = self.text.lines().collect();
         let new: Vec<&str> = edited.lines().collect();
+        // Count the unchanged lines at the start and at the end, which keep their original bytes.
         let before = old.iter().zip(&new).take_while(|(old, new)| old == new).count();
         let after = old[before..].iter().rev().zip(new[before..].iter().rev());
         let after = after.take_while(|(old, new)| old == new).count();

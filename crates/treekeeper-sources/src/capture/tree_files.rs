@@ -28,30 +28,38 @@ impl Editor<'_> {
         [ours, deployed, live]: [&SharedBytes; 3],
         read_deployed: &mut ReadDeployed<'_>,
     ) -> Result<SharedBytes, Reason> {
+        // `ours` is the znode's data in the working copy, and `found` has the statements that define it.
+        // `spelled` has the statements that an export would write for the live data.
         let found = self.origins(path).ok_or(Reason::Conflict)?;
         let mut spelled = self.spelled(path, live)?;
 
-        // Data that is one text cannot be merged by property, so it is replaced as a whole.
+        // A znode whose only property is `string_value` (`TEXT`) holds that value as raw data. If the files
+        // (`text`) or the live data (`is_text`) have that form, the data cannot be merged by property and are
+        // replaced as a whole.
         let text = found
             .properties
             .first()
             .filter(|it| it.key == TEXT && found.properties.len() == 1);
         let is_text = matches!(spelled.as_slice(), [only] if only.key == TEXT);
         let (keys, result): (BTreeSet<Text>, _) = if text.is_some() || is_text {
+            // Replacing the data would lose a local edit. `false` compares decoded data instead of bytes.
             if !is_same(Some(ours), Some(deployed), false) {
                 return Err(Reason::Conflict);
             }
-            // JSON that the files hold as a text or in a file stays there, with its layout.
+            // An export would split live JSON into properties. If the author wrote JSON as one string, or
+            // refers to a file with `@"path"`, keep that form and store the live bytes unchanged.
             let is_json = matches!(decode(ours), NodeData::Properties(it) if !it.is_empty());
             if text.is_some_and(|text| is_json || file_of_value(&text.origin).is_some()) {
                 spelled = vec![spell(TEXT.into(), Value::Bytes(live.to_vec().into()))];
             }
+            // List the old and the new keys, so that the loop below also removes the obsolete properties.
             let old = found.properties.iter().map(|it| &it.key);
             (
                 old.chain(spelled.iter().map(|it| &it.key)).cloned().collect(),
                 live.clone(),
             )
         } else {
+            // A three-way merge returns the keys to edit, and fails if both sides changed a key differently.
             merged([ours, deployed, live].map(|data| decode(data).into_properties()))?
         };
 

@@ -58,6 +58,7 @@ impl WorkingCopy {
         let with_files = |declared: &DeclaredMount| {
             let from = &declared.mount.from;
             let regular = below(files, from).map(|(path, data)| (path, Kind::File, data.clone()));
+            // Ignored files and entries that are not regular files are listed too, but without content.
             let others = below(&self.others, from).map(|(path, kind)| (path, *kind, SharedBytes::default()));
             let all: Vec<_> = regular.chain(others).collect();
 
@@ -79,6 +80,7 @@ impl WorkingCopy {
         };
 
         let mounts = mounts.map(with_files).collect::<Result<_, Vec<Diagnostic>>>()?;
+        // Keep the tree, and drop the warnings.
         Ok(layer::mount(desired, mounts, limits)?.0)
     }
 }

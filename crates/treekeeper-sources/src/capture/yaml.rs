@@ -171,6 +171,7 @@ impl<'a> Keys<'a> {
                     continue;
                 }
 
+                // A list item has no key, and is addressed as `[index]`.
                 let name = entry
                     .key_text()
                     .map_or_else(|| format!("[{index}]"), str::to_owned);
@@ -179,6 +180,7 @@ impl<'a> Keys<'a> {
                     .rest
                     .strip_prefix(&name)
                     .or(place.rest.strip_prefix(&dotted));
+                // The name must match a whole segment: `a` is a prefix of `a[0]`, but not of `ab`.
                 let rest = rest.and_then(|rest| {
                     if rest.is_empty() || rest.starts_with('[') {
                         Some(rest)
@@ -249,6 +251,7 @@ impl<'a> Keys<'a> {
             it.len() - it.trim_start().len()
         });
 
+        // In YAML, `|` keeps the final line break and `|-` strips it.
         let header = if value.ends_with('\n') { "|" } else { "|-" };
         let line = |line: &str| {
             format!(
@@ -283,7 +286,9 @@ impl<'a> Keys<'a> {
         let (last, end) = collection.entries.last().map(|it| (it, it.value.span.end))?;
         let column = self.column(last.start);
 
+        // A flow collection is written in brackets, as in JSON; a block collection is written by indentation.
         let (at, entry) = if collection.is_flow {
+            // If the last entry begins its own line, copy the line break and the indentation before it.
             let start = line_start(self.text, last.start);
             let gap = if start > node.span.start {
                 &self.text[start - 1..last.start]
@@ -314,6 +319,7 @@ impl<'a> Keys<'a> {
     fn nest(&self, place: &Place<'_, '_>, steps: &[PathSegment<'_>], scalar: &str) -> Option<String> {
         let entry = place.entry()?;
         let span = place.node.span.clone();
+        // For example, adding `b: 2` below `a: 1` gives `a: {"": 1, b: 2}`. A null or empty value is dropped.
         let own = match &place.node.kind {
             Kind::Scalar(text, _)
                 if !matches!(&self.text[span.clone()], "~" | "null") && !text.is_empty() =>
@@ -339,6 +345,7 @@ impl<'a> Keys<'a> {
 
         let start = self.text[..span.start].trim_end_matches(' ').len();
         let comment = &self.text[span.end..next_line(self.text, span.end) - 1];
+        // An entry without a key is a list item, whose content begins two columns further, after the `- `.
         let column = self.column(entry.start) + if entry.key.is_some() { self.indent() } else { 2 };
         let lines = own.into_iter().chain([self.block(steps, scalar, column)]);
         let lines: String = lines.map(|line| format!("\n{:column$}{line}", "")).collect();

@@ -254,6 +254,7 @@ impl Builder {
         let mut known = HashSet::new();
         let mut is_new = |key: usize| nodes[key].spelling().is_none_or(|text| known.insert(text));
 
+        // `children` holds the node indexes of keys and values in turn. An unquoted `<<` is YAML's merge key.
         for &[key, value] in children.as_chunks::<2>().0 {
             if nodes[key].is_plain(&["<<"]) {
                 merges.push((key, value));

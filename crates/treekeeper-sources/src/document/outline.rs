@@ -195,7 +195,8 @@ impl<'a> Reader<'a> {
         })
     }
 
-    /// The parser's spans may include the text after a scalar, and leave out the header of a block.
+    /// Returns the exact span of a scalar. The parser's spans may include the text after a scalar, and leave
+    /// out the header of a block.
     fn scalar_span(&self, value: &str, style: ScalarStyle, span: Range<usize>, after: usize) -> Range<usize> {
         let rest = &self.text[span.start..];
         let quoted = |quote: u8, escape: u8| {
@@ -203,6 +204,7 @@ impl<'a> Reader<'a> {
             let mut at = 1;
             while at < bytes.len() {
                 match bytes[at] {
+                    // Skip an escape: a backslash sequence in double quotes, or `''` in single quotes.
                     byte if byte == escape && (quote != escape || bytes.get(at + 1) == Some(&quote)) => {
                         at += 2
                     }
@@ -217,6 +219,7 @@ impl<'a> Reader<'a> {
             .trim_end_matches([' ', '\t', '\r', '\n'])
             .len();
         match style {
+            // An omitted value, which the parser may report as `~`, gets an empty span.
             ScalarStyle::Plain if value.is_empty() || (value == "~" && !rest.starts_with('~')) => {
                 after..after
             }
@@ -254,6 +257,7 @@ impl<'a> Reader<'a> {
             entries.push(entry);
         }
 
+        // A flow collection includes its brackets; a block collection extends only over its entries.
         let span = if is_flow {
             span.start..self.sign(after, &['}', ']']).map_or(after, |at| at + 1)
         } else {

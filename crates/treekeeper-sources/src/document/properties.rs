@@ -125,6 +125,7 @@ fn take<'a>(rest: &mut &'a str, ends: fn(char) -> bool) -> Result<Vec<u16>, &'a 
 
         let character = match escaped {
             None => character,
+            // A backslash at the end of the file is dropped.
             Some(None) => break,
             Some(Some('u')) => {
                 let mut unit = 0;

@@ -55,6 +55,7 @@ fn contents(text: &str) -> Option<XmlContents> {
     let options = ParsingOptions {
         allow_dtd: true,
         nodes_limit: NODES_MAX,
+        // Record the address of each external entity, and treat its content as empty.
         entity_resolver: Some(&|_, uri| {
             external_entities.borrow_mut().push(uri.to_owned());
             Ok(Some(""))
@@ -179,11 +180,14 @@ fn first_error(text: &str) -> Option<(Error, usize)> {
         .next()
         .is_some_and(|head| head.contains(['"', '\'']));
 
+    // `parse` returns only the first error. While that is a tolerated reference, blank it and parse again.
     let mut found = parse(&text)?;
     for _ in 0..UNDECLARED_MAX {
         let (before, rest) = text.split_at(found.1);
         let reference = match (&found.0, rest.split_once(';')) {
             (Error::UnknownEntityReference(name, _), _) if is_partly_read => format!("&{name};"),
+            // The parser rejects a parameter entity (`%name;`) in the DOCTYPE, which may declare more
+            // entities.
             (Error::UnknownToken(_), Some((name, after)))
                 if name.starts_with('%')
                     && !name.contains(['<', '>', ' '])

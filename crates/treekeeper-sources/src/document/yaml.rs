@@ -27,6 +27,7 @@ pub fn read(text: &str) -> Result<Yaml, GraphError> {
     }
 
     let mut places = OffsetMap::new(text);
+    // The first line begins after the byte order mark.
     let mut parser = Parser::new_from_str(&text[places.lines[0]..]);
     let mut builder = Builder::default();
     let mut first_tagged = None;
@@ -36,6 +37,7 @@ pub fn read(text: &str) -> Result<Yaml, GraphError> {
             GraphError::syntax(error.info(), at..at)
         })?;
         let at = places.offset(&span.start)..places.offset(&span.end);
+        // Remember the first node that has a tag, such as `!!int`.
         if let Event::Scalar(.., Some(_))
         | Event::SequenceStart(_, Some(_))
         | Event::MappingStart(_, Some(_)) = event
@@ -44,6 +46,7 @@ pub fn read(text: &str) -> Result<Yaml, GraphError> {
         }
 
         match event {
+            // An unquoted scalar may be a number, a boolean or null, unless `!!str` makes it a string.
             Event::Scalar(value, ScalarStyle::Plain, anchor, tag)
                 if tag.as_ref().is_none_or(|it| it.suffix != "str") =>
             {

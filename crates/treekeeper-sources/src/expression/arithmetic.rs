@@ -95,6 +95,7 @@ pub fn unary(operator: &str, operand: &PyValue) -> EvalResult<PyValue> {
 /// Types that do not mix, division by zero, limits, invalid format strings.
 pub fn binary(operator: &str, left: &PyValue, right: &PyValue) -> EvalResult<PyValue> {
     if let (Some(left_number), Some(right_number)) = (number(left), number(right)) {
+        // Bitwise operators on two booleans give a boolean; all other operators treat them as 0 and 1.
         if let (PyValue::Bool(left), PyValue::Bool(right)) = (left, right) {
             match operator {
                 "&" => return Ok(PyValue::Bool(left & right)),
@@ -180,9 +181,11 @@ fn integers(operator: &str, left: &Number, right: &Number) -> EvalResult<PyValue
         "|" => a | b,
         "^" => a ^ b,
         "/" | "//" | "%" if b.is_zero() => return Err(arithmetic("division by zero")),
+        // Python 2 rounds the quotient of integers down, with either operator.
         "/" | "//" => a.div_floor(&b),
         "%" => a.mod_floor(&b),
         "<<" | ">>" => shifted(operator, a, &b)?,
+        // The only remaining operator is `**`.
         _ => return power(&a, &b, is_long),
     };
     integer(value, is_long)
@@ -206,6 +209,8 @@ fn shifted(operator: &str, value: BigInt, by: &BigInt) -> EvalResult<BigInt> {
     })
 }
 
+/// Returns `base ** exponent`, which is a float if the exponent is negative. `is_long` says whether an
+/// operand has Python 2's type `long`, which an integer result inherits.
 fn power(base: &BigInt, exponent: &BigInt, is_long: bool) -> EvalResult<PyValue> {
     if exponent.is_negative() {
         if base.is_zero() {
@@ -230,6 +235,7 @@ fn power(base: &BigInt, exponent: &BigInt, is_long: bool) -> EvalResult<PyValue>
     if !is_small && (base.bits() - 1).saturating_mul(u64::from(times)) > INTEGER_BITS_MAX {
         return Err(too_many_bits());
     }
+    // For 0, 1 and -1, any exponent above 3 gives the same result as 2 or 3.
     let times = if is_small { times.min(2 + times % 2) } else { times };
     integer(base.pow(times), is_long)
 }

@@ -147,6 +147,7 @@ pub fn contains(container: &PyValue, item: &PyValue) -> EvalResult<bool> {
             Ok(items.iter().any(|candidate| equal(candidate, item)))
         }
         PyValue::Dict(entries) => {
+            // As in Python, looking up an unhashable value, such as a list, is an error.
             hash_key(item)?;
             Ok(entries.iter().any(|(key, _)| equal(key, item)))
         }
@@ -200,6 +201,7 @@ fn finds<T: PartialEq>(text: &[T], part: &[T]) -> bool {
 /// # Errors
 /// Lists and dicts cannot be keys.
 pub fn hash_key(key: &PyValue) -> EvalResult<Vec<u8>> {
+    // The first byte tags the kind of key. `1`, `1.0` and `True` are the same key.
     if let Some(number) = number(key) {
         let integer = match number {
             Number::Integer(integer) => Some(integer),
@@ -214,6 +216,7 @@ pub fn hash_key(key: &PyValue) -> EvalResult<Vec<u8>> {
 
     match key {
         PyValue::None => Ok(b"0".to_vec()),
+        // A byte string equals the corresponding unicode string only if it is ASCII.
         PyValue::Bytes(bytes) if !bytes.is_ascii() => Ok([b"b".as_slice(), bytes].concat()),
         PyValue::Bytes(bytes) => Ok([b"s".as_slice(), bytes].concat()),
         PyValue::Text(text) => Ok([b"s".as_slice(), text.as_bytes()].concat()),
@@ -221,6 +224,7 @@ pub fn hash_key(key: &PyValue) -> EvalResult<Vec<u8>> {
             let mut hash = b"(".to_vec();
             for item in items {
                 let inner = hash_key(item)?;
+                // The length prefix keeps the boundaries between items unambiguous.
                 hash.extend(format!("{}:", inner.len()).bytes());
                 hash.extend(inner);
             }

@@ -82,6 +82,7 @@ impl Evaluator {
     fn compute(&mut self, expr: Expr) -> EvalResult<PyValue> {
         match expr {
             Expr::Value(value) => Ok(value),
+            // The parser defers errors such as an undefined name, so that they count only if evaluated.
             Expr::Refused(error) => Err(*error),
             Expr::Tuple(items) => self.items(items).map(PyValue::Tuple),
             Expr::List(items) => self.items(items).map(PyValue::List),
@@ -90,6 +91,7 @@ impl Evaluator {
                 let operand = self.part(*operand)?;
                 arithmetic::unary(operator, &operand)
             }
+            // A chain is a run of binary operators, such as `a + b - c`.
             Expr::Chain(first, rest) => self.chain(*first, rest),
             Expr::Compare(first, rest) => self.compare(*first, rest),
             Expr::Logic(is_and, operands) => self.logic(is_and, operands),

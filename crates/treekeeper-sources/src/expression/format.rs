@@ -184,7 +184,8 @@ impl<'a> Arguments<'a> {
     }
 }
 
-/// Reads one conversion after its `%` and returns its output; `None` if bytes met unicode.
+/// Reads one conversion after its `%` and returns its output. Returns `None` if a byte string format gets a
+/// unicode argument, in which case the caller starts again with the format as unicode.
 fn conversion(
     format: &[u32],
     at: &mut usize,
@@ -206,6 +207,7 @@ fn conversion(
     }
 
     let spec = spec(format, at, arguments)?;
+    // Python accepts C's length modifiers, and ignores them.
     if matches!(letter(format, *at), Some('h' | 'l' | 'L')) {
         *at += 1;
     }
@@ -221,6 +223,7 @@ fn conversion(
         Some(value) => value,
         None => arguments.take()?,
     };
+    // Count the size of the value against the evaluation limit.
     arguments.charge(value)?;
     let decoded = match value {
         PyValue::Bytes(bytes) if is_unicode && kind == 's' => Some(PyValue::Text(decode_ascii(bytes)?)),
@@ -305,6 +308,7 @@ fn spec(format: &[u32], at: &mut usize, arguments: &mut Arguments<'_>) -> EvalRe
     if letter(format, *at) == Some('*') {
         *at += 1;
         let width = arguments.take_integer()?;
+        // A negative width means left alignment.
         spec.left |= width.sign() == Sign::Minus;
         spec.width = width.magnitude().to_usize().unwrap_or(usize::MAX);
     } else {
@@ -326,6 +330,7 @@ fn spec(format: &[u32], at: &mut usize, arguments: &mut Arguments<'_>) -> EvalRe
         });
     }
 
+    // Check the size limit before any padding is allocated.
     fits(spec.width)?;
     fits(spec.precision.unwrap_or(0))?;
     Ok(spec)
@@ -419,6 +424,7 @@ fn integer_part(kind: char, value: &PyValue, spec: &Spec) -> EvalResult<Vec<u8>>
         _ => number.magnitude().to_str_radix(10),
     };
 
+    // The precision is the minimum number of digits. In Python 2, `%.0d` prints nothing for 0, but 0 for 0L.
     let is_int = !matches!(value, PyValue::Long(_));
     let digits = if spec.precision == Some(0) && digits == "0" && is_int {
         String::new()

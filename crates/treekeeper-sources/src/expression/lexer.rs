@@ -124,6 +124,7 @@ fn digits(bytes: &[u8], from: usize) -> usize {
 
 /// Returns the length of the number at the start of `bytes`, as Python 2's tokenizer cuts it.
 fn number_length(bytes: &[u8]) -> usize {
+    // An integer may end in `L`, which makes it a long.
     let suffix = |end: usize| end + usize::from(matches!(bytes.get(end), Some(b'l' | b'L')));
     if bytes[0] == b'0' && matches!(bytes.get(1), Some(b'x' | b'X' | b'o' | b'O' | b'b' | b'B')) {
         let body = bytes[2..]

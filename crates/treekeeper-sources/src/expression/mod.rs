@@ -44,6 +44,8 @@ pub fn evaluate(expression: &str) -> Result<PyValue, ExpressionError> {
 /// As [`evaluate`], and when no steps are left.
 pub fn evaluate_within(expression: &str, steps_left: &mut usize) -> Result<PyValue, ExpressionError> {
     let end = expression.len();
+    // Give each error a span inside the expression. An unquoted date such as 2024-08-09 fails as an invalid
+    // octal number, so it gets a more useful help text.
     let within = |mut error: ExpressionError| {
         error = error.at(0..end);
         error.span = error.span.start.min(end)..error.span.end.min(end);

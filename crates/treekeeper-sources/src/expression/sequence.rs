@@ -103,6 +103,7 @@ pub fn repeat(sequence: &PyValue, times: &BigInt) -> EvalResult<PyValue> {
         times.to_usize().unwrap_or(usize::MAX)
     };
     let (elements, bytes) = sequence.size();
+    // Check the size limit before the result is allocated.
     fits(bytes.saturating_mul(times))?;
 
     Ok(match sequence {
@@ -117,6 +118,7 @@ pub fn repeat(sequence: &PyValue, times: &BigInt) -> EvalResult<PyValue> {
             PyValue::Text(Text::from_code_points(points.repeat(times)))
         }
         PyValue::List(items) | PyValue::Tuple(items) => {
+            // `elements` includes the sequence itself, which is not repeated.
             if !items.is_empty() && (elements - 1).saturating_mul(times) > ELEMENTS_MAX {
                 return Err(limit(format!("the value has more than {ELEMENTS_MAX} elements")));
             }
@@ -165,6 +167,7 @@ fn not_indexable(value: &PyValue) -> ExpressionError {
 /// Indexes out of range, missing keys, types without elements.
 pub fn index(owner: &PyValue, index: &PyValue) -> EvalResult<PyValue> {
     if let PyValue::Dict(entries) = owner {
+        // As in Python, an unhashable key, such as a list, is a type error and not a missing key.
         super::compare::hash_key(index)?;
         let found = entries.iter().find(|(key, _)| equal(key, index));
         return found.map(|(_, value)| value.clone()).ok_or_else(|| {

@@ -13,6 +13,7 @@ use crate::model::Text;
 /// A missing end quote and broken escapes; positions count from `at`.
 pub fn literal(text: &str, at: usize) -> EvalResult<Option<(PyValue, usize)>> {
     let bytes = text.as_bytes();
+    // A prefix has at most two letters, so three are enough to rule one out.
     let letters = bytes
         .iter()
         .take(3)
@@ -55,7 +56,7 @@ pub fn literal(text: &str, at: usize) -> EvalResult<Option<(PyValue, usize)>> {
     }
 
     let end = start + length + quotes;
-    // The lines of a text end as those of other files do.
+    // A multi-line string has the same value whether the file's lines end in LF or in CRLF.
     let body = &*if is_triple && body.contains("\r\n") {
         Cow::Owned(body.replace("\r\n", "\n"))
     } else {
@@ -208,6 +209,7 @@ fn byte_string(body: &str) -> EvalResult<Vec<u8>> {
             rest = &rest[3..];
         } else if matches!(letter, b'0'..=b'7') {
             let (value, count) = octal(rest);
+            // An octal escape above \377 wraps around, as in Python 2.
             out.push((value & 0xFF) as u8);
             rest = &rest[count..];
         } else {

@@ -143,7 +143,7 @@ impl PyValue {
         }
     }
 
-    /// Returns the value as [`PyValue::to_value`] does.
+    /// Converts the value to the JSON value that Python's `json.dumps` would store.
     ///
     /// # Errors
     /// As [`PyValue::to_value`].

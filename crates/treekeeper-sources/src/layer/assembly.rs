@@ -105,7 +105,9 @@ impl Assembly {
         files.map(|file| &*file.name)
     }
 
-    /// Returns the assembly of another commit with the same settings; `vault` has sealed the values of its files.
+    /// Returns the assembly of another commit with the same settings; `vault` has already replaced the
+    /// encrypted values of its files with placeholders. On `None`, the caller must evaluate the commit in
+    /// full, which also reports any errors.
     pub fn revised(&self, mut edits: Edits<'_>, rules: &Rules, mut vault: Vault) -> Option<Assembly> {
         let mut next = self.clone();
         let limits = &rules.layer_limits;
@@ -113,6 +115,7 @@ impl Assembly {
             .retain(|(.., name), _| !edits.changed.contains(&**name));
         for file in edits.files {
             let name = Arc::clone(&file.name);
+            // Files are merged by layer, then with overlays (`.zkx`) last, then by name.
             let order = (rules.layers.rank(&name), name.ends_with(".zkx"), name);
             next.files.insert(order, Arc::new(file));
         }
@@ -124,6 +127,7 @@ impl Assembly {
 
         // Merge the sources again, but only at the paths where one of them has changed.
         let mut tree = self.desired.tree.clone();
+        // `tops` has the top-level znodes of the tree files, and `sealed` the data that hold placeholders.
         let mut tops = next.tops.clone();
         let mut sealed = next.sealed.clone();
         let walk = Walk {
@@ -135,6 +139,7 @@ impl Assembly {
             sealed: (!vault.rules.is_empty()).then_some(&mut sealed),
         };
         walk.run()?;
+        // Free the removed nodes if they have become the majority.
         tree.tidy();
         sealed.retain(|path, _| tree.find(path).is_some());
 

@@ -160,6 +160,7 @@ impl EncryptedFiles {
             )));
         }
 
+        // Every key must become a znode that is allowed to hold this decryption program's plaintext.
         let is_allowed = |leaf: &Leaf| {
             destination
                 .paths

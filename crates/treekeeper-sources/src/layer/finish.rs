@@ -39,10 +39,12 @@ pub(super) fn finish(
     let places = finisher.tree(&mut drafts, base);
 
     if finisher.diagnostics.is_empty() {
+        // All data were encoded into one buffer, and each node now gets its slice of it.
         let data = std::mem::take(&mut finisher.data).finish();
         let tree = places.map(|place| DesiredNode {
             data: data.part(place),
         });
+        // These znodes occur only as ancestors in paths such as `/a/b`, so they must already exist.
         let live_parents = finisher.live_parents.iter().map(|id| tree.path(*id)).collect();
         Ok(Graft {
             desired: DesiredTree::new(tree, Arc::new(roots)),
@@ -79,6 +81,7 @@ struct PendingNode {
 impl Finisher<'_> {
     /// Returns the tree, with the span of each node's data.
     fn tree(&mut self, drafts: &mut Drafts, base: &ZnodePath) -> Tree<Span> {
+        // A draft is a merged node that is not encoded yet. Draft 0 is the root, which does not count.
         let all = drafts.nodes.iter().skip(1).filter(|draft| draft.defined).count();
         let mut tree = Tree::new(Span::default());
         let base_bytes = if base.is_root() { 0 } else { base.as_str().len() };

@@ -20,6 +20,7 @@ pub fn ignored_znodes(
         message: rule.overriding(&path),
         primary: Label {
             source: Arc::clone(&source),
+            // Point at the first occurrence of the rule's glob in the repository file.
             span: text
                 .find(&*rule.written)
                 .map_or(0..0, |start| start..start + rule.written.len()),

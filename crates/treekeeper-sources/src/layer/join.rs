@@ -50,6 +50,7 @@ pub(super) fn join(
         base_count,
         ranks,
         overlay,
+        // Names such as `zookeeper` are reserved only at the root. Below another base, only the base matters.
         reserved: if base.is_root() {
             RootNames::Judged
         } else {
@@ -155,6 +156,7 @@ impl Joiner {
         let mut old = old.into_iter().peekable();
         for node in siblings.iter().map(|node| *node as usize) {
             let written = FileNodeRef { file, node };
+            // Draft 0 is the root, so this is a top-level node.
             if target == 0 && self.refuse_reserved(written, None) {
                 continue;
             }
@@ -163,6 +165,7 @@ impl Joiner {
             while let Some(before) = old.next_if(|child| self.drafts.nodes[*child].name < *name) {
                 all.push(before);
             }
+            // A twin is an existing child with the same name, which this node overlays.
             let twin = old.next_if(|child| self.drafts.nodes[*child].name == *name);
             // The parser rejects duplicate siblings, but hand-built trees may have them.
             let twin_of_sibling = all
@@ -213,6 +216,7 @@ impl Joiner {
     fn lay_over(&mut self, written: FileNodeRef, id: DraftId) -> Option<DraftId> {
         let place = self.place(written);
         let first = self.drafts.nodes[id].place;
+        // The node has only occurred as an ancestor in a longer path, so this is its first definition.
         if !self.drafts.nodes[id].defined {
             let draft = &mut self.drafts.nodes[id];
             draft.place = place;
@@ -275,6 +279,7 @@ impl Joiner {
                 merged.push(before);
             }
             if let Some((other, owner)) = old.next_if(|other| other.0.key == property.key) {
+                // Two overlays of the same layer must not set a property to different values.
                 self.check_override(id, place.file, &property, owner, &other);
             }
             merged.push((property, place.file));

@@ -127,6 +127,7 @@ fn followed(
     let at = if node.is_root() { "" } else { node.as_str() };
     // The resolver names each znode that it lacks; supply that znode, and resolve again.
     loop {
+        // The key of a symbolic link ends in ` ->`, and that of a property link in ` =>`.
         let result = match key.strip_suffix(" ->") {
             Some(name) => links::resolve(&format!("{at}/{name}"), known).map(drop),
             None => links::property(at, key.trim_end_matches(" =>"), known).map(drop),

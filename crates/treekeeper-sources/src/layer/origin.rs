@@ -80,6 +80,7 @@ pub fn origins(files: &[FileTree], rules: &Rules, path: &ZnodePath) -> Option<No
             source: file.source.clone(),
             at: at as usize,
         };
+        // `writers` finds the file's definitions of the znode, whether nested or written as a path.
         for node in writers(file, &wanted) {
             let node = &file.nodes[node];
             if !found.nodes.is_empty() && rules.overlay == Overlay::Replace {

@@ -154,6 +154,7 @@ impl Vault {
             // No key is needed to see that these cannot be decrypted.
             let data = &files[place].data;
             if GitFilterOutput::of(data).is_some_and(|it| it.code == Code::LFS_POINTER) {
+                // Leave the pointer in place, so that mounting it reports the error.
                 continue;
             }
             if unresolved_conflict(data).is_some() {
@@ -163,6 +164,7 @@ impl Vault {
                 ]);
             }
 
+            // The keys of a `leaves` file determine its znodes, so it must be decrypted now.
             if declared.mount.layout == Layout::Leaves {
                 declared.decrypted = Some(self.seal_leaves(rule, declared, &files[place].data, limits));
                 continue;
@@ -226,7 +228,9 @@ impl Vault {
             .map(|(destination, plaintext)| rule.checked_leaves(declared, &plaintext, &destination, limits))
         {
             Ok(Ok(leaves)) => found = leaves,
+            // The file was decrypted, but its content is invalid or not allowed at these znodes.
             Ok(Err(diagnostic)) => self.wrong.push(*diagnostic),
+            // The file cannot be decrypted here, so record that the znodes below the mount are unknown.
             Err(reason) => {
                 let encrypted = Encrypted {
                     file: file.clone(),
@@ -255,6 +259,7 @@ impl Vault {
         }
 
         Leaves {
+            // The source and the spans are empty, so that no diagnostic can quote the plaintext.
             source: Arc::new(SourceFile {
                 name: file.clone(),
                 bytes: Vec::new(),
@@ -278,8 +283,9 @@ impl Vault {
         Ok(self.open_at(desired, sealed, limits)?.0)
     }
 
-    /// Like `open`, but only for the znodes with these sealed data, which may have their plaintext already; also
-    /// returns the secrets.
+    /// Replaces placeholders with plaintext in the znodes of `sealed`, which lists their data with the
+    /// placeholders. The tree may have their plaintext already.
+    /// Also returns the secrets, for reuse with the next commit.
     pub(super) fn open_at(
         mut self,
         mut desired: DesiredTree,
@@ -303,6 +309,7 @@ impl Vault {
             }
         }
 
+        // Add the `leaves` mounts that could not be decrypted.
         encrypted.extend(self.closed);
         self.wrong.truncate(DIAGNOSTICS_MAX);
         desired.encrypted = Arc::new(encrypted);
@@ -358,6 +365,7 @@ impl Vault {
         let Some(secret) = last else {
             return Ok(None);
         };
+        // If any plaintext is unavailable, the znode keeps its placeholders, and `origin` has the reason.
         if origin.plaintext.fault().is_some() {
             return Ok(Some((sealed.clone(), origin)));
         }
@@ -384,11 +392,13 @@ impl Vault {
         origin: &mut Option<Encrypted>,
     ) -> Result<Option<SharedBytes>, Box<Diagnostic>> {
         let rule = &secret.rule;
+        // `with` names the decryption program, whose destination lists the znodes that may hold its output.
         let found = match self.programs.destination(&rule.with) {
             None => Err(rule.unknown()),
             Some(allowed) if !allowed.paths.iter().any(|glob| glob.matches(path)) => {
                 return Err(Box::new(rule.not_allowed(&secret.file, path.as_str())));
             }
+            // A value of a `leaves` file was already decrypted with its file.
             Some(allowed) if secret.is_plain => Ok((secret.data.clone(), allowed)),
             Some(allowed) => self
                 .programs
@@ -412,6 +422,8 @@ impl Vault {
             Err(reason) => (None, Plaintext::Missing(reason)),
         };
 
+        // A znode may hold several secrets, but records only one origin. Missing plaintext ranks highest,
+        // followed by plaintext that must not be world-readable.
         let strictness = |plaintext: &Plaintext| match plaintext {
             Plaintext::Present {
                 allows_world_readable,

@@ -57,6 +57,8 @@ pub fn set_property(text: &str, at: usize, value: &Value, whole: &str) -> String
             let start = content.len() - old.len();
             (start..start + without_comment(old).len(), expression(value))
         }
+        // The property is the `type` in `/name : type`. A new value stays on that line if it parses back
+        // unchanged, and otherwise moves to a line of its own.
         Some(Line::Node { kind: Some(old), .. }) => {
             let start = content.len() - old.len();
             let kind = if let Value::String(kind) = value {
@@ -74,6 +76,7 @@ pub fn set_property(text: &str, at: usize, value: &Value, whole: &str) -> String
                 None => return add_property(&remove_property(text, at), at, whole),
             }
         }
+        // Any other statement, such as a link, is replaced as a whole.
         _ => (0..content.len(), whole.to_owned()),
     };
     [&text[..at + old.start], &new, &text[at + old.end..]].concat()

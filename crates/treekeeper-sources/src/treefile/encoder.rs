@@ -13,6 +13,7 @@ use crate::model::{ChunkBuilder, Part, SharedBytes, Span, Tree, Value, json, tex
 
 /// Returns a file's definition of each znode; `None` if the file has any error.
 pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues) -> Option<Tree<Part>> {
+    // Only the presence of errors matters here, so the parser gets no source text to quote.
     let unreported = Arc::new(SourceFile {
         name: String::new(),
         bytes: Vec::new(),
@@ -23,6 +24,7 @@ pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues)
     };
 
     let bytes = text_file::readable(&file.bytes);
+    // This is the evaluation budget that all expressions of the file share.
     let steps = parser::file_steps(file.bytes.len());
     let encoder = Encoder {
         file: &file.name,
@@ -37,6 +39,7 @@ pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues)
     };
 
     let (mut encoder, report) = parser::read(&unreported, &bytes, &limits, steps, encoder);
+    // Encode the nodes that are still open at the end of the file; node 0 is the root.
     encoder.close_below(0);
     if !report.is_empty() || !encoder.is_storable {
         return None;
@@ -139,6 +142,7 @@ impl Encoder<'_> {
                 node.part = Part::Bytes;
                 raw = Some(bytes);
             }
+            // Beside other properties it becomes a JSON string, so it must be UTF-8.
             (Some(Value::Bytes(bytes)), _) => drop(std::str::from_utf8(bytes).ok()?),
             // In an overlay the property may be merged with properties of the tree below.
             (Some(value), 1) if *value == Value::Null || self.file.ends_with(".zkx") => {
@@ -148,6 +152,7 @@ impl Encoder<'_> {
             _ => {}
         }
 
+        // Each property is already encoded in `entries`, so the object only joins them in key order.
         let object = |out: &mut Vec<u8>| {
             out.push(b'{');
             for (place, (_, Entry { json, .. })) in properties.iter().enumerate() {
@@ -193,6 +198,8 @@ impl Encoder<'_> {
             all.map(|number| step(nodes[number as usize].name, number as usize))
         };
 
+        // A step is the next name of a node's path, the rest of that path, and the node's number. Sorting the
+        // steps groups those that lead to the same child.
         let mut tree = Tree::new(Part::AncestorOnly);
         let mut stack = vec![(tree.root(), Vec::from_iter(children(0)))];
         while let Some((parent, mut steps)) = stack.pop() {

@@ -1,6 +1,6 @@
 //! Export of a live tree as a tree file; the output is parsed again to verify that it imports as the same tree.
 //!
-//! The text is that of the original's `export_tree`, except for the differences in docs/adopt/migration.md.
+//! The text is that of zc.zk's `export_tree`, except for the differences in docs/adopt/migration.md.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -42,12 +42,15 @@ pub fn export(tree: &LiveTree, start: NodeId, options: &PrintOptions, limits: &P
         ..limits.clone()
     };
 
+    // Znodes that could not be read are left out from the start.
     let mut reasons: Vec<(NodeId, String)> = unread(tree, start);
     let mut unusual = SpecialNodes {
         left_out: reasons.iter().map(|(id, _)| *id).collect(),
         raw: BTreeSet::new(),
     };
 
+    // Print the tree and parse it back. A znode that does not come back unchanged is printed as raw data in
+    // the next round, or else left out.
     loop {
         let printed = Printer::new(tree, options, PrintPurpose::File, &unusual).print(start);
         let RoundTrip { text, values, found } = round_trip(tree, &unusual.raw, options, printed, &limits);
@@ -132,6 +135,7 @@ fn round_trip(
     let files = FileValues::Read(values.iter().map(named).collect());
     let (parsed, diagnostics) = parse_with(Arc::clone(&source), limits, &files);
 
+    // Attribute each parse error to the znode that its line was printed for.
     let mut found: Vec<(NodeId, String)> = diagnostics
         .iter()
         .map(|diagnostic| {
@@ -159,11 +163,13 @@ fn round_trip(
                 Some(name) if place == 0 => name,
                 _ => tree.name(*id),
             };
+            // The parsed nodes are offset by one, because their first node is the root.
             let reason = same(&parsed, place + 1, name, &data(tree, raw, *id, options)).err()?;
             Some((*id, reason))
         }));
     }
 
+    // Release the parsed tree's reference to the source, so that its bytes can be moved out if unshared.
     drop(parsed);
     let bytes = Arc::try_unwrap(source).map_or_else(|shared| shared.bytes.clone(), |source| source.bytes);
     let text = String::from_utf8_lossy(&bytes).into_owned();

@@ -51,6 +51,7 @@ impl FileValues {
     ) -> Result<Value, ExpressionError> {
         let path = below(directory, &named(expression)?);
         let bytes = match self {
+            // The caller needs no contents, as in formatting, so the path stands in for the value.
             FileValues::Names if key == "string_value" => return Ok(Value::Bytes(path.into_bytes().into())),
             FileValues::Names => return Ok(Value::String(Text::from(path))),
             FileValues::Unread => {
@@ -79,11 +80,13 @@ impl FileValues {
             }
         };
 
+        // Refuse a Git LFS pointer or git-crypt's ciphertext.
         if let Some(GitFilterOutput { code, what, help }) = GitFilterOutput::of(bytes) {
             let message = format!("{shown} is {what}, not the file itself");
             return Err(ExpressionError::new(code, message).with_help(help));
         }
 
+        // `string_value` can be the raw data of a znode; any other property becomes a JSON string.
         if key == "string_value" {
             return Ok(Value::Bytes(bytes.to_vec().into_boxed_slice()));
         }
@@ -124,6 +127,7 @@ fn named(expression: &str) -> Result<String, ExpressionError> {
             "use a path in or below the directory of the tree file",
         ));
     }
+    // `spelled` normalizes the path, so "." covers every way to name the directory itself.
     if spelled(&path) == "." || path.chars().any(char::is_control) {
         return Err(fault(
             "this is not a file path".to_owned(),

@@ -39,6 +39,7 @@ impl ValueFiles {
         }
 
         let znode = znode.as_str().trim_start_matches('/');
+        // `string_value` is the znode's raw data, so its file is named as it would be in a mount.
         let path = match key.as_str()? {
             "string_value" if has_children => format!("{znode}/{NODE_DATA_FILE}"),
             "string_value" => znode.to_owned(),
@@ -46,6 +47,7 @@ impl ValueFiles {
             key => format!("{znode}.{key}"),
         };
 
+        // The names must be portable, and the path must not collide with an earlier file or directory.
         let is_free = path.trim_end_matches(NODE_DATA_FILE).split('/').all(is_plain) && self.has_room(&path);
         if !is_free {
             return None;

@@ -1,5 +1,5 @@
-//! The parser of a single line of a tree file (docs/reference/tree-format.md), which classifies lines exactly as the original's
-//! regular expressions do.
+//! The parser of a single line of a tree file (docs/reference/tree-format.md), which classifies lines exactly
+//! as zc.zk's regular expressions do.
 //!
 //! Those expressions are greedy: a name extends to the last `=`, `->` or `:` of the line's first word after which the
 //! rest still parses. Indentation, values and the tree are up to `parser`.
@@ -13,8 +13,8 @@ pub(super) enum Line<'a> {
     PropertyLink { name: &'a str, target: &'a str },
     /// `name = expression`; the expression ends where the line ends.
     Property { name: &'a str, expression: &'a str },
-    /// `"a key" = expression`: the key is one quoted text, or several that are concatenated. Only lines that the
-    /// original rejects are parsed this way, so the key always contains a blank.
+    /// `"a key" = expression`: the key is one quoted text, or several that are concatenated. Only lines that
+    /// zc.zk rejects are parsed this way, so the key always contains a blank.
     QuotedProperty { key: &'a str, expression: &'a str },
     /// `name -> target`
     Symlink { name: &'a str, target: &'a str },
@@ -26,7 +26,7 @@ pub(super) enum Line<'a> {
     Unrecognized,
 }
 
-/// Returns whether `byte` is white space to the original: a lone CR, VT and FF are, NBSP is not.
+/// Returns whether `byte` is white space to zc.zk: a lone CR, VT and FF are, NBSP is not.
 pub(super) const fn blank(byte: u8) -> bool {
     matches!(byte, b'\t'..=b'\r' | b' ')
 }
@@ -63,6 +63,8 @@ pub(super) fn read_back(line: &str) -> Option<Line<'_>> {
 /// Parses a line of any kind; few lines get past the fast checks.
 #[inline(never)]
 fn read_any<'a>(content: &'a str, line: &Words<'a>) -> Line<'a> {
+    // Try `name => target`, `name = value`, `name -> target` and `/name : type`, in that order. Each method
+    // returns offsets into the line, beginning with the end of the name.
     if let Some((name, start, end)) = line.property_link() {
         return Line::PropertyLink {
             name: &content[..name],
@@ -88,7 +90,7 @@ fn read_any<'a>(content: &'a str, line: &Words<'a>) -> Line<'a> {
         };
     }
 
-    // The quoted forms come last, so that they never change the meaning of a line that the original reads.
+    // The quoted forms come last, so that they never change the meaning of a line that zc.zk reads.
     if let Some((end, start)) = quoted_property(content) {
         return Line::QuotedProperty {
             key: &content[..end],
@@ -125,7 +127,7 @@ fn quoted_property(content: &str) -> Option<(usize, usize)> {
 
 /// Returns the name and the type of a node whose name is in quotes, after a slash and a blank.
 ///
-/// The original reads no line whose first word is a slash. There are no escapes: names hold no control characters.
+/// zc.zk reads no line whose first word is a slash. There are no escapes: names hold no control characters.
 fn quoted_node(content: &str) -> Option<(&str, Option<&str>)> {
     let is_blank = |character: char| u8::try_from(character).is_ok_and(blank);
     let quoted = content
@@ -228,6 +230,7 @@ impl<'a> Words<'a> {
                 }
             }
 
+            // Classes are bit flags, so their union records which special characters the word contains.
             let class = CLASSES[bytes[first] as usize];
             if class == BLANK {
                 break;
@@ -302,7 +305,7 @@ impl<'a> Words<'a> {
         Some((name, start, end))
     }
 
-    /// Accepts one or two words; a third that begins with a slash is dropped, as in the original.
+    /// Accepts one or two words; a third that begins with a slash is dropped, as in zc.zk.
     fn target(&self, after: usize) -> Option<(usize, usize)> {
         let length = self.bytes.len();
         let start = skip(self.bytes, after);
@@ -474,7 +477,7 @@ mod tests {
             ("'a b' =", "?"),
             ("'a b' c = 1", "?"),
             ("'a b = 1", "?"),
-            // The original reads these.
+            // zc.zk reads these.
             ("'a' = 1", "'a'|=|1"),
             ("'a=1 #' = 1", "'a|=|1 #' = 1"),
             ("'a ->'=1", "'a|->|'=1"),

@@ -115,6 +115,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         if self.bytes.len() > self.limits.file_bytes.min(u32::MAX as usize) {
             return self.report.file_too_long(self.limits.file_bytes);
         }
+        // Refuse a Git LFS pointer or git-crypt's ciphertext, which is not the real content.
         if let Some(filtered) = GitFilterOutput::of(self.bytes) {
             return self.report.filtered(filtered);
         }
@@ -125,6 +126,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         let has_long_texts = statements::may_be_long(self.bytes);
         while start < self.bytes.len() {
             let rest = &self.bytes[start..];
+            // A statement is one line, unless it has a triple-quoted string that spans several.
             let length = if has_long_texts {
                 statements::length(rest)
             } else {
@@ -155,10 +157,12 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         let at = start + indent;
         let bytes = &line[indent..end];
 
+        // After an error, `lost` marks the line as unusable, which suppresses follow-up errors below it.
         if line.len() > self.limits.line_bytes {
             self.report.line_too_long(at, line.len(), self.limits.line_bytes);
             return self.lost(indent);
         }
+        // `self.text` is set if the whole file is UTF-8, in which case the line needs no check.
         let text = match self
             .text
             .map_or_else(|| std::str::from_utf8(bytes), |text| Ok(&text[at..start + end]))
@@ -175,9 +179,11 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             return self.lost(indent);
         }
 
+        // Skip comments, and the continuation of an unclosed value that was already reported.
         if bytes[0] == b'#' || self.is_rest_of_value(indent, text) {
             return Flow::GoOn;
         }
+        // A byte order mark is valid only at the start of the file. Testing its first byte is a shortcut.
         if bytes[0] == 0xef && text.starts_with(BYTE_ORDER_MARK) {
             self.report.byte_order_mark(at..at + BYTE_ORDER_MARK.len());
             return self.lost(indent);
@@ -289,6 +295,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
             return Flow::GoOn;
         }
 
+        // A name may be a path such as `a/b`, which adds several levels.
         let (parts, part_bytes) = levels(name);
         let depth = depth + parts;
         let path_bytes = path_bytes + part_bytes;
@@ -307,6 +314,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         }
 
         let at = content.at as u32;
+        // The sink builds the result, and returns false if it wants no more nodes.
         if !self.sink.node(parent, name, at) {
             return Flow::Stop;
         }
@@ -321,6 +329,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         // `/name : kind` is short for a property called `type`.
         if let Some(kind) = kind {
             let key = Key::new("type", Kind::Value);
+            // The first key cannot be a duplicate, but recording it makes a later `type = ...` one.
             let _ = Self::add(&mut self.indents.here().properties, key, content.at);
             let value = self.sink.text(key, kind);
             self.sink.property(index, key, value, at);
@@ -364,6 +373,7 @@ impl<'a, S: Sink<'a>> Parser<'a, S> {
         }
 
         if parts == 0 {
+            // The name has nothing but slashes. The span includes the slash that begins the line.
             self.report.no_name(at - 1..at + name.len());
         }
         is_valid && parts > 0

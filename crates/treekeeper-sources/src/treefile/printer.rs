@@ -20,9 +20,9 @@ pub struct PrintOptions {
     pub ephemeral: bool,
     /// The name to print for the start node; for the root, its children are put below it.
     pub name: Option<String>,
-    /// Prints `/zookeeper` and `/treekeeper` too when the root is printed.
+    /// Prints `/zookeeper`, `/keeper` and `/treekeeper` too when the root is printed.
     pub all: bool,
-    /// Spells values as the original does: `u'...'` and `3L`.
+    /// Spells values as zc.zk does: `u'...'` and `3L`.
     pub python2: bool,
     /// The directory, relative to the tree file, for long texts and binary data.
     pub values: Option<String>,
@@ -126,6 +126,7 @@ impl<'a> Printer<'a> {
                 indent
             };
 
+            // `/zookeeper`, `/keeper` and `/treekeeper` are printed only on request.
             let hidden = |child: &NodeId| is_root && !self.options.all && is_hidden(self.tree.name(*child));
             let children = self.tree.children(id).filter(|child| !hidden(child));
             waiting.extend(children.rev().map(|child| (child, below)));
@@ -155,6 +156,7 @@ impl<'a> Printer<'a> {
         let properties = self.properties(id);
         let name = self.shown(Cow::Borrowed(name));
         let mut line = self.head(&name);
+        // The `type` property is written as `/name : type` if that line parses back unchanged.
         let kind = properties
             .get("type")
             .and_then(|kind| carried_type(&line, &name, kind));
@@ -166,6 +168,7 @@ impl<'a> Printer<'a> {
             line.push_str("  (no read permission)");
         }
 
+        // Record a name that would be parsed differently, so that the export can leave its znode out.
         if self.is_file
             && !matches!(lines::read_back(&line), Some(Line::Node { name: read, .. }) if read == name)
         {
@@ -186,6 +189,7 @@ impl<'a> Printer<'a> {
         let is_symlink = |key: &Text| key.as_bytes().ends_with(b" ->");
         for (key, value) in properties.iter().filter(|(key, _)| !is_symlink(key)) {
             if !(kind.is_some() && *key == "type") {
+                // A long or binary value may move to a separate file, which the line then refers to.
                 let line = match self.filed(id, key, value) {
                     Some(path) => self.line_of(key, &format!("@\"{path}\"")),
                     None => self.property(key, value),
@@ -257,7 +261,7 @@ impl<'a> Printer<'a> {
         Some(file_path::below(directory, &path))
     }
 
-    /// Returns whether keys may be quoted, which neither the original's notation nor the human-readable view needs.
+    /// Returns whether keys may be quoted, which neither zc.zk's notation nor the human-readable view needs.
     fn may_quote(&self) -> bool {
         self.is_file && !self.options.python2
     }

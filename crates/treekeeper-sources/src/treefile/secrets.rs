@@ -126,6 +126,7 @@ impl<'a> Search<'a> {
                     is_after_secret = false;
                     self.block(text, block..start);
                     block = start + statement.len();
+                    // Keep only the ancestors of the new znode on the stack.
                     self.znodes.retain(|znode| znode.indent < indent);
                     let znode = Znode::new(name, indent, self.znodes.last(), self.names);
                     self.znodes.push(znode);
@@ -137,6 +138,8 @@ impl<'a> Search<'a> {
                     let (name, value) = property(content, line);
                     let at = start + indent;
                     if matches!(line, Line::Property { .. } | Line::QuotedProperty { .. }) {
+                        // A string may contain a secret even if its name is harmless, as in `'requirepass
+                        // x'`.
                         self.literal(text, at + value..at + content.len());
                     }
 
@@ -154,6 +157,7 @@ impl<'a> Search<'a> {
         }
 
         self.block(text, block..text.len());
+        // Sort the ranges, and merge those that touch or overlap.
         apart(self.found)
     }
 

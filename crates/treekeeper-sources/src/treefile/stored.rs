@@ -8,6 +8,7 @@ use crate::model::{EncodeError, Properties, Value, encode};
 ///
 /// In an overlay a lone `string_value` is accepted as it is: it may join properties of the tree below.
 pub(super) fn check(nodes: &[FileNode], limits: &ParseLimits, report: &mut Report<'_>) {
+    // Node 0 is the root, which the file does not define.
     for node in &nodes[1..] {
         // An upper bound of the size avoids encoding most nodes.
         let bound: usize = node

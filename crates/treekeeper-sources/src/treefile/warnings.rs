@@ -1,4 +1,4 @@
-//! Warnings about lines that are valid but most likely mistakes; they are still parsed as in the original.
+//! Warnings about lines that are valid but most likely mistakes; they are still parsed as in zc.zk.
 //!
 //! The checks build no tree, so that checking a big file costs little more than reading it. No message holds a
 //! value's text: values may be secret.
@@ -86,6 +86,7 @@ fn warning(source: &Arc<SourceFile>, start: usize, line: &str) -> Option<Diagnos
         Line::Node { .. } | Line::QuotedProperty { .. } | Line::BadLink | Line::Unrecognized => return None,
     };
 
+    // The whole name is a string literal, as in `'a' = 1`.
     if expression::literal_length(name) == Some(name.len()) {
         return Some(diagnostic(
             source,

@@ -52,6 +52,8 @@ pub(super) fn serialize<S: Serializer>(action: &Action, to: S) -> Result<S::Ok, 
     };
     let is_plain = overrides == plain;
 
+    // A leader of version 0.2.0 ignores unknown fields. An action with newer options therefore gets its own
+    // tag, so that such a leader drops it instead of running it without them.
     match action.clone() {
         Action::Sync(SyncBody {
             revision: None,
@@ -81,6 +83,7 @@ pub(super) fn serialize<S: Serializer>(action: &Action, to: S) -> Result<S::Ok, 
     .serialize(to)
 }
 
+/// Reads an action from any of its queued forms; options that a form lacks get their defaults.
 pub(super) fn deserialize<'de, D: Deserializer<'de>>(from: D) -> Result<Action, D::Error> {
     Ok(match Queued::deserialize(from)? {
         Queued::Sync { force, no_backup } => Action::Sync(SyncBody {

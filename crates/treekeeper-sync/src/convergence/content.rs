@@ -108,6 +108,7 @@ impl Subtree {
                 return Err(NoContent::TooDeep(path));
             }
 
+            // `linked` has the resolved values of property links by path and name; take those of this znode.
             let links = linked.range((path.clone(), String::new())..);
             let links = links
                 .take_while(|((at, _), _)| *at == path)
@@ -156,10 +157,12 @@ fn content<'a>(znode: &Znode, rest: &mut Peekable<impl Iterator<Item = &'a Znode
         Data::Bytes(bytes) => bytes,
     };
     let decoded = decode(data);
+    // A leaf whose data are not a JSON object is plain text.
     if found.children.is_empty() && (matches!(decoded, NodeData::Raw(_)) || !data.contains(&b'{')) {
         found.text = Some(data.to_vec());
     }
     let properties = decoded.into_properties();
+    // JSON that differs from our own encoding did not come from a tree file, so its exact bytes are kept.
     if found.children.is_empty() && found.text.is_none() && encode(&properties).ok().as_deref() != Some(data)
     {
         found.document = Some(data.to_vec());

@@ -128,7 +128,7 @@ pub struct DeployThresholds {
     pub critical: f64,
 }
 
-/// Checks one host.
+/// Checks one host by comparing its agent's status file with its znode and with the cluster's version.
 pub fn host(
     cluster: &ClusterReading,
     name: &str,
@@ -141,6 +141,7 @@ pub fn host(
         return finding(Critical, "Host not registered");
     };
     let wanted = match cluster.version() {
+        // This is zc.zkdeployment's wording for ALL STOP, which existing alerts may match.
         Ok(ClusterVersion::Stop) => return finding(Warning, "Cluster version is None"),
         Ok(ClusterVersion::Paused) => return finding(Fine, "Paused"),
         Ok(version) => version.to_string(),
@@ -184,6 +185,7 @@ pub fn host(
         _ if age > thresholds.warning => finding(Warning, late(thresholds.warning)),
         _ => finding(Fine, status),
     };
+    // Nagios performance data have the form `name=value;warning;critical`.
     found.with([format!(
         "age={age:.0}s;{};{}",
         thresholds.warning, thresholds.critical
@@ -197,6 +199,7 @@ pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
         None => return finding(Level::Critical, format!("there is no {}", cluster.hosts_path)),
     };
     let wanted = match &node.version {
+        // This is zc.zkdeployment's wording for ALL STOP, which existing alerts may match.
         Ok(ClusterVersion::Stop) => return finding(Level::Critical, "Cluster version is None"),
         Ok(ClusterVersion::Paused) => return finding(Level::Ok, "Paused"),
         Ok(version) => version,
@@ -206,6 +209,8 @@ pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
     let since = node.modified_ms.unwrap_or_default();
     let minutes = (now.as_millisecond() - since).max(0) / 60_000;
     let version = wanted.to_string();
+    // A host is late if it does not run the version, or went offline while deploying it. Hosts whose version
+    // cannot be read are reported separately, as unknown.
     let late = || {
         let behind = cluster
             .hosts

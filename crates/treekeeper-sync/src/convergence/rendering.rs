@@ -93,6 +93,7 @@ fn object(content: &Content, level: usize, out: &mut Vec<u8>) -> Result<(), Rend
         out.extend_from_slice(b": ");
     };
     for (name, value) in &content.properties {
+        // JSON cannot express NaN or infinity.
         if !is_json(value) {
             return Err(RenderError::Number(name.clone()));
         }

@@ -49,6 +49,7 @@ pub fn canaries_in(live: &LiveTree, rollout: &Rollout, hosts: &ZnodePath) -> Vec
 
     let canary = |name: &String| {
         let host = read(hosts.join(name));
+        // A canary in the middle of a deploy does not count as running any version.
         let version = host.and_then(|node| match decode(&node.data) {
             NodeData::Properties(properties)
                 if properties.get("state") == Some(&Value::String("deploying".into())) =>
@@ -58,6 +59,7 @@ pub fn canaries_in(live: &LiveTree, rollout: &Rollout, hosts: &ZnodePath) -> Vec
             NodeData::Properties(properties) => properties.get("version").map(ClusterVersion::from_value),
             NodeData::Raw(_) => None,
         });
+        // The host's roster entry records whether an operator has drained it.
         let known = read(ZnodePath::fixed(ROSTER_PATH).join(name));
         let known = known.map(|node| RosterEntry::new(&node.data, node.version));
         Canary {

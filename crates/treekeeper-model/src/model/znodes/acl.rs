@@ -329,6 +329,7 @@ impl Acl {
             let identity = entry.identity();
             let count = grants.len();
             if entry.is_masked() {
+                // A label is the scheme and the user name, without the password hash.
                 let is_meant = |candidate: &&Identity| {
                     candidate.label() == identity.label() && !candidate.id.ends_with(MASKED_HASH)
                 };

@@ -197,6 +197,7 @@ impl Walk<'_> {
 
         let no_node = || LinkError::no_node(real.as_str());
         let properties = self.known.node(&parent)?.ok_or_else(no_node)?;
+        // A symbolic link is stored in its parent, as a property called `NAME ->`.
         let target = match properties.get(&format!("{name} ->")) {
             Some(Value::String(target)) if !target.is_empty() => target.to_str_lossy().into_owned(),
             _ => return Err(no_node()),
@@ -207,6 +208,7 @@ impl Walk<'_> {
             format!("{parent}/{target}")
         };
 
+        // `resolve` fails when the budget of links is used up, or when it meets a path in `seen` again.
         self.hops = self.hops.saturating_sub(1);
         let found = self.resolve(&target, &with(seen, path.to_owned()));
         found.map_err(|error| match error {
@@ -240,6 +242,7 @@ impl Walk<'_> {
             return Ok(value.clone());
         }
 
+        // A property link is stored as a property called `KEY =>`.
         let link_key = format!("{key} =>");
         let no_key = || LinkError::NoKey(key.to_owned());
         let link = properties.get(&link_key).ok_or_else(no_key)?;

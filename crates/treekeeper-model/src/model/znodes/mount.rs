@@ -255,6 +255,7 @@ impl TryFrom<Keys> for Mount {
         if keys.from.is_empty() || keys.from.contains(char::is_control) {
             return Err(MountFault::From);
         }
+        // `spelled` normalizes a path, so "." covers every way to name the directory itself.
         if keys.subdirectory.as_deref().is_some_and(|name| {
             spelled(name) == "." || leads_outside(name) || name.contains(char::is_control)
         }) {
@@ -272,6 +273,7 @@ impl TryFrom<Keys> for Mount {
             return Err(MountFault::OfOtherLayout);
         }
 
+        // These characters are the operators of Spring's profile expressions.
         let is_name = |name: &str| {
             !name.is_empty() && name == name.trim() && !name.contains([',', '!', '&', '|', '(', ')'])
         };

@@ -162,6 +162,7 @@ impl Ownership {
         // Build a trie with one edge for each name, so that a walk down a tree matches all rules at once.
         let mut nodes = vec![RuleNode::default()];
         for (place, rule) in rules.iter().enumerate() {
+            // The glob is relative to the rule's base, whose names are literal even if they contain a `*`.
             let base = rule.base.names().map(|name| (name, false));
             let glob = rule.glob.as_str()[1..].split('/');
             let names = base.chain(glob.map(|name| (name, name.contains('*'))));

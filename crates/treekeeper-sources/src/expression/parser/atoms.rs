@@ -172,13 +172,14 @@ impl Parser<'_> {
         Ok(self.node(start, Expr::Value(value)))
     }
 
-    /// `()`, `(a)`, `(a, b)`, `[]`, `[a, b]`.
+    /// Parses a tuple, a list or an expression in parentheses: `()`, `(a)`, `(a, b)`, `[]` or `[a, b]`.
     fn brackets(&mut self, start: usize, close: &str) -> EvalResult<SyntaxNode> {
         self.advance();
         let mut items = Vec::new();
         let mut has_comma = false;
         while !self.is_operator(close) {
             items.push(self.choice()?);
+            // Comprehensions are not supported.
             if self.is_word("for") {
                 return Err(self.unexpected());
             }
@@ -193,7 +194,8 @@ impl Parser<'_> {
             ("]", _) => Ok(self.node(start, Expr::List(items))),
             (_, 1) if !has_comma => {
                 let inner = items.remove(0);
-                // Brackets make a number an operand like any other: see `sign`.
+                // `(a)` is just `a`. The empty tuple only serves to compute a span that includes the
+                // parentheses.
                 let span = self.node(start, Expr::Tuple(Vec::new())).span;
                 Ok(SyntaxNode {
                     expr: inner.expr,

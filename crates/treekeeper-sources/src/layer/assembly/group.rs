@@ -146,9 +146,10 @@ impl Layer {
         self.tree.find(at).map(drop)
     }
 
-    /// Adds a file of the mount whose znode is `top` below `above`; `None` if its name is taken.
+    /// Adds a file of the mount whose znode is `top` below `above`. Returns `None` if the file needs the full
+    /// evaluation, for example because its name is taken.
     fn add(&mut self, above: NodeId, top: &str, MountedFile { path, data }: MountedFile) -> Option<()> {
-        // Only the full read interprets these files.
+        // Only the full evaluation interprets files that describe their directory, such as `.gitkeep`.
         let is_directory_file = strays::is_directory_file(&path);
         if is_directory_file && self.declared.mount.directory_files {
             return None;
@@ -158,6 +159,8 @@ impl Layer {
         let mut parent = above;
         let mut name = top;
         for next in path.split('/').filter(|name| !name.is_empty()) {
+            // Inside a mount, `.znode-data` holds the data of its directory, and cannot be a directory
+            // itself.
             let is_reserved = name == NODE_DATA_FILE && parent != above;
             parent = tree.child_or(parent, name, Part::Directory(None));
             name = next;
@@ -166,6 +169,7 @@ impl Layer {
             }
         }
 
+        // A Git LFS pointer or git-crypt's ciphertext is an error, which the full evaluation reports.
         if GitFilterOutput::of(&data).is_some() {
             return None;
         }
@@ -181,6 +185,7 @@ impl Layer {
             tree.add(parent, name, Part::File(data));
         }
 
+        // Remember git and desktop metadata files, which get a warning.
         if is_directory_file || strays::pattern(&path).is_some() {
             self.strays.insert(path);
         }

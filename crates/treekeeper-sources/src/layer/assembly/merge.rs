@@ -28,11 +28,13 @@ pub(super) fn data<'a>(
     parts: impl Iterator<Item = (Origin, &'a Part)> + Clone,
     overlay: Overlay,
 ) -> Option<SharedBytes> {
+    // `last` is the last definition in a tree file, and `mounted` has the group and the data of a mount.
     let mut last = None;
     let mut mounted = None;
     let mut needs_definition = false;
     for (origin, part) in parts.clone() {
         match (origin, part) {
+            // A tree file that writes `/a/b` needs a definition of `/a`; a mount creates its ancestors.
             (Origin::File { .. }, Part::AncestorOnly) => needs_definition = true,
             (Origin::Mount { .. }, Part::AncestorOnly) => {}
             // Only an overlay may define a znode again.
@@ -40,6 +42,7 @@ pub(super) fn data<'a>(
             (Origin::File { .. }, part) => last = Some(part),
             (Origin::Mount { group }, part) => {
                 let (first, data) = mounted.get_or_insert((group, SharedBytes::default()));
+                // Mounts may override each other only as layers at the same mount point, which form a group.
                 if *first != group {
                     return None;
                 }

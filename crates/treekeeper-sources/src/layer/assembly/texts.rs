@@ -52,8 +52,11 @@ const LINES: [&str; 40] = [
 /// Returns texts that are mostly valid: the first line is a node, and errors are rare.
 pub(super) fn texts() -> impl Strategy<Value = String> {
     let content = prop_oneof![
+        // The first six lines are valid znodes.
         6 => prop::sample::select(&LINES[..6]),
+        // These lines are properties and links.
         12 => prop::sample::select(&LINES[10..28]),
+        // The whole list adds reserved names, errors and other edge cases.
         2 => prop::sample::select(&LINES[..]),
     ];
     let lines = prop::collection::vec((0..4_usize, content), 0..24);
@@ -61,6 +64,7 @@ pub(super) fn texts() -> impl Strategy<Value = String> {
         let mut text = String::from("/top\n");
         let mut deepest = 1;
         for (level, content) in lines {
+            // Keep the indentation valid: a property is never at the top, and only a znode opens a new level.
             let level = if content.starts_with('/') {
                 level
             } else {
@@ -78,7 +82,9 @@ pub(super) fn texts() -> impl Strategy<Value = String> {
     })
 }
 
+/// Returns rules with random limits, either for the merged tree or for the parser of a single file.
 pub(super) fn rules() -> impl Strategy<Value = Rules> {
+    // One limit in four is low enough for the generated texts to exceed it.
     let small = |of: usize| prop_oneof![3 => Just(100_000), 1 => 0..of];
     (small(4), small(12), small(8), small(60), small(8), any::<bool>()).prop_map(
         |(depth, path_bytes, znodes, node_data_bytes, child_names_bytes, of_layer)| {

@@ -59,6 +59,8 @@ impl<'a> Walk<'a> {
         let limits = &self.rules.layer_limits;
         let old = Some(root);
         let new = Some(root);
+        // A source is a tree file or a mount, and the writers of a znode are the sources that have or had it.
+        // Every source has the root. In a new tree, all znodes are visited, and not only the changed ones.
         let mut stack = vec![Visit {
             id: root,
             writers: (0..self.sources.len())
@@ -100,7 +102,8 @@ impl<'a> Walk<'a> {
         Some(())
     }
 
-    /// Returns all writers of the children that any writer has changed, by name.
+    /// Returns the writers of each changed child, sorted by the child's name. A writer is a tree file or a
+    /// mount that has or had the znode.
     fn changed_children(&self, visit: &Visit<'a>) -> Vec<Writer<'a>> {
         let sources = self.sources;
         let children = |Writer { source, pair, .. }: Writer<'a>| {
@@ -151,7 +154,8 @@ impl<'a> Walk<'a> {
         Some(self.sources[writer.source].new.content(writer.pair.new?))
     }
 
-    /// Updates one child; returns it if any descendant may have changed.
+    /// Merges one child again from its writers, the sources that have or had it. Returns `None` if the full
+    /// evaluation is needed, and `Some(None)` if the child has no descendants to visit.
     fn update(&mut self, parent: &Visit<'a>, writers: &[Writer<'a>]) -> Option<Option<Visit<'a>>> {
         let name = writers[0].name;
         let sources = self.sources;
@@ -160,6 +164,7 @@ impl<'a> Walk<'a> {
         let mut definers = writers.iter().filter(defines).map(|writer| writer.source);
         let first = definers.next();
         let second = definers.next();
+        // The first file that defines a top-level znode decides whether a sync may delete below it.
         if parent.depth == 0 {
             self.set_scope(name, first.map(|first| sources[first].origin))?;
         }
@@ -172,7 +177,9 @@ impl<'a> Walk<'a> {
             return Some(None);
         }
 
-        // An overlay's node whose parent comes from a later overlay waits for it, which may change the order of merging.
+        // `since` is the overlay that first defines the znode, or `None` for a base file. A definition that
+        // precedes its parent's must wait for it. That is left to the full evaluation if it is in a base
+        // file, or if waiting could change its order relative to the second definition.
         let since = first.filter(|first| sources[*first].origin != BASE);
         if first.is_some()
             && since < parent.since
@@ -206,6 +213,8 @@ impl<'a> Walk<'a> {
         Some(Some(Visit {
             id,
             writers: writers.to_vec(),
+            // If another source now defines the znode first, the order check applies to all descendants
+            // again.
             is_all: parent.is_all || writers.iter().find(defined).map(|writer| writer.source) != first,
             since: since.max(parent.since),
             depth,
@@ -231,6 +240,7 @@ impl<'a> Walk<'a> {
 
     /// Sets the data of a znode if they differ: an unchanged subtree must keep its stamp and its digest.
     fn write(&mut self, parent: NodeId, name: &str, known: Option<NodeId>, data: SharedBytes) -> NodeId {
+        // Track the sealed znodes, whose data hold placeholders for the plaintext of encrypted files.
         let mut was_sealed = None;
         if let Some(sealed) = &mut self.sealed {
             if vault::has_placeholder(&data) {

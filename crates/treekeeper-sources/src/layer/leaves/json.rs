@@ -22,6 +22,7 @@ pub(super) fn read(text: &str, separator: Separator, limits: &LayerLimits) -> Re
     while let Some(first) = text.as_bytes().get(start) {
         let rest = &text[start..];
         let mut end = start + 1;
+        // The builder is shared with YAML. JSON has no anchors, so the anchor argument is always 0.
         match first {
             b'{' => builder.begin(CollectionKind::Map, 0, start..end)?,
             b'[' => builder.begin(CollectionKind::List, 0, start..end)?,
@@ -34,6 +35,7 @@ pub(super) fn read(text: &str, separator: Separator, limits: &LayerLimits) -> Re
                 end = start + strings.byte_offset();
                 builder.scalar(Value::Quoted(string.unwrap_or_default()), 0, start..end);
             }
+            // A number, a boolean or null keeps its spelling.
             _ => {
                 let length = rest.find([',', '}', ']', ' ', '\t', '\r', '\n']);
                 end = start + length.unwrap_or(rest.len());

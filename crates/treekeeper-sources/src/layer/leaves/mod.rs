@@ -92,7 +92,7 @@ pub(super) fn overlaid(layers: Vec<Leaves>) -> Result<Vec<Leaf>, Vec<Diagnostic>
 
 /// Parses a file in the format that its extension names.
 fn read(file: &SourceFile, mount: &Mount, limits: &LayerLimits) -> Result<Reading, Fault> {
-    // The YAML parser would stop there, and Java would take UTF-16 for keys.
+    // The YAML parser would stop at a NUL byte, and a properties file in UTF-16 would give garbled keys.
     if let Some(at) = memchr::memchr(0, &file.bytes) {
         return Err(Fault {
             code: Code::NUL_BYTE,
@@ -132,6 +132,7 @@ fn applied(documents: Vec<Vec<Leaf>>, mount: &Mount, limits: &LayerLimits) -> Re
     let mut active = Vec::new();
     let mut faults = Vec::new();
     for document in documents {
+        // Two spellings of the same key in one document would define a znode twice.
         faults.extend(repeated(&document));
         match profiles::select(document, mount.profiles.as_deref()) {
             Ok(leaves) => active.push(leaves),
@@ -148,6 +149,7 @@ fn applied(documents: Vec<Vec<Leaf>>, mount: &Mount, limits: &LayerLimits) -> Re
         return Err(vec![fault.with_help("correct `profiles`, or remove the mount")]);
     }
 
+    // Each key must be a valid znode path, and each value must fit into a znode.
     let faults: Vec<Fault> = leaves.iter().filter_map(|leaf| unfit(leaf, limits)).collect();
     if faults.is_empty() {
         Ok(leaves)

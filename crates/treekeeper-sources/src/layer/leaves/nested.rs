@@ -92,6 +92,8 @@ impl Flattener<'_> {
                 });
             }
 
+            // Such a slash is part of the key, but would split it into two znodes. Between brackets, Spring
+            // takes every character literally.
             if has_slash_in_brackets(name) || (self.separator == Separator::Slash && name.contains('/')) {
                 return Err(slash_in_key(name, at.clone()));
             }

@@ -72,6 +72,7 @@ fn matches(leaf: &Leaf, profiles: Option<&[String]>) -> Result<bool, Fault> {
             help: "add the active profiles to the [[mount]], such as `profiles = [\"prod\"]`, or `profiles = []` for none",
         });
     };
+    // Spring expands `${name}` at run time and Maven expands `@name@` in a build, so the value is unknown.
     if leaf.text.contains("${") || leaf.text.starts_with('@') {
         let fault = Fault::ambiguous("the profile is a placeholder", leaf.at.clone());
         return Err(fault.with_help("write the name of the profile"));
@@ -80,6 +81,7 @@ fn matches(leaf: &Leaf, profiles: Option<&[String]>) -> Result<bool, Fault> {
     let mut is_true = false;
     for text in leaf.text.split(',') {
         let mut expression = Expression { rest: text, profiles };
+        // Evaluate an expression such as `prod & !eu`, starting at nesting depth 0.
         match expression.chain(0) {
             Some(value) if expression.rest.trim().is_empty() => is_true |= value,
             _ => {

@@ -137,6 +137,7 @@ impl Source<'_> {
                     if text.len() == line.len() && !beside.contains(&sign(number)) {
                         all.push(std::mem::take(&mut document));
                     } else if !document.entries.is_empty() {
+                        // Spring reads this line as a comment, although it was probably meant as a separator.
                         document
                             .doubtful
                             .get_or_insert(self.line(at + line.len() - text.len()));

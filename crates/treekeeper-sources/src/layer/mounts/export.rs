@@ -35,6 +35,8 @@ pub fn export_files(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Exp
     while let Some((id, parent)) = stack.pop() {
         let place = places.len();
         let node = tree.content(id);
+        // Find out why the znode cannot be a file. The first znode is the mount point, whose name is not
+        // used.
         let reason = match place {
             0 => data_reason(&node.data, limits),
             _ => name_reason(tree.name(id)).or_else(|| data_reason(&node.data, limits)),

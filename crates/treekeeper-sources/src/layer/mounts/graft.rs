@@ -148,6 +148,7 @@ impl Grafter<'_> {
     ) -> Option<NodeId> {
         let at = &declared.mount.at;
         if self.desired.tree.find(at).is_some() {
+            // Find the innermost earlier mount around the znode, if any, so that the error can name it.
             let first = before
                 .iter()
                 .copied()
@@ -180,11 +181,13 @@ impl Grafter<'_> {
     fn joined_leaves(&mut self, layers: &[Layer]) -> (Vec<MountedFile>, Vec<Diagnostic>) {
         let mut read = Vec::new();
         for (declared, files) in layers {
+            // An encrypted file was parsed when it was decrypted, and its values are placeholders.
             if let Some(leaves) = &declared.decrypted {
                 read.push(leaves.clone());
                 continue;
             }
             for MountedFile { path, data } in files {
+                // Refuse a Git LFS pointer or git-crypt's ciphertext, which is not the real content.
                 if let Some(filtered) = GitFilterOutput::of(data) {
                     self.found.push(refusal::filtered(declared, path, filtered));
                     continue;
@@ -217,13 +220,14 @@ impl Grafter<'_> {
 
     /// Adds the files of a mount below its znode.
     fn files(&mut self, declared: &DeclaredMount, top: NodeId, files: Vec<MountedFile>) {
-        // Files of one directory follow each other.
+        // Files of one directory follow each other, so cache the last directory and its node.
         let mut last = (String::new(), top);
         for MountedFile { path, data } in files {
             if self.found.len() >= DIAGNOSTICS_MAX {
                 return;
             }
             let is_file = declared.mount.layout == Layout::Files;
+            // Refuse a Git LFS pointer or git-crypt's ciphertext, which is not the real content.
             if is_file && let Some(filtered) = GitFilterOutput::of(&data) {
                 self.found.push(refusal::filtered(declared, &path, filtered));
                 continue;
@@ -240,7 +244,9 @@ impl Grafter<'_> {
 
             let tree = &mut self.desired.tree;
             match name {
+                // The mount is a single file, which holds the data of the mount point.
                 "" => tree.content_mut(last.1).data = data,
+                // This entry stands for a `.gitkeep`, and only needs its directory, which was created above.
                 "." if is_file => {}
                 NODE_DATA_FILE if is_file => tree.content_mut(last.1).data = data,
                 name => {

@@ -177,6 +177,7 @@ pub fn select(
     listed: &[MountEntry<'_>],
     limits: &LayerLimits,
 ) -> Result<Vec<usize>, Vec<Diagnostic>> {
+    // A `leaves` mount reads exactly one file. Paths are relative to `from`, so that file's path is empty.
     if declared.mount.layout == Layout::Leaves {
         return match listed {
             [entry] if entry.path.is_empty() && entry.kind == Kind::File => Ok(vec![0]),
@@ -193,6 +194,8 @@ pub fn select(
         let Some(path) = declared.path_of_file(&name) else {
             continue;
         };
+        // A solrconfig.xml outside the mount's `subdirectory` is refused, so that no configset is skipped
+        // silently. Other files outside it, and ignored files, were skipped above.
         let refused = match declared.mount.without_subdirectory(&name) {
             Some(_) => fault(declared, entry, &path, limits),
             None => Some(refusal::outside_subdirectory(declared, &name)),

@@ -79,6 +79,7 @@ fn warning<'a>(declared: &DeclaredMount, paths: impl Iterator<Item = &'a str>) -
     let added: BTreeSet<&str> = strays.iter().filter_map(|path| pattern(path)).collect();
     let present = declared.mount.ignore.iter().map(ToString::to_string);
     let patterns = present.chain(added.into_iter().map(str::to_owned));
+    // Use JSON's quoting to write each pattern as a TOML string.
     let patterns: Vec<String> = patterns
         .map(|it| serde_json::Value::from(it).to_string())
         .collect();

@@ -7,10 +7,12 @@ use crate::model::{NAMED_DETAILED_MAX, listed, printable};
 
 /// Returns one warning for those `files` that lie beside a mounted file of their kind, or beside a mounted configset.
 pub fn unmounted_warning<'a>(mounted: &[&str], files: impl Iterator<Item = &'a str>) -> Option<String> {
+    // A mount of the top directory covers every file.
     if mounted.contains(&".") {
         return None;
     }
     let mounted: BTreeSet<&Path> = mounted.iter().map(Path::new).collect();
+    // The kind of a file is its directory together with its format.
     let kinds: BTreeSet<_> = mounted.iter().filter_map(|file| kind(file)).collect();
 
     let mut found = Vec::new();

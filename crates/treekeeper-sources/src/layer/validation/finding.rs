@@ -51,6 +51,7 @@ pub(super) fn of_rule(
     secrets: &SecretNames,
 ) -> Vec<Finding> {
     let document = Document::new(data, rule.format);
+    // A rule without a schema checks only the syntax. YAML may have several documents, each with one value.
     let values = match validator {
         Some(_) => document.values(),
         None => document.check().map(|()| Vec::new()),
@@ -181,6 +182,7 @@ impl Finding {
             .split('\n')
             .nth(line_of(&shown, span.start) - 1)
             .is_some_and(|it| it.contains(MASK) || secret_in_broken_line(it, secrets).is_some());
+        // After splitting at the quotes, the parts with odd indexes are the quoted ones.
         let parts = error.message.split('\'').enumerate();
         let parts = parts.map(|(place, part)| {
             if is_near_secret && place % 2 == 1 {
@@ -290,6 +292,7 @@ fn add_masked(node: &OutlineNode, masked: &Value, found: &mut Vec<Range<usize>>)
 
 /// Returns a text with a mask for each line of each hidden part, and where `span` is in it.
 fn masked(text: &str, hidden: &[Range<usize>], span: &Range<usize>) -> (String, Range<usize>) {
+    // Masks the text before an offset. The length of the result is that offset in the masked text.
     let up_to = |limit: usize| {
         let limit = (0..=limit.min(text.len()))
             .rfind(|at| text.is_char_boundary(*at))

@@ -64,6 +64,7 @@ pub(super) fn compile(
 ) -> Result<(Validator, Option<Diagnostic>), Box<Diagnostic>> {
     let outside = |what: &str, label| wrong(format!("{} is outside the repository", printable(what)), label);
     let path = normal(file).ok_or_else(|| outside(file, named.clone()))?;
+    // Each part is one schema file, with a `commit://` URI against which its references are resolved.
     let mut parts = vec![part(address_of(&path), path, named.clone(), read)?];
 
     // The library fails at the first `$ref` to a file that it lacks: read that file, and compile again.
@@ -93,6 +94,7 @@ pub(super) fn compile(
             return Err(invalid(&parts, &error));
         };
         let label = reference(&parts, uri).unwrap_or_else(|| named.clone());
+        // The `commit://` URIs are internal, so messages do not show them.
         let shown = uri
             .strip_prefix("commit://")
             .map_or(uri.as_str(), |_| "the target of $ref");

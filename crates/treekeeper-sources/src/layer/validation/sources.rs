@@ -27,11 +27,14 @@ impl Sources<'_> {
             return Vec::new();
         }
 
+        // Desired trees keep no source locations, so parse the tree files again, without the files they name.
         let files = std::mem::take(&mut self.tree_files).into_iter();
         let parse = |file| treefile::parse_with(file, &self.rules.parse_limits, &FileValues::Names).0;
         let trees: Vec<FileTree> = files.map(parse).collect();
 
         let diagnostic = |finding: Finding| {
+            // Point at the file that the data come from. If none is found, show the masked data under the
+            // znode's path.
             let encrypted = finding.encrypted_file.clone().map(|file| in_data(&finding, file));
             let label = encrypted
                 .or_else(|| self.in_mount(&finding))

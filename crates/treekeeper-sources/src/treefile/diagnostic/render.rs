@@ -115,6 +115,7 @@ impl Diagnostic {
             Some(help) => {
                 out.push_str(&format!("{margin} = help: {}", escape(help)));
             }
+            // Remove the final line break.
             _ => drop(out.pop()),
         }
         out
@@ -279,6 +280,8 @@ impl<'a> ShownLine<'a> {
         let mut secrets = secrets.iter().peekable();
         let mut out = String::from(if skipped > 0 { "..." } else { "" });
         let mut width = out.len();
+        // `from` and `to` are the span's byte offsets in the line; `first` and `end` become its printed
+        // columns.
         let mut first = None;
         let mut end = 0;
         // The last secret that was met, and the columns of its mask.
@@ -295,6 +298,7 @@ impl<'a> ShownLine<'a> {
 
             chunk.clear();
             match (secret, character) {
+                // A secret prints one mask at its first character, and nothing for the others.
                 (Some(_), _) if is_new => chunk.push_str(MASK),
                 (Some(_), _) => {}
                 (None, '\t') => chunk.push(' '),

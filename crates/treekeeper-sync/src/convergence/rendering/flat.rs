@@ -88,6 +88,7 @@ fn lines(
     while let Some((names, content)) = waiting.pop() {
         let below = |name| [&names[..], &[name]].concat();
         let values = match &content.text {
+            // A leaf with plain text is one line, named by its path. The top znode has no path to name it by.
             Some(own) if !names.is_empty() => vec![(key(&names), String::from_utf8_lossy(own))],
             _ => {
                 let properties = content.properties.iter();

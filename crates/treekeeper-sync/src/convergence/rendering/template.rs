@@ -67,6 +67,7 @@ fn check_names(name: &str, text: &str) -> Result<(), RenderError> {
                 used,
                 fails_as(format!("'' is {used}"), ErrorKind::UnknownTest),
             ),
+            // `loop()` exists only inside a recursive loop, so it cannot be tried by itself.
             Instruction::CallFunction(used, _) if used != "loop" => (
                 "function",
                 used,
@@ -74,6 +75,7 @@ fn check_names(name: &str, text: &str) -> Result<(), RenderError> {
             ),
             // These two are methods of `loop`.
             Instruction::CallMethod(used, _) if !matches!(used, "cycle" | "changed") => {
+                // The receiver's type is unknown, so accept any method of a string, a list or a map.
                 let lacks_it = |value| fails_as(format!("{value}.{used}()"), ErrorKind::UnknownMethod);
                 ("method", used, ["''", "[]", "{}"].into_iter().all(lacks_it))
             }

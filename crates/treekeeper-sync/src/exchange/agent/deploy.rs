@@ -20,7 +20,8 @@ enum Ended {
 }
 
 impl<M: Machine> Agent<M> {
-    /// Deploys a version, and reports the result.
+    /// Deploys a version, and reports the result in the host's znode. `at` is the data version of `/hosts`
+    /// that asked for it, and `turn` has the locks and slots that allow this host to deploy.
     pub(super) async fn deploy(
         &mut self,
         client: &M::Client,
@@ -29,6 +30,7 @@ impl<M: Machine> Agent<M> {
         turn: &mut Turn,
     ) -> Result<(), Halt<M>> {
         let shown = ClusterVersion::from_value(&version).short();
+        // `before.1` is the content of the status file before this turn.
         let again = if says_deploying(&turn.before.1, &version) {
             " again, because the last attempt was interrupted"
         } else {
@@ -41,10 +43,12 @@ impl<M: Machine> Agent<M> {
         self.report(client).await?;
 
         match self.tries(client, &version, at, turn).await.or_halt()? {
+            // The agent is shutting down. The other hosts of its role wait until this host has deployed.
             Ended::Interrupted => {
                 turn.keeps_role = true;
                 return Ok(());
             }
+            // `/hosts` was written or a slot was lost before an attempt began, so restore the earlier status.
             Ended::Overtaken => {
                 self.go_back(turn);
                 self.machine.note(Note::Overtaken);
@@ -68,6 +72,7 @@ impl<M: Machine> Agent<M> {
                 if let Err(problem) = self.machine.write_status(&version, "error") {
                     self.warn(problem.to_string());
                 }
+                // Passing a reason makes the agent raise ALL STOP next, if it is configured to do so.
                 self.convergence
                     .failed(version, at, self.machine.rules().stops.then_some(why));
             }
@@ -113,6 +118,7 @@ impl<M: Machine> Agent<M> {
                 "{shown} could not be deployed: {}; retrying in {seconds} s",
                 failed.line()
             ));
+            // Keep the host's znode registered during the pause, or the cluster could count as converged.
             self.while_registered(client, async |machine| {
                 first(machine.sleep(pause), machine.cancelled()).await
             })
@@ -146,10 +152,12 @@ impl<M: Machine> Agent<M> {
             {
                 Some(Ok(work)) => break work,
                 Some(Err(failed)) => return Ok(Ended::Failed(failed)),
+                // A sync wrote while the files were being rendered, so check `/hosts` and render them again.
                 None => {}
             }
         };
 
+        // Make sure that the host's deploy slots last for this attempt and the pause after it.
         if !self.keep_turn(client, turn, pause).await? {
             return Ok(Ended::Overtaken);
         }

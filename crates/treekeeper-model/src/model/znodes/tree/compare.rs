@@ -69,6 +69,7 @@ impl<T> Tree<T> {
         let mut changed = Vec::new();
         let mut stack = vec![Pair { old, new }];
         while let Some(pair) = stack.pop() {
+            // Skip a subtree that both trees share in memory.
             if self.is_same_below(older, pair) {
                 continue;
             }

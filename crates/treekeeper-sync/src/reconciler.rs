@@ -193,18 +193,21 @@ impl Reconciler {
         }
     }
 
-    /// Handles an event.
+    /// Updates the schedule for an event. The work that becomes due is started by `next`.
     pub fn handle_event(&mut self, event: Event, now: Moment) {
         match event {
             Event::Elected(role) => self.elected(role, now),
             Event::Disconnected => self.role = None,
+            // `hooks` coalesces the webhooks that signal a push to the branch.
             Event::Hook => self.hooks.came(now),
+            // Another client has written. The pause limits how often the changed znodes are checked.
             Event::Written => {
                 self.schedule_change_check(now.max(self.last_change_check + CHANGE_CHECK_PAUSE))
             }
             Event::CoordinationChanged => {
                 self.schedule_change_check(now.max(self.last_change_check + COORDINATION_CHECK_PAUSE))
             }
+            // Host reports matter only to a blocked sync, which may be waiting for them.
             Event::HostsReported if self.is_blocked => self.poll.due_by(now),
             Event::HostsReported => {}
             Event::DeployedByOther => self.poll.due_by(now),
@@ -220,6 +223,8 @@ impl Reconciler {
                 }
                 self.holds = holds;
             }
+            // The configuration was reloaded. If drift detection was off, writes may have been missed, so the
+            // tree is unverified until the next comparison.
             Event::Rescheduled(schedule) => {
                 if !self.is_comparing() {
                     self.verified = Verified::No;
@@ -272,6 +277,7 @@ impl Reconciler {
                 }
             }
             Work::Compare | Work::Heal => {
+                // After a complete comparison, that comparison and the watches account for every write.
                 if self.verified == Verified::Comparing {
                     let is_done = !matches!(ending, Ending::Failed | Ending::Aborted);
                     self.verified = if is_done { Verified::Yes } else { Verified::No };
@@ -286,6 +292,7 @@ impl Reconciler {
                 self.queued_actions = self.queued_actions.saturating_sub(1);
                 self.poll.due_by(now);
             }
+            // This standby could not pass a webhook on to the leader, so it retries after a pause.
             Work::Forward if ending == Ending::Failed => {
                 self.failed_polls = self.failed_polls.saturating_add(1);
                 let pause = self.retry_pause();
@@ -326,6 +333,7 @@ impl Reconciler {
     /// Returns the next step at `now`.
     pub fn next(&mut self, now: Moment) -> ReconcilerStep {
         self.end_holds(now);
+        // Without a role, the only task is to open a session and join the leader election.
         let Some(role) = self.role else {
             return match self.join_at {
                 at if at <= now => ReconcilerStep::Begin(Work::Join),
@@ -342,6 +350,7 @@ impl Reconciler {
 
         // Changed znodes are checked only while no other task is due.
         if due > now {
+            // Holds are the operators' pauses of syncing and healing. Wake up when one of them ends.
             let holds = self.holds.syncing.into_iter().chain(self.holds.healing);
             return match self.change_check_at {
                 Some(at) if at <= now => {
@@ -367,6 +376,7 @@ impl Reconciler {
             }
             _ => {}
         }
+        // The waiting webhooks are handled by the leader's poll, or by forwarding them to the leader.
         if work == Work::Forward || (work.is_poll() && role == Role::Leader) {
             self.hooks.waiting = None;
         }

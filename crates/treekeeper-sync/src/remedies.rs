@@ -47,6 +47,7 @@ pub fn sentence(remedy: &Remedy, command: Command) -> String {
     }
 }
 
+/// Returns the hint on when and how to retry. The daemon retries by itself, so its hints name no command.
 fn repeating(again: &Retry, command: Command) -> &'static str {
     if command == Command::Serve {
         return match again {
@@ -84,6 +85,7 @@ fn repeating(again: &Retry, command: Command) -> &'static str {
     }
 }
 
+/// Returns the hint that names a read-only command with which to investigate a problem.
 fn inspecting(inspect: &Inspect) -> String {
     match inspect {
         Inspect::LockHolder => "`treekeeper lock show` shows who holds it",
@@ -115,6 +117,7 @@ fn inspecting(inspect: &Inspect) -> String {
     .to_owned()
 }
 
+/// Returns the hint about a lock candidate: the znode by which a client holds or awaits the cluster lock.
 fn of_candidate(step: &CandidateRemedy, command: Command) -> String {
     match step {
         CandidateRemedy::Await if command == Command::Serve => {

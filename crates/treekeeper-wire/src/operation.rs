@@ -127,6 +127,7 @@ impl Operation {
             Request::Multi(_) => Operation::Multi,
             Request::MultiRead(_) => Operation::MultiRead,
             Request::Auth { .. } => Operation::Auth,
+            // Without persistent watches, the older opcode suffices, and older servers understand it too.
             Request::SetWatches { watches, .. } if is_old(watches) => Operation::SetWatches,
             Request::SetWatches { .. } => Operation::SetWatches2,
             Request::AddWatch { .. } => Operation::AddWatch,

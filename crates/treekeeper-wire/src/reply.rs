@@ -109,9 +109,11 @@ fn write_response(writer: &mut Writer<'_>, operation: i32, response: &Response) 
     }
 }
 
+/// Writes the reply to a multi or multi-read: a header and a body for each result, then an end marker.
 fn write_multi(writer: &mut Writer<'_>, results: &[MultiResult]) {
     for result in results {
         let error = match result {
+            // In a failed transaction, the operations before the one that failed have the error code 0.
             MultiResult::Error(error) => error.map_or(0, ErrorCode::code),
             _ => 0,
         };
@@ -162,6 +164,8 @@ fn multi_type(result: &MultiResult) -> i32 {
     }
 }
 
+/// Returns an upper bound of the encoded size of a reply's body. Each 4 is one integer: a length, a count, an
+/// ACL's permissions, or the error code in the otherwise empty reply to `AddWatch`.
 fn response_bytes(response: &Response) -> usize {
     match response {
         Response::Empty | Response::Count(_) => 4,

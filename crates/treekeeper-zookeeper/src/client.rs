@@ -208,6 +208,7 @@ impl Client {
             reply: CreateReply::PathAndStat,
         };
         let (made, stat) = match self.request(&Request::Create(create)).await? {
+            // The session asks for the stat only if the server is known to support that.
             Response::Path(made) => (made, None),
             Response::Created(made, stat) => (made, Some(stat)),
             _ => unexpected(),

@@ -12,6 +12,7 @@ const LINES_MAX: usize = 20;
 
 /// Returns the lines that compare ZooKeeper with git at each refused conflict; safe to print.
 pub fn both_sides(plan: &Arc<Plan>, live: &LiveTree, secrets: Secrets<'_>) -> Vec<String> {
+    // A conflict is a znode that both the commit and another client have changed.
     let changes = plan.changes.iter();
     let mut refused: Vec<&Change> = changes
         .filter(|it| plan.refused_conflicts.contains(it.path()))
@@ -19,6 +20,7 @@ pub fn both_sides(plan: &Arc<Plan>, live: &LiveTree, secrets: Secrets<'_>) -> Ve
     refused.sort_by_key(|change| change.path());
 
     // A plan of only these changes lets the usual display format them and mask their secrets.
+    // `with_live_data` makes deletions show their data, and `concealed` empties the secret znodes.
     let shown = Arc::new(Plan {
         changes: refused
             .iter()

@@ -41,10 +41,12 @@ pub(super) fn value_text(key: &Text, value: &Value, secrets: Secrets<'_>) -> Str
     out
 }
 
+/// Appends a value in the notation of tree files, and masks the secrets at any depth.
 fn write_value(value: &Value, secrets: Secrets<'_>, out: &mut String) {
     match value {
         Value::Array(items) => {
             out.push('[');
+            // A list can be a command line; these are the indexes of its secret arguments.
             let masked = secrets.masked_items(items);
             for (place, item) in items.iter().enumerate() {
                 out.push_str(if place > 0 { ", " } else { "" });
@@ -56,6 +58,7 @@ fn write_value(value: &Value, secrets: Secrets<'_>, out: &mut String) {
             out.push(']');
         }
         Value::Object(entries) => {
+            // One entry of an object can mark its siblings as secret.
             let secrets = secrets.among(&[entries]);
             out.push('{');
             for (place, (key, item)) in entries.iter().enumerate() {
@@ -72,7 +75,7 @@ fn write_value(value: &Value, secrets: Secrets<'_>, out: &mut String) {
         }
         Value::String(text) => write_text(&masked(text, secrets), out),
         Value::Bytes(bytes) => write_bytes(bytes, secrets, out),
-        // Python 2's `L` suffix means nothing in tree files, where any integer may be this large.
+        // `write_repr` would add Python 2's `L` suffix, which large integers in tree files do not need.
         Value::BigInt(digits) => out.push_str(digits),
         _ => write_repr(value, Prefix::Plain, out),
     }

@@ -29,6 +29,7 @@ impl TakeoverLosses {
     /// Returns the losses of `plan` in the top-level znodes and mounts whose names are not in `known`; `None` if there
     /// are none.
     pub fn of(plan: &Plan, known: &BTreeSet<&str>) -> Option<TakeoverLosses> {
+        // A loss counts the znodes and properties that the plan removes below one root.
         let losses = plan.losses.iter().filter(|loss| !known.contains(&*loss.root));
         let mut found = TakeoverLosses {
             roots: Vec::new(),
@@ -51,6 +52,7 @@ impl TakeoverLosses {
             let root = change.path().prefixes().rev().find(|root| new.contains(root));
             root.is_some_and(|root| !known.contains(root))
         };
+        // List examples for the message. A plan deletes leaves first, so reversing it lists parents first.
         let (_, sets, deletes) = plan.parts();
         let removed = sets.iter().filter(is_taken_over).flat_map(removed_properties);
         let deleted = deletes.iter().rev().filter(is_taken_over);

@@ -156,6 +156,7 @@ impl Heals {
 
     /// Decides which changes in a plan of the deployed commit to revert now.
     pub fn judge(&mut self, plan: &Plan, commit: &Revision, bounds: &HealScope, now: Moment) -> HealDecision {
+        // A new commit resets the counts, except for contested znodes, which have used up their three heals.
         if self.commit.as_ref() != Some(commit) {
             self.commit = Some(commit.clone());
             self.done.retain(|_, healed| healed.is_contested());
@@ -167,6 +168,7 @@ impl Heals {
             .retain(|_, healed| now.saturating_sub(healed.last) < REMEMBERED);
 
         let mut decision = HealDecision::default();
+        // A mark is the path of a drifted znode and a hash of its live state.
         for mark in plan.marks() {
             let due = match self.done.get(&mark.0) {
                 Some(healed) if healed.is_contested() => {
@@ -174,12 +176,16 @@ impl Heals {
                     decision.left.push(mark.0);
                     continue;
                 }
+                // The same change has returned, so back off. The hash is unknown for an earlier leader's
+                // heal.
                 Some(healed) if healed.found.is_none_or(|found| found == mark.1) => {
                     healed.last + PAUSES[healed.count - 1]
                 }
                 _ => now,
             };
 
+            // `left` lists the znodes that are not healed now: contested, paused, out of scope or not yet
+            // due.
             if !bounds.permit(&mark.0) {
                 decision.left.push(mark.0);
             } else if due <= now {

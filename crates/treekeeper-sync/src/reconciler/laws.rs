@@ -84,10 +84,11 @@ impl Trial {
         }
     }
 
-    /// Work takes some time, and anything may happen meanwhile.
+    /// Simulates a task: checks that it may start, lets time pass with random events, and ends it randomly.
     fn work(&mut self, work: Work) {
         self.check(work);
 
+        // `hook` and `is_asked` track a webhook and a request for a poll that no task has handled yet.
         let answers = match self.role {
             Some(Role::Leader) => work.is_poll(),
             _ => work == Work::Forward,
@@ -98,6 +99,7 @@ impl Trial {
         if work.is_poll() {
             self.is_asked = false;
         }
+        // Record the start for the check of the rate limit, from which these two tasks are exempt.
         if !matches!(work, Work::Join | Work::CheckChangedZnodes) {
             self.begun.push(self.now);
         }
@@ -154,6 +156,7 @@ impl Trial {
         assert!(recent < 60, "{about}: {recent} works within a minute");
     }
 
+    /// Sends a random event to the reconciler.
     fn event(&mut self) {
         let held = |jitter: &mut Jitter, now| {
             let until = now + Duration::from_secs(100).mul_f64(jitter.fraction());

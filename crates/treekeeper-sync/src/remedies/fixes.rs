@@ -2,6 +2,7 @@
 
 use crate::model::remedy::{FileRemedy, Fix};
 
+/// Returns the hint for a problem with the file of a saved plan or a snapshot.
 pub(super) fn of_file(step: &FileRemedy) -> &'static str {
     match step {
         FileRemedy::Replan => {
@@ -34,6 +35,7 @@ pub(super) fn of_file(step: &FileRemedy) -> &'static str {
     }
 }
 
+/// Returns the hint for a problem that the user must correct, such as a missing permission or setting.
 pub(super) fn fixing(fix: &Fix) -> &'static str {
     match fix {
         Fix::GrantAccess => {

@@ -10,6 +10,7 @@ use crate::model::protect::ProtectedBy;
 use crate::model::remedy::LiftBlocker;
 use crate::model::{Revision, ZnodePath, printable, shell_word};
 
+/// Returns the hint on how to remove the cause of a blocked operation, as opposed to overriding the gate.
 pub(super) fn safe_step(lift: &LiftBlocker, command: Command) -> String {
     match lift {
         LiftBlocker::Stop => stopped(command),
@@ -147,6 +148,7 @@ fn promotion(skipped: Option<&(String, Revision)>) -> String {
     hint
 }
 
+/// Returns the hint for a blocker that concerns ACLs.
 fn of_acls(lift: &LiftBlocker) -> String {
     let hint = match lift {
         LiftBlocker::Principal => {
@@ -178,6 +180,8 @@ fn of_acls(lift: &LiftBlocker) -> String {
                 printable(with)
             );
         }
+        // This is `WorldReadable(None)`: anyone could read decrypted data whose `[decrypt]` section is
+        // unknown.
         _ => "replace or delete the data first",
     };
     hint.to_owned()

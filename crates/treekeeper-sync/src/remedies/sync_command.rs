@@ -87,6 +87,8 @@ impl SyncCommand {
 
     /// Adds the option that overrides a blocker, and returns its consequence.
     fn lift(&mut self, lift: &LiftBlocker) -> Option<&'static str> {
+        // The hints of `plan` and `serve` suggest a `sync`. The guards below offer each option only to the
+        // commands that accept it, and `None` means that no option overrides the blocker.
         let is_sync = matches!(self.command, Command::Sync | Command::Plan | Command::Serve);
         let goes_forward = is_sync || self.command == Command::Apply;
         let overrides = &mut self.overrides;
@@ -147,7 +149,7 @@ impl SyncCommand {
                 add(&mut overrides.overwrite, paths.iter().map(ZnodePath::as_str));
                 "let git win (with a backup)"
             }
-            // The policy of a saved plan has determined its operations.
+            // The drift policy has already determined a saved plan's operations, so `apply` cannot change it.
             LiftBlocker::Conflict(_) | LiftBlocker::FirstConflict(_) if self.command == Command::Apply => {
                 return None;
             }

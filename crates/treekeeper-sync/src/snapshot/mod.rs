@@ -41,7 +41,8 @@ pub struct Snapshot {
 }
 
 impl Snapshot {
-    /// Returns a snapshot of `live`, whose values are not redacted yet.
+    /// Redacts the values in `live`, and returns it as a snapshot. `others` names the top-level znodes that
+    /// were not read.
     pub fn new(
         taken: String,
         by: String,
@@ -53,7 +54,8 @@ impl Snapshot {
         let all: Vec<NodeId> = live.walk().collect();
         let decrypted = cluster.state.decrypted();
         for id in all {
-            // The file holds the key, so even a hash would let a weak secret be guessed.
+            // Decrypted data are dropped: the file holds the hash key, so even a hash would let a weak secret
+            // be guessed.
             let is_decrypted = !decrypted.is_empty() && decrypted.has(&live.path(id));
             let content = live.content_mut(id);
             content.data = redaction
@@ -92,6 +94,7 @@ impl Snapshot {
                 continue;
             };
 
+            // Add the ancestors as unread placeholders, and copy the subtree below them.
             let mut parent = found.root();
             let names: Vec<&str> = path.names().collect();
             for name in &names[..names.len().saturating_sub(1)] {

@@ -150,6 +150,7 @@ fn cluster(top: &Fields<'_>) -> Result<ClusterReading, SnapshotError> {
 
     if *top.get("hosts")? != Value::Null {
         let hosts = Fields::new(top.get("hosts")?, "hosts")?;
+        // Rebuild the data of the hosts znode from its version, so that the usual parser can read them.
         let version = (Text::from("version"), hosts.get("version")?.clone());
         let data = json(&Value::Object(vec![version]));
         reading.hosts_node = Some(HostsNode::new(&data, hosts.version("data_version")?));

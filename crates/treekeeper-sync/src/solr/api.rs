@@ -123,6 +123,7 @@ pub(super) async fn reload_all<'a, N: Nodes>(
     collections: &[(&'a Collection, &'a Reload)],
     advance: impl Fn(),
 ) -> Result<Vec<Evidence<'a>>, String> {
+    // The reloads share this flag: once a synchronous request times out, the others are asynchronous.
     let is_slow = Cell::new(false);
     let reloads = collections.iter().map(async |&(collection, owed)| {
         let reloaded = reload_collection(solr, nodes, collection, &is_slow).await;
@@ -137,6 +138,7 @@ pub(super) async fn reload_all<'a, N: Nodes>(
             notes: Vec::new(),
             warnings: Vec::new(),
         };
+        // With Solr's `perReplicaState`, a collection's RELOAD can miss active cores.
         if collection.has_per_replica_state
             && evidence.reloaded.is_ok()
             && let Err(why) = reload_each_core(solr, nodes, &mut evidence).await
@@ -194,6 +196,7 @@ async fn reload_each_core<N: Nodes>(
             match response.body() {
                 Ok(_) => drop(evidence.revived.insert(replica.core.clone())),
                 Err(_) if response.lacks_core() => continue,
+                // A core that cannot load is evidence for the verdict; any other error leaves it open.
                 Err(why) if LOAD_FAILED.iter().any(|words| why.contains(words)) => {
                     evidence
                         .failed
@@ -214,6 +217,7 @@ async fn retry_failed_cores<N: Nodes>(
     nodes: &[&N::Url],
     all: &mut [Evidence<'_>],
 ) -> Result<(), String> {
+    // `silent` has an error for each node that did not answer, and so may hide failed cores.
     let (failed, silent) = failed_cores(solr, nodes.iter().copied(), REQUEST_MAX).await;
     if !silent.is_empty() {
         return Err(silent.join("; "));
@@ -222,6 +226,8 @@ async fn retry_failed_cores<N: Nodes>(
     let mut retries = Vec::new();
     for (node, cores) in failed {
         for (core, error) in cores {
+            // Find the core's collection. Cores of other collections, or of a RELOAD without a result, are
+            // skipped.
             let owner = all
                 .iter()
                 .position(|evidence| evidence.reloaded.is_ok() && evidence.has_core(&core));
@@ -282,6 +288,7 @@ async fn reload_collection<N: Nodes>(
             }
         }
 
+        // For a large or slow collection, submit the same request asynchronously and poll for its result.
         let id = format!("treekeeper-{}", solr.unique_id());
         let submission = [reload[0], reload[1], ("async", &id)];
         match solr.get(node, COLLECTIONS, &submission, REQUEST_MAX).await {

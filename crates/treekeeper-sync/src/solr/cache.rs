@@ -31,6 +31,8 @@ pub struct Rewrite {
 
 /// Returns the rewrites that a configset needs, and adds a warning for each file that cannot be checked.
 pub(super) fn rewrites(files: &Files<'_>, warnings: &mut Vec<String>) -> Vec<Rewrite> {
+    // A rewrite stores a file's data again to raise its version. Without one, Solr would keep its cached copy
+    // of an unchanged file, and miss the changes of the files that it includes.
     let Files { configset, live } = files;
     let mut rewrites = Vec::new();
     for id in live
@@ -51,6 +53,7 @@ pub(super) fn rewrites(files: &Files<'_>, warnings: &mut Vec<String>) -> Vec<Rew
             continue;
         }
 
+        // If the includes cannot be determined, assume that the file includes every changed file.
         let included = files.included_by(name);
         let causes = configset
             .changes

@@ -41,6 +41,7 @@ pub async fn catch_up(solr: &impl Nodes, configsets: &impl Configsets, skipped: 
         }
     };
 
+    // `returned` collects the replicas that an earlier reload skipped and that are active now.
     let mut returned = Vec::new();
     for Reload { configset, done, .. } in &mut reloads {
         let cloud = clouds.get(configset);
@@ -52,12 +53,14 @@ pub async fn catch_up(solr: &impl Nodes, configsets: &impl Configsets, skipped: 
                     returned.push((configset.clone(), replica.core.clone()));
                 }
             }
+            // No replica of this collection has returned. Marking it as done excludes it from the reload.
             if returned.len() == known {
                 done.insert(collection.name.clone());
             }
         }
 
-        // An unreadable collection may still have them.
+        // The cores that no collection lists were deleted, so their tracking ends, unless an unreadable
+        // collection may still have them.
         if cloud.is_none_or(|cloud| cloud.unknown.is_empty()) {
             result
                 .replicas
@@ -69,7 +72,8 @@ pub async fn catch_up(solr: &impl Nodes, configsets: &impl Configsets, skipped: 
         return result;
     }
 
-    // A replica that only this reload skips already has the files.
+    // Newly skipped replicas are not recorded, because they already have the files. If a returned replica has
+    // still not loaded them, report the worst result.
     let round = reload(Some(solr), configsets, &Vec::from_iter(&reloads)).await;
     if returned
         .iter()

@@ -94,7 +94,8 @@ impl ChangedConfigsets {
         })
     }
 
-    /// Returns the effect on the collections that were `read`.
+    /// Returns the effect of the changed configsets on the collections in `read`: the configsets that would
+    /// break, the schema changes, and the rewrites, reloads and test queries that the plan needs.
     pub fn effect(self, live: &LiveTree, read: &Znodes, rules: &CheckRules<'_>) -> PlanEffect {
         let CheckRules {
             generation,
@@ -119,6 +120,8 @@ impl ChangedConfigsets {
             effect
                 .rewrites
                 .extend(cache::rewrites(&files, &mut effect.warnings));
+            // Solr caches files by path and data version, so a rewrite raises the version where it would miss
+            // a change. That includes a new file that may repeat the version of a deleted one.
             if parent_of_created(&configset, live).is_some_and(|parent| read.with_deletions.contains(&parent))
             {
                 effect
@@ -127,10 +130,13 @@ impl ChangedConfigsets {
             }
 
             let users = ConfigsetUsers::of(&path, cloud);
+            // No collection uses the configset, so there is nothing to break or reload.
             if users == ConfigsetUsers::default() {
                 continue;
             }
 
+            // Deleting an essential file breaks the configset, unless the operator has allowed it. Except in
+            // a rollback or restore, so does deleting the managed schema that Solr made from `schema.xml`.
             let is_removable = removable.iter().any(|name| name == path.name());
             let converts_again = !is_removable && !goes_back && files.reverts_conversion();
             if let Some(loses) = configset
@@ -155,6 +161,7 @@ impl ChangedConfigsets {
                     automatic,
                 });
             }
+            // treekeeper itself reloads the collections, so record the reload that the write will owe.
             if automatic {
                 let was_down = cloud.users(&path).any(Collection::is_down);
                 // The collections of a configset share its handlers, so the healthiest one stands for all.
@@ -176,6 +183,7 @@ impl ChangedConfigsets {
                                 handler: handler.clone(),
                             })
                         }
+                        // The handler is not tested. `None` also cancels its test in an older owed reload.
                         _ => drop(handlers.insert(handler.clone(), None)),
                     }
                 }
@@ -249,6 +257,8 @@ impl PlanEffect {
                 .iter()
                 .filter(|core| names.iter().any(|name| core.starts_with(*name)));
             owed.failed_before = own.cloned().collect();
+            // After the reload, a failure of an untried handler is only a warning, whereas a handler that has
+            // answered must answer again.
             for probe in baseline
                 .untried
                 .iter()

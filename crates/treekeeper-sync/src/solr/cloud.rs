@@ -100,6 +100,7 @@ impl SolrCloud {
         let configset =
             text(&state["configName"]).or_else(|| text(&json(&read.content(id).data)?["configName"]));
 
+        // With `perReplicaState`, the current states are in the children of `state.json`, not in its data.
         let own_states = per_replica_states(read, id);
         let has_per_replica_state =
             matches!(state["perReplicaState"].to_string().as_str(), "true" | "\"true\"");
@@ -110,6 +111,7 @@ impl SolrCloud {
             Replica {
                 name: name.clone(),
                 core: text(&replica["core"]).unwrap_or_default(),
+                // If the live nodes cannot be read, every node counts as live.
                 is_live: self.live_nodes.as_ref().is_none_or(|live| live.contains(&node)),
                 node,
                 state: if has_per_replica_state {

@@ -172,11 +172,13 @@ impl<'a> SolrConfig<'a> {
             .enabled("updateRequestProcessorChain")
             .filter_map(|chain| chain.attribute("name"))
             .collect();
+        // A chain may be defined in a part that could not be read (a gap), or be named by a `${property}`.
         let knows_chains = self.xml.gaps.is_empty() && !chains.iter().any(|chain| chain.contains('$'));
 
         let mut found = Vec::new();
         for (handler, name, value) in all {
             for word in literal_names(&value.text) {
+                // `df` is the default search field, and `qf` lists the fields to query.
                 let lacking = match name {
                     "df" | "qf" if !is_field(&word) && !is_alias(&word) => "a field",
                     "facet.field" if !is_field(&word) && !is_field(&value.text) => "a field",

@@ -62,6 +62,7 @@ pub struct BrokenConfigset {
 
 /// Returns the znodes of `plan` that may be configsets with changed files.
 pub fn changed(plan: &Plan, live: &LiveTree) -> Vec<Configset> {
+    // Group the changes of `.../configs/NAME/FILE` by configset. Solr's chroot can be at any depth.
     let mut found: BTreeMap<ZnodePath, BTreeMap<&str, &Change>> = BTreeMap::new();
     for change in &plan.changes {
         let path = change.path().as_str();
@@ -79,7 +80,9 @@ pub fn changed(plan: &Plan, live: &LiveTree) -> Vec<Configset> {
     }
 
     let configsets = found.into_iter().map(|(path, files)| Configset {
+        // The file that collections need and that the plan deletes, if any.
         loses: loss(&path, &files, live),
+        // The changes of top-level files that the plan omits in order to keep their drift.
         kept: plan
             .kept_drift
             .iter()

@@ -73,6 +73,7 @@ impl Files<'_> {
             return None;
         }
         let text = Document::new(self.after(file).unwrap_or_default(), Format::Xml).text;
+        // A file without any of these words includes nothing, and need not be parsed.
         if !["XInclude", ":include", "<!DOCTYPE", "<!ENTITY"]
             .iter()
             .any(|mark| text.contains(mark))
@@ -84,7 +85,7 @@ impl Files<'_> {
             elements,
             external_entities,
         } = xml_contents(&text)?;
-        // `xml:base` moves the references below it.
+        // `xml:base` changes how the references below it are resolved, which is not supported here.
         if elements
             .iter()
             .any(|element| element.attributes.contains_key("base"))
@@ -135,6 +136,7 @@ impl Files<'_> {
             .iter()
             .filter(|change| matches!(change, Change::Set { .. }))
         {
+            // The plan keeps this file's drift. Apply the omitted change to a copy to get git's version.
             let top = kept.path().name();
             let mut committed = self.configset.clone();
             committed.changes.insert(top.to_owned(), kept.clone());
@@ -182,6 +184,7 @@ impl Files<'_> {
         let Some(read) = self.schema_in_use() else {
             return Vec::new();
         };
+        // A file that the active schema also includes does take effect, so it needs no warning.
         let shared = self.included_by(&read).unwrap_or_default();
         let is_written = |file: &str| {
             !shared.contains(file)

@@ -150,7 +150,8 @@ impl Evidence<'_> {
                 .any(|it| it.node == replica.node && is_named(it))
     }
 
-    /// Judges the reload.
+    /// Decides whether the collection has loaded the new files, has refused them, or gives no evidence, and
+    /// warns about the replicas that the reload skipped.
     pub fn judge(&self) -> Judgement {
         let name = printable(&self.collection.name);
         let replicas = &self.collection.replicas;
@@ -172,6 +173,7 @@ impl Evidence<'_> {
         // A recovering core has loaded the old configuration, and Solr reloads only active ones.
         let is_running =
             |replica: &&&Replica| matches!(replica.state.as_deref(), Some("recovering" | "active"));
+        // The reason why the reload proves nothing: it missed a running replica, or it reached none.
         let unproven = match passed_over.iter().find(is_running) {
 Some(replica) if self.collection.has_per_replica_state && replica.is_active() => Some(format!(
  "{name} has perReplicaState, so each core needs its own reload: add the node of {} to `url` in [solr]", named(&[replica]))),
@@ -189,6 +191,8 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
                 }),
         };
 
+        // Failures have three sources: cores that still cannot load, entries of the RELOAD's response (whose
+        // keys name nodes), and search handlers that no longer answer.
         let of_cores = self
             .failed
             .iter()
@@ -199,6 +203,7 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
             .filter_map(|(key, message)| self.judge_key(key, message));
         let of_handlers = self.broken_handlers.iter().map(|(handler, cause)| {
             let reason = format!("Solr reloaded {name}, but {handler}: {cause}");
+            // The commit is not to blame for a fault of the machine or the network.
             if NOT_CONFIGURATION.iter().any(|words| cause.contains(words)) {
                 StepResult::NoVerdict(reason)
             } else {
@@ -210,6 +215,8 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
             .chain(of_handlers)
             .chain(unproven.map(StepResult::NoVerdict));
 
+        // These cores were already broken, and another replica has loaded the files, so they only get a
+        // warning.
         let dead = replicas.iter().filter(|replica| {
             self.failed
                 .get(&replica.core)

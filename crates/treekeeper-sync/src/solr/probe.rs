@@ -42,7 +42,8 @@ pub struct Baseline {
     pub notes: BTreeSet<String>,
 }
 
-/// Asks Solr for its failed cores, and tries these handlers.
+/// Records which cores fail and which of these search handlers answer before a write, so that the commit is
+/// not blamed for earlier failures.
 pub async fn baseline(solr: &impl Nodes, probes: Vec<Probe>) -> Baseline {
     let (nodes, failed_cores) = failed_before(solr).await;
     let mut baseline = Baseline {
@@ -50,6 +51,8 @@ pub async fn baseline(solr: &impl Nodes, probes: Vec<Probe>) -> Baseline {
         ..Baseline::default()
     };
 
+    // `is_plain` excludes handler names that could lead outside the collection's URL. No further query starts
+    // once `QUERY_MAX` has passed.
     let began = solr.now();
     let tried = probes
         .into_iter()
@@ -72,6 +75,7 @@ pub async fn baseline(solr: &impl Nodes, probes: Vec<Probe>) -> Baseline {
             Ok(_) => {}
             Err(why) => {
                 baseline.notes.insert(probe.skipped(&why));
+                // Try the handler after the reload instead, unless the login may not send queries at all.
                 if why != QUERY_DENIED {
                     baseline.untried.push(probe);
                 }
@@ -96,6 +100,7 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
             collection: collection.clone(),
             handler: handler.clone(),
         };
+        // Each handler is tested in one collection, and only while nothing else has failed there.
         let is_due =
             *collection == evidence.collection.name && evidence.judge().result == Some(StepResult::Done);
         if !is_due || !solr.checks_handlers() || !probe.is_plain() {
@@ -103,6 +108,7 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
         }
         match probe.repeat(solr, nodes).await {
 Ok(response) if response.status() == 200 => {}
+// Only a handler that worked before the write counts against the commit.
 Ok(response) if has_answered => drop(evidence.broken_handlers.insert(format!("{handler} now responds with {}", response.status()), response.error_message())),
 Ok(response) => evidence.warnings.push(format!("{handler} of {collection} responds with {}, and could not be tried before the write: check it", response.status())),
 Err(why) => evidence.notes.push(probe.skipped(&why)),

@@ -70,6 +70,7 @@ async fn attempt(
 ) -> Result<ReloadResults, String> {
     // Collections that an earlier attempt has reloaded are left alone.
     let clouds = configsets.clouds(reloads).await?;
+    // `owners` has the configset of each entry in `collections`.
     let mut owners = Vec::new();
     let mut collections = Vec::new();
     for reload in reloads {
@@ -94,6 +95,7 @@ async fn attempt(
         (all, silent)
     };
     for (evidence, configset) in evidence.iter_mut().zip(&owners) {
+        // Solr's errors can quote a file of the configset, including its secrets.
         if evidence.has_messages() {
             configsets.mask(configset, evidence).await;
         }
@@ -122,6 +124,7 @@ async fn attempt(
             }
             judged => judged,
         };
+        // The change counts as a fix if a collection that was down or broken before has now loaded.
         let has_loaded = |evidence: &&Evidence<'_>| {
             step.done.contains(&evidence.collection.name) && (reload.was_down || evidence.is_fix())
         };
@@ -146,7 +149,8 @@ fn judge(
         round.warnings.extend(judgement.warnings);
         round.warnings.extend(evidence.warnings.iter().cloned());
         round.notes.extend(evidence.notes.first().cloned());
-        // After any other result, the reload of the whole collection stays owed, or the status has its failure.
+        // Skipped replicas are tracked for a later reload only if the collection is done or entirely offline
+        // (`None`). Otherwise its whole reload stays owed, or the status has its failure.
         let is_finished = matches!(judgement.result, None | Some(StepResult::Done));
         for replica in &evidence.collection.replicas {
             let configset = reload.configset.clone();
@@ -173,6 +177,7 @@ fn judge(
         }
         results.extend(judgement.result);
     }
+    // If every collection is offline, nothing shows that Solr can load the files.
     if !all.is_empty() && results.is_empty() && reload.done.is_empty() {
         results.push(StepResult::NoVerdict("no replica is on a live node".to_owned()));
     }

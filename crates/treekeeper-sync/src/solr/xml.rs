@@ -152,7 +152,8 @@ impl Loader<'_> {
 
         let document = Document::new(data, Format::Xml);
         let Some(contents) = xml_contents(&document.text) else {
-            // The parser's other messages can quote a secret.
+            // Only an error about entity expansion is passed on; the parser's other messages can quote a
+            // secret.
             let expansion = document
                 .check()
                 .err()
@@ -161,6 +162,8 @@ impl Loader<'_> {
                 format!("is not read, because {}", error.message)
             }));
         };
+        // External entities are not expanded. Each is recorded as a gap, an unknown part of the document,
+        // with data by which a comparison notices that it has changed.
         for reference in &contents.external_entities {
             match resolve(file, reference) {
                 Some(target) => self.gap(
@@ -175,6 +178,7 @@ impl Loader<'_> {
         }
 
         let file = Rc::from(file);
+        // `open` is the stack of the files that are being included, by which a cycle is detected.
         self.open.push(Rc::clone(&file));
         let root = self.next_element(&mut contents.elements.into_iter(), &file, depth);
         self.open.pop();
@@ -191,6 +195,7 @@ impl Loader<'_> {
         if depth > DEPTH_MAX {
             return None;
         }
+        // `flat` lists the elements in document order, each with the number of its direct children.
         let XmlElement {
             namespace,
             name,

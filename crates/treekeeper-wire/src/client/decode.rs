@@ -137,6 +137,8 @@ pub fn decode_response(body: &[u8], operation: Operation) -> Result<Response, Ma
                 .collect::<Result<_, _>>()?,
         ),
         Operation::WhoAmI => {
+            // The minimum size of an entry bounds the count that the body can hold. A null list counts as
+            // empty.
             let count = reader.count(IDENTITY_BYTES_MIN)?.unwrap_or(0);
             Response::Identities((0..count).map(|_| reader.identity()).collect::<Result<_, _>>()?)
         }

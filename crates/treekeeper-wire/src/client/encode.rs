@@ -149,6 +149,7 @@ fn write_body(writer: &mut Writer<'_>, request: &Request) {
                 write_multi_header(writer, Some(Operation::of_write(write)));
                 write_write(writer, write);
             }
+            // A header without an operation ends the list.
             write_multi_header(writer, None);
         }
         Request::MultiRead(reads) => write_multi_read(writer, reads),
@@ -157,6 +158,7 @@ fn write_body(writer: &mut Writer<'_>, request: &Request) {
             write_numbered(writer, path, *kind as i32);
         }
         Request::Auth { scheme, credential } => {
+            // This is the packet's type field, which servers ignore.
             writer.int(0);
             writer.text(scheme);
             writer.bytes(credential);
@@ -168,6 +170,8 @@ fn write_body(writer: &mut Writer<'_>, request: &Request) {
             writer.long(*relative_zxid);
             write_watches(writer, watches, Operation::of(request));
         }
+        // This request changes nothing: its three server lists are null, and -1 matches any configuration
+        // version.
         Request::Reconfig => {
             for _ in ["joining", "leaving", "members"] {
                 writer.null();

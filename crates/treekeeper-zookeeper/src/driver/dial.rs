@@ -80,6 +80,8 @@ impl Round {
         let mut stream = connected.map_err(|_| DialError::Silence)??;
 
         let remaining = self.attempt_timeout.saturating_sub(began.elapsed());
+        // A handshake that resumes a session moves it to that server, so concurrent attempts take turns. A
+        // new session needs no such lock.
         let (turn, handshake_timeout) = match &self.turn {
             // One silent server must leave time for the others.
             Some(turn) => (Some(turn.lock().await), self.handshake_timeout),
@@ -89,12 +91,13 @@ impl Round {
         let message = message.map_err(|_| DialError::Silence)?;
         let message = message.map_err(|error| tls::failure(&error, host))?;
 
+        // A ClickHouse Keeper without a leader sends this number in place of the protocol version.
         if message.starts_with(&TRY_ANOTHER_SERVER.to_be_bytes()) {
             return Err(DialError::NoLeader);
         }
         let greeting = client::decode_connected(&message).map_err(|_| DialError::NotZooKeeper)?;
 
-        // The session is here now, so no other attempt of this round may move it.
+        // Keep the lock forever: the session is here now, so no other attempt of this round may move it.
         std::mem::forget(turn);
         Ok(EstablishedConnection {
             stream,

@@ -98,6 +98,7 @@ impl Driver {
         // Clients spread over the servers, and do not all come back at the same moment.
         let random = uuid::Uuid::new_v4().into_bytes();
         let mut next = usize::from(random[0]);
+        // This factor between 0.5 and 1 scales every pause.
         let jitter = 0.5 + f64::from(random[1]) / 512.0;
         let mut pause = Duration::ZERO;
 
@@ -119,7 +120,7 @@ impl Driver {
             };
 
             if self.commands.is_none() && !was_connected {
-                // The servers expire a session that cannot be closed.
+                // Every handle is gone, and no server is reachable to close the session, so let it expire.
                 self.session.end(End::Closed);
             }
             self.dispatch_outputs();
@@ -141,6 +142,7 @@ impl Driver {
             handshake_timeout: (time / servers.max(1))
                 .min(attempt_timeout)
                 .max(ATTEMPT_TIMEOUT_MIN),
+            // A session with a key is being resumed, and its handshakes must run one at a time.
             turn: self.session.key().map(|_| Mutex::new(())),
             options: Arc::clone(&self.options),
             handshake: self.session.handshake(),
@@ -154,6 +156,8 @@ impl Driver {
             }
             round.run().await
         });
+        // `commands` is `None` once every handle is gone. An established session still reconnects then, so
+        // that it can be closed.
         while !self.session.has_ended() && (self.commands.is_some() || !is_first) {
             let deadline = self.session.deadline().map(|deadline| self.origin + deadline);
             tokio::select! {
@@ -170,6 +174,7 @@ impl Driver {
     /// Uses a connection until it breaks or the session gives it up.
     async fn run_connection(&mut self, greeted: EstablishedConnection) {
         let server = &self.options.servers[greeted.server];
+        // Every connection needs its own SASL login. After a rejected one, use new credentials.
         let mut login = self.options.sasl.as_ref().map(|sasl| {
             if self.session.was_rejected() {
                 sasl.begin_renewed(dial::host(server))

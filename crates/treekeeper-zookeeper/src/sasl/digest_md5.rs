@@ -54,6 +54,8 @@ impl Login for DigestLogin {
             }
             LoginStep::Challenge => {
                 let nonce = find("nonce").ok_or_else(|| failed("the server does not offer DIGEST-MD5"))?;
+                // `qop` lists the offered qualities of protection; `auth` means neither signing nor
+                // encryption.
                 if !find("qop")
                     .unwrap_or("auth")
                     .split(',')

@@ -131,6 +131,7 @@ fn reads(body: &[u8], operations: usize) -> Result<Reads, Malformed> {
         data: Vec::with_capacity(body.len()),
         results: Vec::with_capacity(operations),
     };
+    // One extra part is enough to detect a reply that is too long.
     for part in client::decode_multi(body).take(operations + 1) {
         reads.results.push(match part? {
             MultiPart::Data(None, stat) => ReadResult::Null(stat),
@@ -159,6 +160,7 @@ fn transaction(body: &[u8], operations: usize) -> Result<Result<Option<i64>, Mul
     let mut count = 0;
     let mut zxid = None;
     let mut codes = Vec::new();
+    // One extra part is enough to detect a reply that is too long.
     for part in client::decode_multi(body).take(operations + 1) {
         count += 1;
         match part? {

@@ -121,8 +121,10 @@ impl<T> Session<T> {
             accepts_read_only: options.read_only,
             requested_timeout: options.session_timeout,
             timeout: options.session_timeout,
+            // The id and password of an existing session, if one is to be resumed.
             key: options.resume.clone(),
             last_zxid: 0,
+            // The operations that the servers support are learned from their replies.
             features: Features::default(),
             watches: Table::default(),
             phase: Phase::Disconnected,
@@ -133,6 +135,7 @@ impl<T> Session<T> {
             last_received: None,
             unavailable_since: None,
             last_sent: Duration::ZERO,
+            // Requests wait in `queued` for a connection, and in `pending` for their reply.
             queued: VecDeque::new(),
             pending: VecDeque::new(),
             outgoing: Vec::new(),
@@ -356,12 +359,14 @@ impl<T> Session<T> {
         // Negative numbers are those of events, pings and authentication.
         self.last_xid = self.last_xid.checked_add(1).unwrap_or(1);
         let xid = self.last_xid;
+        // `Create2` falls back to `Create` until the server is known to support it.
         let operation = self.features.variant(call.operation);
         let code = operation.code();
         client::set_header(&mut call.frame, Header { xid, code });
 
         let watch = call.watch.map(|(id, path, kind)| {
-            // The last byte of a read asks for the watch, which would replace the persistent one.
+            // The last byte of a read is its watch flag. Clear it if the path has a persistent watch, which
+            // the server would otherwise replace.
             if kind == Kind::Data
                 && self.watches.mode_at(&path).is_some()
                 && let Some(flag) = call.frame.last_mut()

@@ -61,9 +61,10 @@ impl<T> Session<T> {
                     let fired = self.watches.fire(kind, &path);
                     self.emit(fired);
                 }
-                // The watches are told that they may have missed something.
+                // An event is lost. Disconnecting tells the watches that they may have missed a change.
                 Err(_) => self.disconnected(),
             },
+            // This answers the request that restores the watches after a reconnect.
             XID_SET_WATCHES if header.error == 0 => {}
             XID_SET_WATCHES => self.refuse(End::WatchesRefused),
             _ => self.reply(header, body),
@@ -99,6 +100,7 @@ impl<T> Session<T> {
             code => Err(Error::of_code(code)),
         };
         if result.is_ok() {
+            // A success shows that the server is at least of the release that introduced the operation.
             self.features.answered(pending.operation);
         }
         self.complete(pending, result);

@@ -72,11 +72,13 @@ pub fn perform(
     // Rollbacks and restores show their whole plan before they apply it.
     let shows_plan = !global.json
         && (matches!(action, Action::Rollback(_)) || (matches!(action, Action::Restore(_)) && !global.quiet));
+    // The plan already shows the changed znodes, so the summary lists none.
     let service = if shows_plan { service.listing(0) } else { service };
     let request = service.request(action, reason);
 
     let mut print_event = say::event_printer(global.quiet);
     let mut printed = Ok(());
+    // Secrets are shown as hashes. A random key prevents guessing them from the output.
     let key = random_key();
     let mut print = |event: &Event| match (event, service.syncer()) {
         (Event::Planned(plan, batches), Ok(syncer)) if shows_plan => {
@@ -89,6 +91,7 @@ pub fn perform(
         (event, _) => print_event(event),
     };
 
+    // `shown` passes the action's events to `print`, and displays a progress line.
     let run = async |cancel| {
         shown(global.quiet, &mut print, async |updates| {
             service.run(&request, &updates, &cancel).await

@@ -46,6 +46,7 @@ fn comment(text: &str) -> String {
 
 /// Returns the manual page of the configuration file.
 pub fn manual() -> String {
+    // In roff, TH is the title, SH a heading, PP a paragraph, TP a tagged paragraph and br a line break.
     let mut page = Roff::new();
     let source = concat!("treekeeper ", env!("CARGO_PKG_VERSION"));
     page.control("TH", ["treekeeper.toml", "5", "", source]);

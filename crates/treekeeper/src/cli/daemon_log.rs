@@ -57,6 +57,7 @@ impl DaemonLog {
                 say::lines(&follow_up::errors(receipt));
             }
             Notice::Retried(receipt) => self.retried(receipt),
+            // These znodes drifted again after every heal, so self-healing now skips them.
             Notice::Contested(paths) => contested(paths),
             Notice::Unreachable(problem) => say::problem_of(problem, Command::Serve),
             Notice::Elected(Role::Leader) if !self.quiet => say::say("This replica is the leader."),

@@ -97,6 +97,7 @@ impl Global {
 
     /// Adds the options that select the cluster and the repository to the commands in hints.
     pub fn add_to(&self, reader: &mut Invocation) {
+        // Returns an enum value as it is spelled on the command line.
         fn word(value: Option<impl serde::Serialize>) -> Option<String> {
             serde_json::to_value(value?).ok()?.as_str().map(str::to_owned)
         }
@@ -110,7 +111,7 @@ impl Global {
         reader.add(Scope::Machine, "--zookeeper", self.zookeeper.as_ref());
         reader.add(Scope::Machine, "--lock", word(self.lock));
 
-        // A URL can hold credentials.
+        // Omit a URL that may hold credentials: HTTP with a user or a query, or any with `user:password@`.
         let is_plain = |url: &&String| {
             !(url.starts_with("http") && url.contains(['@', '?']))
                 && url

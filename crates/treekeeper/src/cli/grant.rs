@@ -78,6 +78,7 @@ impl CommitArgs {
         }
         let settings = global.fleet()?;
         let (request, facts) = surveyed(&settings, &action, self.why.reason.as_deref())?;
+        // `store` judges the request again, so it also reports a refusal.
         store(global, &settings, &request, &facts)
     }
 }
@@ -103,6 +104,7 @@ impl GrantArgs {
         }
 
         let settings = global.fleet()?;
+        // Read the state of the clusters. `judged` is an error if that state does not allow the request.
         let (mut request, mut facts) = surveyed(&settings, &action, reason)?;
         let planned = SyncPreview::of_grant(request.action, &request.commit);
         let judged = ruling(&request, &facts);
@@ -111,6 +113,7 @@ impl GrantArgs {
             let plan = block_on(async |cancel| {
                 fleet::plan(&settings, request.stage, &planned, Some(&facts), &cancel).await
             })?;
+            // There is only one JSON reply, so the refusal replaces the plan.
             if self.dry_run && judged.is_err() && global.json {
                 return judged.map(|_| Exit::Done);
             }
@@ -138,6 +141,8 @@ impl GrantArgs {
         action: Action,
         reason: Option<&str>,
     ) -> Result<Exit, Problem> {
+        // Fetch the plans, which also say whether the daemon would refuse the request. There is only one JSON
+        // reply, so with `--json` only a dry run shows them.
         if self.dry_run || !global.json {
             let kind = requested(&action).action;
             let parameters = [

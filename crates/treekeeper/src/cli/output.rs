@@ -71,6 +71,7 @@ pub fn reveal(answer: &mut Answer, show_secrets: bool) {
 /// A stream that cannot be written to.
 pub fn print_answer(answer: &Answer, view: View) -> Result<Exit, Problem> {
     let write = |mut out: &mut dyn std::fmt::Write| answer.write(&mut out, view, Style::Ansi, usize::MAX);
+    // `around` prints the heading before the body, and the footer and the messages after it.
     around(&answer.output(view), || match (answer, view.format) {
         // Stream the plan, so that a million changes are never held in one string.
         (Answer::Plan(..) | Answer::Deployment(..), Format::Text) => {
@@ -80,11 +81,13 @@ pub fn print_answer(answer: &Answer, view: View) -> Result<Exit, Problem> {
             })
         }
         (Answer::Blame(report), Format::Text) => print_blame(&report.text()),
+        // These contain znode data, so they are printed verbatim, without adding options to commands in them.
         (Answer::Plan(..) | Answer::Deployment(..) | Answer::Blame(_), _) => print_data_with(write),
         _ => {
             let mut text = String::new();
             // Writing to a string cannot fail.
             let _ = write(&mut text);
+            // The last argument selects the reports that are wrapped to the terminal's width.
             print_report(
                 &text,
                 view,
@@ -102,6 +105,7 @@ pub fn print_answer(answer: &Answer, view: View) -> Result<Exit, Problem> {
 /// # Errors
 /// A stream that cannot be written to.
 pub fn print_rendered(printed: &Printed, query: &Query, view: View) -> Result<Exit, Problem> {
+    // The text comes from another machine, so escape its control characters.
     let safe = |text: &str| {
         text.lines()
             .map(|line| printable(line).into_owned() + "\n")
@@ -113,12 +117,14 @@ pub fn print_rendered(printed: &Printed, query: &Query, view: View) -> Result<Ex
         ..printed.output()
     };
 
+    // Print the body between the heading and the footer, in the same way as `print_answer`.
     around(&output, || match (query, view.format) {
         (Query::Plan(_) | Query::Drift(_) | Query::Deployment(_), Format::Text) => print_text(&text),
         (Query::Blame { .. }, Format::Text) => print_blame(&text),
         (Query::Plan(_) | Query::Drift(_) | Query::Deployment(_) | Query::Blame { .. }, _) => {
             print_bytes(text.as_bytes())
         }
+        // The last argument selects the reports that are wrapped to the terminal's width.
         _ => print_report(
             &text,
             view,
@@ -161,6 +167,7 @@ pub fn print_performed(
         Detail::Reply(_) => {}
     }
 
+    // After a success, `--quiet` keeps only the warnings and the lines on how the operation ended.
     let is_shown = |line: &&Line| {
         ended.exit != Exit::Done
             || !global.quiet

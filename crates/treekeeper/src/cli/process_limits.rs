@@ -24,7 +24,7 @@ pub fn set() -> Result<(), Problem> {
         current: Some(0),
         maximum: Some(0),
     };
-    // If this call is not allowed, core dumps are already disabled.
+    // Lowering a limit needs no privilege, so a failure is not expected, and does not stop the command.
     let _ = setrlimit(Resource::Core, none);
 
     let files = getrlimit(Resource::Nofile);

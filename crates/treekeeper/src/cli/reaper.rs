@@ -37,12 +37,13 @@ pub fn supervise() -> Option<ExitCode> {
         loop {
             let (_, arrived, _) = select_all(streams.iter_mut().map(|stream| Box::pin(stream.recv()))).await;
             if SIGNALS[arrived] != Signal::CHILD {
-                // The child may have exited already.
+                // Forward the signal. That fails harmlessly if the child has already exited.
                 let _ = kill_process(child, SIGNALS[arrived]);
             }
             while let Ok(Some((ended, status))) = wait(WaitOptions::NOHANG) {
                 if ended == child {
                     let status = ExitStatus::from_raw(status.as_raw());
+                    // Like a shell, report death by a signal as 128 plus its number.
                     let code = status.code().or(status.signal().map(|signal| 128 + signal));
                     return Some(ExitCode::from(
                         code.and_then(|code| u8::try_from(code).ok()).unwrap_or(1),

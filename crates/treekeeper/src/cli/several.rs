@@ -45,6 +45,7 @@ impl FleetSelectionArgs {
         server: &ServerArgs,
         action: Action,
     ) -> Result<Exit, Problem> {
+        // Without `--stage` or `--all`, this is an ordinary action on one cluster.
         if !self.is_set(global)? {
             return options.run(global, server, action).map_err(|problem| {
                 let is_ambiguous = || {
@@ -58,6 +59,7 @@ impl FleetSelectionArgs {
             });
         }
 
+        // Refuse invalid arguments once, before any cluster is contacted.
         check_action(&action)?;
         let stage = self.stage.as_deref();
         let waits = options.waits(server)?;
@@ -105,6 +107,7 @@ impl FleetSelectionArgs {
         for name in &names {
             print_text(&format!("{}:\n", treekeeper_core::model::printable(name)))?;
             let one = Global {
+                // If `--all` finds a single cluster, that is the default one and needs no name.
                 cluster: if names.len() > 1 || self.stage.is_some() {
                     Some(name.clone())
                 } else {

@@ -59,6 +59,7 @@ impl WaitArgs {
         reason: Option<String>,
     ) -> Result<Exit, Problem> {
         if let Some(daemon) = server.daemon(global)? {
+            // The inner error means a 0.2.0 daemon, which queues the sync but cannot report its outcome.
             let entry = daemon
                 .submit(action, reason, WaitUntil::Finished)?
                 .map_err(|_| too_old())?;

@@ -21,6 +21,7 @@ struct Difference {
 impl PropertyView<'_> {
     /// Appends the lines that describe the differences between two unequal texts.
     pub(super) fn compare_texts(&self, label: &str, old: &str, new: &str, lines: &mut Vec<PropertyLine>) {
+        // In a plan against a snapshot, the old text may have been replaced by its hash.
         let is_hash = is_redacted(&Text::from(old));
         let masked = |text| MaskedText::new(text, self.secrets);
         let old = masked(old);
@@ -38,6 +39,8 @@ impl PropertyView<'_> {
             line_ends(&old, &new, &mut found.formatting);
         }
 
+        // The summary names content changes first. If there are none, it reads like "only whitespace
+        // differs".
         let only = if found.content.is_empty() { "only " } else { "" };
         found.content.append(&mut found.formatting);
         let words = if found.content.is_empty() {
@@ -52,7 +55,7 @@ impl PropertyView<'_> {
         let width = last.map_or(0, |number| number.to_string().len());
         let mut context: Option<usize> = None;
         for line in &found.lines {
-            // Hunks meet in their context lines.
+            // A jump in the numbers of two adjacent context lines begins a new hunk, which "..." marks.
             if line.sign == Sign::Same {
                 if context.is_some_and(|previous| line.number > previous + 1) {
                     lines.push(PropertyLine::OfText(Sign::Same, "...".to_owned()));
@@ -69,11 +72,14 @@ impl PropertyView<'_> {
 
     /// Compares the lines of two texts; whitespace changes are only counted if listing them would hide other changes.
     fn difference(&self, old: &MaskedText, new: &MaskedText) -> Difference {
+        // Without a width limit, values are shown in full, so every unchanged line counts as context.
         let context = self.width.map_or(usize::MAX / 4, |_| CONTEXT);
         let exact = line_diff(old, new, Equality::Exact, context).lines;
         let mut found = Difference::default();
         let is_cut = self.width.is_some() && exact.len() >= LINES_MAX;
 
+        // If some lines differ only in whitespace, compare again while ignoring it. `loose.blanks` counts
+        // those lines, and `loose.examples` holds the first of them.
         if has_changed_blanks(&exact) {
             let loose = line_diff(old, new, Equality::WithoutBlanks, context);
             if loose.lines.is_empty() {
@@ -85,6 +91,7 @@ impl PropertyView<'_> {
                 };
                 return found;
             }
+            // The listing will be truncated, so spend its lines on the content changes.
             if is_cut && loose.blanks > 0 {
                 found.formatting = vec![format!(
                     "whitespace differs in {}",

@@ -56,6 +56,7 @@ impl SavedPlan {
     pub fn stale_cluster(&self, cluster: &ClusterReading) -> Vec<StaleItem> {
         let mut stale = Vec::new();
 
+        // A "base" is the part of a znode that a saved plan records, such as its data version.
         let hosts = hosts_base(cluster);
         let is_ready = |hosts: &HostsBase| hosts.data_version == 0 && hosts.version == INITIAL_VERSION;
         let is_same = match (&self.hosts, &hosts) {
@@ -79,6 +80,7 @@ impl SavedPlan {
             (expected, found) => expected == found,
         };
         if !is_same {
+            // The czxid identifies the transaction that created a znode, so it reveals a recreated one.
             let created = |state: &Option<StateBase>| state.as_ref().map(|state| state.czxid);
             let is_recreated =
                 self.state.is_some() && state.is_some() && created(&self.state) != created(&state);
@@ -101,6 +103,7 @@ impl SavedPlan {
         remaining: Remaining,
         secret_names: &SecretNames,
     ) -> Vec<StaleItem> {
+        // `parents` has the creation zxid of each live znode below which the plan creates a child.
         let parents: BTreeMap<&ZnodePath, Zxid> =
             plan.parents.iter().map(|(path, zxid)| (path, *zxid)).collect();
         let mut now: BTreeMap<&str, &Change> = plan
@@ -136,6 +139,8 @@ impl SavedPlan {
     /// Returns the znodes at which `plan` writes or overwrites different ACLs than this saved plan.
     fn stale_acls(&self, plan: &Plan, remaining: Remaining) -> Vec<StaleItem> {
         const NONE: &str = "no ACL to set";
+        // ACLs are compared by their descriptions, which also serve as the message. The ACL version counts
+        // only while no batch of the plan has been applied.
         let words = |labels: &[String], version: Option<i32>| {
             let over = match version {
                 Some(version) if remaining == Remaining::Whole => format!(" over ACL version {version}"),
@@ -156,6 +161,7 @@ impl SavedPlan {
                 stale.push(StaleItem::new(path.as_str(), expected, found));
             }
         }
+        // The new plan no longer sets the leftover ACLs, which is expected only after earlier batches.
         if remaining == Remaining::Whole {
             for (path, expected) in saved {
                 stale.push(StaleItem::new(path, expected, NONE));
@@ -172,6 +178,7 @@ impl SavedPlan {
         live: &LiveTree,
         parents: &BTreeMap<&ZnodePath, Zxid>,
     ) -> Option<StaleItem> {
+        // Both plans must expect the same data version of the same znode, which its czxid identifies.
         let found = expectation(change);
         let expected = (operation.version, operation.czxid);
         if operation.action != change.action() || found != expected {
@@ -195,6 +202,7 @@ impl SavedPlan {
             ));
         }
 
+        // The saved plan has only a keyed hash of the data to write.
         let data = change.data().map(|data| self.key.short(data));
         (data != operation.data).then(|| {
             StaleItem::new(
@@ -216,6 +224,8 @@ impl SavedPlan {
         secret_names: &SecretNames,
     ) -> Option<StaleItem> {
         let data = change.data()?;
+        // Renders the data under one masking policy, and compares the result with the saved properties.
+        // Release 0.1.0 had its own rules for recognizing secrets.
         let is_shown_by = |secrets: Secrets<'_>| {
             let mut text = String::new();
             // Writing to a String cannot fail.
@@ -232,6 +242,7 @@ impl SavedPlan {
         let is_binary = data.contains(&0) || std::str::from_utf8(data).is_err();
         let masked = plan.secrets_of(change, alone);
         let matches_masked = |shown| super::masks::matches_masked(shown, data, &self.key);
+        // Accept the current masking, or any masking that an earlier release may have used.
         if is_shown_by(masked)
             || is_shown_by(alone.at(change.path(), &[data]))
             || (is_binary && is_shown_by(Secrets::Shown))

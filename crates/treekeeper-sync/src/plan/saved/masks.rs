@@ -22,6 +22,7 @@ fn matches_value(shown: &Json, value: &Value, key: &HashKey) -> bool {
     let mut clear = String::new();
     // Writing to a String cannot fail.
     let _ = write_value(&mut clear, value, Secrets::Shown);
+    // A whole value is shown in the clear, as a mask with its hash, or as the object of a secret property.
     if serde_json::from_str(&clear).is_ok_and(|clear: Json| clear == *shown)
         || *shown == Secrets::Hashed(SecretNames::built_in(), key).masked(value)
         || *shown == json!({"secret": key.short(&value_bytes(value))})
@@ -62,6 +63,8 @@ fn matches_value(shown: &Json, value: &Value, key: &HashKey) -> bool {
 
 /// Returns whether `shown` is `text`, with any of its parts replaced by a mask and their keyed hash.
 fn matches_text(shown: &str, text: &str, key: &HashKey) -> bool {
+    // Each part after a mask has the digits of a hash, and then clear text. `rest` is the end of `text` that
+    // is still to be matched, or `None` after a mismatch.
     let mut parts = shown.split(MASK).peekable();
     let mut rest = text.strip_prefix(parts.next().unwrap_or_default());
     while let (Some(text), Some(part)) = (rest, parts.next()) {

@@ -279,6 +279,7 @@ impl SavedPlan {
             return Err(SavedFault::Digest);
         }
 
+        // Wrong counts, commit ids or keys are also reported as a digest fault, which means an edited file.
         let file: File = serde_json::from_str(text).map_err(not_a_plan)?;
         if !file.counts.are_those_of(&file.operations) {
             return Err(SavedFault::Digest);
@@ -292,7 +293,7 @@ impl SavedPlan {
             options: file.options,
             zookeeper: file.zookeeper,
             is_of_first_release: file.treekeeper == "0.1.0",
-            // Release 0.3.0 calls itself 0.2.0.
+            // Releases 0.2.0 and 0.3.0 both call themselves 0.2.0, and may have masked other parts of values.
             has_other_masks: file.treekeeper == "0.2.0",
             key: HashKey::parse(&file.key).ok_or(SavedFault::Digest)?,
             hosts: file.hosts,

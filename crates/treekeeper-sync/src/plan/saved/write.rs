@@ -65,6 +65,8 @@ pub fn write(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) 
         })?;
     }
 
+    // These znodes stay although the files do not define them. Orphans are the top-level znodes that the
+    // files used to define.
     list(&mut out, "spared", &plan.spared, |out, znode| {
         write_item(out, &spared(znode))
     })?;
@@ -113,6 +115,7 @@ fn head(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) -> fm
         write!(out, ",\"on_drift\":\"{}\"", saving.options.on_drift.into_str())?;
     }
     out.write_str("}")?;
+    // The key of this file's hashes is stored so that they can be recomputed when the plan is applied.
     field(out, "key", &saving.key.hex())?;
 
     // The plan is stale once either of these znodes has changed.
@@ -177,6 +180,7 @@ fn operation(
     write!(out, "{{\"action\":\"{}\",\"path\":", change.action())?;
     string(out, change.path().as_str())?;
 
+    // The czxid (creation zxid) reveals if the znode, or the parent of a new one, is recreated later.
     match change {
         Change::Create { path, .. } => {
             let parent = path.parent().and_then(|parent| parents.get(&parent).copied());

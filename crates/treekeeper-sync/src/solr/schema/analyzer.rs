@@ -35,6 +35,7 @@ impl Analyzer {
     /// Returns the analyzer of a field type.
     pub fn of(field_type: &Element, resources: &mut Resources<'_>) -> Analyzer {
         let mut analyzer = Analyzer::default();
+        // The file that lists an enum's values also determines how they are indexed.
         if let Some(file) = field_type.attribute("enumsConfig") {
             analyzer.add_attribute("enumsConfig", file, resources);
         }
@@ -53,6 +54,8 @@ impl Analyzer {
             .steps
             .extend(element.attribute("class").map(str::to_owned));
 
+        // List the components in the order in which Solr runs them. Attributes with default values are left
+        // out, so that spelling one out is not a change.
         for kind in ["charFilter", "tokenizer", "filter"] {
             for component in element.descendants().filter(|component| component.name == kind) {
                 analyzer

@@ -37,11 +37,13 @@ const VALUE_PROPERTIES: [&str; 21] = [
 
 /// Returns the changes from one schema to another.
 pub(super) fn between(old: &Schema, new: &Schema) -> BTreeSet<SchemaChange> {
+    // Gaps are the parts of a schema that could not be read, such as a missing include.
     let mut changes = BTreeSet::from_iter(of_gaps("the schema", &old.gaps, &new.gaps));
     // A definition that seems to be added or removed may be in an unknown part that has changed.
     let is_complete = old.gaps == new.gaps;
 
     for name in old.names().chain(new.names()).collect::<BTreeSet<_>>() {
+        // `written` is `None` if the field is undefined, or if Solr ignores its values.
         let before = old.written(name);
         let after = new.written(name);
         if before == after {
@@ -78,6 +80,8 @@ pub(super) fn between(old: &Schema, new: &Schema) -> BTreeSet<SchemaChange> {
         }
     }
 
+    // Solr updates and deletes documents by `uniqueKey`, or by `_root_` if the schema has that field. After a
+    // change to either, an update can duplicate an old document.
     if old.unique_key != new.unique_key
         && (is_complete || (old.unique_key.is_some() && new.unique_key.is_some()))
     {
@@ -124,9 +128,12 @@ pub(super) fn of_gaps(subject: &str, old: &Gaps, new: &Gaps) -> Vec<SchemaChange
 
 /// Returns the worst effect that a new definition has on the values which were indexed under the old one.
 pub(super) fn of_stored_values(old: &Field, new: &Field) -> Option<SchemaChange> {
+    // If a definition is a dynamic field's pattern, the change is reported under the more specific name.
     let change = |effect, cause: String| Some(SchemaChange::new(effect, narrower(old, new), cause));
     let analyzer = old.field_type.analyzer.difference(&new.field_type.analyzer);
     let is_same_class = old.field_type.class == new.field_type.class;
+    // A form is the set of structures that Lucene keeps for a field. If either is unknown, only an unchanged
+    // definition is known to be harmless.
     let (before, after) = match (old.form(), new.form()) {
         (Ok(before), Ok(after)) => (before, after),
         (_, Err(why)) | (Err(why), _) => {
@@ -146,6 +153,7 @@ pub(super) fn of_stored_values(old: &Field, new: &Field) -> Option<SchemaChange>
     let is_vector = |field: &Field| field.field_type.family == Some(Family::Vector) && field.is("indexed");
     let is_other_vector = is_vector(old) != is_vector(new)
         || (is_vector(new) && !differences(old, new, &VECTOR_PROPERTIES).is_empty());
+    // Lucene refuses a document whose field has another form than the index.
     if before != after || is_other_vector {
         let effect = if is_same_class && !is_other_vector {
             Effect::Refuses
@@ -154,6 +162,7 @@ pub(super) fn of_stored_values(old: &Field, new: &Field) -> Option<SchemaChange>
         };
         return change(effect, cause(old, new));
     }
+    // The form is the same, but another class reads the old values differently, unless both hold text.
     if !is_same_class
         && ![old, new]
             .iter()
@@ -166,6 +175,7 @@ pub(super) fn of_stored_values(old: &Field, new: &Field) -> Option<SchemaChange>
     if after == Form::default() && !new.is("indexed") {
         return None;
     }
+    // The remaining changes leave the index valid, but apply to old documents only after reindexing.
     let mut causes = differences(old, new, &VALUE_PROPERTIES);
     if after.postings >= Postings::Positions && old.is("multiValued") {
         causes.extend(differences(old, new, &["positionIncrementGap"]));

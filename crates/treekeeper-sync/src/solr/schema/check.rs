@@ -53,6 +53,8 @@ pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Findi
         {
             continue;
         }
+        // Solr reads `solrconfig.xml` only at the top of a configset, so warn if it is only in a
+        // subdirectory.
         if configset_of(&configset).is_some_and(|top| tree.find(&top.join(CONFIG_FILE)).is_none())
             && let Some(data) = files.0.get(CONFIG_FILE)
         {
@@ -66,6 +68,7 @@ pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Findi
             ));
         }
 
+        // A contradiction is a handler parameter that names a missing field or update chain.
         let schema = Schema::of(&config);
         for Contradiction {
             file,
@@ -109,6 +112,8 @@ impl SchemaCheck {
             .union(&schema_files)
             .any(|file| before.0.get(file) != after.0.get(file));
 
+        // Record for each old handler whether a query can test it: it must be a search handler that exists,
+        // and is cheap to query, in both versions.
         let mut handlers = BTreeMap::new();
         if is_edited && !config_files.iter().any(is_secret) {
             let kept = new_config.handlers();
@@ -127,6 +132,7 @@ impl SchemaCheck {
             }
 
             changes.extend(config_changes(&old_config, &new_config));
+            // Report only the references to missing fields or update chains that are new.
             changes.extend(&contradicted(&new_config, &new) - &contradicted(&old_config, &old));
         }
 
@@ -164,6 +170,7 @@ impl SchemaCheck {
 
     /// Returns the findings, the worst first. Without `indexes`, none of them blocks.
     pub fn findings(&self, indexes: Option<&Indexes>) -> Vec<SchemaFinding> {
+        // The holders of a change are the collections whose indexes have, or may have, data that it affects.
         let mut held: BTreeMap<SchemaChange, Holders> = self
             .changes
             .iter()
@@ -179,6 +186,7 @@ impl SchemaCheck {
             });
         }
 
+        // Fields with the same effect, cause and holders share one finding.
         let mut groups: BTreeMap<(Effect, String, Holders), Vec<String>> = BTreeMap::new();
         for (
             SchemaChange {
@@ -217,6 +225,7 @@ impl SchemaCheck {
                 configset: self.configset.as_str().to_owned(),
                 kind: effect.kind(),
                 is_unconfirmed: holders.known.is_empty() && !holders.possible.is_empty(),
+                // Only a change that breaks an index blocks, and only if a collection may hold such data.
                 blocks: self.may_block
                     && effect.kind() == FindingKind::Index
                     && holders != Holders::default(),
@@ -266,6 +275,7 @@ impl SchemaCheck {
             return;
         }
         let unasked = Index::unknown("Solr was not asked".to_owned());
+        // An unreadable znode may hide another collection that uses the configset.
         let hidden = self
             .users
             .unknown
@@ -290,6 +300,8 @@ impl SchemaCheck {
                 .iter_mut()
                 .filter(|(change, _)| change.effect.depends_on_index())
             {
+                // A change of `uniqueKey` or `_root_` affects every index with data. An index with a `gap`
+                // was not read completely, so it may hold any field.
                 if change.effect == Effect::Duplicates && index.has_segments {
                     holders.known.insert(collection.to_owned());
                 } else if let Some(why) = &index.gap
@@ -303,11 +315,14 @@ impl SchemaCheck {
 
     /// Returns the change that affects a field which the segments hold in these forms.
     fn change_of_held(&self, name: &str, forms: &BTreeSet<Option<Form>>) -> Option<SchemaChange> {
+        // A field that the new schema lacks or ignores cannot conflict with the index. A form is the set of
+        // Lucene structures of a field; `None` in `forms` is one that could not be parsed.
         let new = self.new.written(name)?;
         let wanted = new.form().ok();
         let Some(old) = self.old.written(name) else {
-            // An earlier schema has had this field.
+            // The index has the field but the old schema does not, so it remains from an even earlier schema.
             let other = forms.iter().flatten().find(|form| Some(**form) != wanted);
+            // Different numeric or vector types can have the same form, so equal forms prove nothing.
             let is_ambiguous = matches!(new.field_type.family, Some(Family::Point(_) | Family::Vector));
             return match (other, wanted) {
                 (Some(other), Some(wanted)) => Some(SchemaChange::new(
@@ -340,6 +355,7 @@ fn config_changes(old: &SolrConfig<'_>, new: &SolrConfig<'_>) -> Vec<SchemaChang
     for name in old.removed_handlers(new) {
         changes.push(SchemaChange::new(Effect::BreaksRequests, name, "handler removed"));
     }
+    // A part that could not be read (a gap) has changed, and the settings below may be in it.
     if old.xml.gaps != new.xml.gaps {
         return changes;
     }

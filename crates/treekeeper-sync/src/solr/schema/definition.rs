@@ -28,6 +28,7 @@ impl Schema {
     pub fn of(config: &SolrConfig<'_>) -> Schema {
         let xml = config.files.xml(config.schema_file());
         let version = xml.root.as_ref().and_then(|root| root.attribute("version"));
+        // The version selects the defaults of fields. NaN marks it as unknown, as when it is a `${property}`.
         let version = version.map_or(1.0, |version| version.trim().parse().unwrap_or(f32::NAN));
 
         let mut resources = Resources::new(config.files);
@@ -71,6 +72,8 @@ impl Schema {
             }
         }
 
+        // Add the fields that Solr defines implicitly for the parts of a value, such as a bounding box's
+        // edges.
         let subfields: Vec<_> = schema
             .fields
             .values()
@@ -92,6 +95,7 @@ impl Schema {
                 schema.fields.insert(name, field);
             }
         }
+        // Solr tries the longest pattern first, and patterns of equal length in the order of the file.
         schema
             .dynamic_fields
             .sort_by_key(|field| Reverse(field.name.len()));

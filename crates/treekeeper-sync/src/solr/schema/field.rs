@@ -154,6 +154,9 @@ impl Field {
 
     /// Returns the field's form in the index, or why it is unknown.
     pub fn form(&self) -> Result<Form, &'static str> {
+        // The form is the set of structures that Lucene keeps for the field. It is unknown if a
+        // `${property}`, which only Solr can resolve, is in a deciding attribute or in the schema's version
+        // (NaN).
         let decides = |name: &str| {
             FORM_PROPERTIES.contains(&name)
                 || VECTOR_PROPERTIES.contains(&name)
@@ -180,6 +183,8 @@ impl Field {
         if !self.is("indexed") {
             return Ok(form);
         }
+        // A family groups the classes with the same structures. Point and LatLon fields are indexed as
+        // points, and the families of the last arm as terms.
         Ok(match family {
             Family::Vector | Family::Binary | Family::Indirect => form,
             Family::Point(point_bytes) => Form {

@@ -120,6 +120,7 @@ impl Effect {
         let them = if subjects == 1 { "it" } else { "them" };
         let collections = holders.map(Holders::all).filter(|all| !all.is_empty());
         let names = listed(collections.as_deref().unwrap_or(users), FINDING_NAMES_MAX);
+        // The first four effects depend on the data in the index, so their sentence is completed below.
         let harm = match self {
             Effect::Duplicates => {
                 "Solr could duplicate old documents instead of updating them, and fail to delete them"

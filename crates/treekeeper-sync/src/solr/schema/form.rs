@@ -40,6 +40,8 @@ pub(super) enum DocValues {
 impl Form {
     /// Parses the flags of a segment's field, such as `IDsrt-OF----` or `-Dnum-------:1:1:4`.
     pub fn of_flags(flags: &str) -> Option<Form> {
+        // The letters are, by position: `I` (indexed), four for the docValues type, `V` (term vectors), `O`
+        // (no norms), `F` (no frequencies or positions), `P` (no positions) and `H` (offsets).
         let mut parts = flags.split(':');
         let letters = parts.next()?;
         let doc_values = match letters.get(1..5)? {
@@ -66,6 +68,7 @@ impl Form {
             doc_values,
             has_norms: postings != Postings::None && !letters.contains('O'),
             has_term_vectors: letters.contains('V'),
+            // The numbers are a point's dimensions, its indexed dimensions, and the bytes per dimension.
             point_dimensions: parts.next().unwrap_or("0").parse().ok()?,
             point_bytes: parts.nth(1).unwrap_or("0").parse().ok()?,
         })

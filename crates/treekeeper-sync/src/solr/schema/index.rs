@@ -60,6 +60,7 @@ pub async fn read_indexes(solr: &impl Nodes, query: &IndexQuery) -> Indexes {
         ];
         let mut index = None;
         for node in responsive.clone() {
+            // An advisory query cannot block the operation, so all its requests share one time limit.
             let deadline = if query.is_advisory {
                 ADVISORY_MAX.saturating_sub(solr.now().saturating_sub(began))
             } else {
@@ -74,6 +75,7 @@ pub async fn read_indexes(solr: &impl Nodes, query: &IndexQuery) -> Indexes {
                     // The error of a failed core can quote a secret of its configset.
                     Err(why) => failure = format!("{node} {}", before_quotation(&why).unwrap_or(&why)),
                 },
+                // A node that does not answer is not asked about the remaining collections.
                 Err(unanswered) => {
                     failure = unanswered.into();
                     responsive.retain(|other| !std::ptr::eq(*other, node));

@@ -95,6 +95,7 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
         say::lines(&lines);
     }
 
+    // Differences that remain after `--apply` are an error.
     if let Some(problem) = failure(&report) {
         return Err(problem);
     }

@@ -51,6 +51,7 @@ pub struct AgentArgs {
 /// Runs the agent until a signal arrives.
 pub fn run(global: &Global, options: &AgentArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
+    // `original` is `--zkdeployment`, the configuration file of a legacy zc.zkdeployment agent.
     let agent = settings.agent(options.original.file())?;
     let connection = SessionOptions {
         session_timeout: agent.session_timeout,
@@ -75,6 +76,8 @@ pub fn run(global: &Global, options: &AgentArgs) -> Result<Exit, Problem> {
     let (reloaded, reloads) = mpsc::channel(1);
     let agent = Agent::new(agent, connection)?.reloading(reloads);
     block_on_to_the_end(async |cancel| {
+        // The first interrupt cancels the agent; a second one, or a slow shutdown, exits the process. SIGHUP
+        // reloads the configuration instead.
         end_by(interrupts, cancel.clone(), ENDING_MAX);
         let signals = signal(SignalKind::hangup())
             .map_err(|error| Problem::error(format!("cannot listen for signals: {error}")))?;

@@ -100,6 +100,7 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         let within = (!path.is_root()).then(|| path.clone());
         let job = sync::drift(service.syncer()?, &repository, &compared, within.clone());
         let receipt = client::edit(global, &service, job)?;
+        // Planning did not succeed, so report its outcome as `plan` would.
         if !matches!(receipt.outcome, Outcome::Planned) {
             return output::print_performed(
                 global,
@@ -109,6 +110,8 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         }
 
         let plan = receipt.plan.unwrap_or_default();
+        // `owned` has the differences that a sync leaves alone because of create-only or ignored znodes. Its
+        // `undefined` znodes are live ones that no file defines.
         let owned = receipt.owned;
         if let Some(within) = within
             && plan.managed == 0
@@ -139,6 +142,7 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         secret.clone_from(&plan.secret);
     }
 
+    // A plan lacks the data of the znodes that it would delete, so read them now.
     let drift = block_on(on_session(&connection, async |session| {
         capture::drifted(session, &changes).await
     }))?;
@@ -154,7 +158,9 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         compared,
     );
     let writing = options.writing();
+    // Where the working copy and the live tree conflict, the working copy wins unless `--take-live` is set.
     let winner = options.winner();
+    // A signal ends the process at once, until the capture calls `end_work` before it writes files.
     signals::begin_computing();
     match checkout.capture(&drift, &secret, writing, winner, signals::end_work)? {
         Ok(mut report) => {

@@ -103,6 +103,7 @@ fn start(fleet: &FleetSettings) -> Vec<Problem> {
         );
     }
 
+    // The daemon counts as configured if every cluster has a repository.
     if fleet.clusters.iter().all(|settings| settings.has_repository()) {
         #[cfg(feature = "serve")]
         problems.extend({
@@ -132,6 +133,7 @@ fn show(global: &Global) -> Result<Exit, Problem> {
 /// Wider lines are ignored when the comments are aligned.
 const VALUE_WIDTH_MAX: usize = 48;
 
+/// Renders the configuration as TOML, with the origin of each value in an aligned comment.
 fn as_text(report: &ConfigReport) -> String {
     let mut text = String::new();
     for file in &report.files {
@@ -148,6 +150,8 @@ fn as_text(report: &ConfigReport) -> String {
         let (of, _) = split(value.key);
         if of != section {
             section = of;
+            // The header of a section such as `[auth.tls]` alone enables a feature, so it is commented out
+            // unless the configuration has it.
             let mark = if report.optional.get(section) == Some(&false) {
                 "# "
             } else {

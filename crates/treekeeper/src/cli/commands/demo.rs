@@ -167,12 +167,15 @@ fn perform(
             screen.output(&line, Show::All, 0)?;
         }
         StoryStep::Edit(old, new) => environment.edit(old, new)?,
+        // Replace the single cluster by three clusters in two stages.
         StoryStep::Multiply(remark) => {
             background.fleet = Some(Fleet::set_up(environment)?);
             screen.remark(remark);
         }
         StoryStep::Start => background.hosts = Some(environment.start_hosts()?),
         StoryStep::Slow(host) => environment.slow_down(host)?,
+        // Wait until the hosts are in a state. They can converge only after `hurry` has released the deploys
+        // that a `Slow` step blocked.
         StoryStep::See(condition, remark) => {
             if *condition == HostsCondition::Converged {
                 environment.hurry();

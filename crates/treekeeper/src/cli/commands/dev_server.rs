@@ -128,6 +128,7 @@ fn read(
     dialect: DialectArg,
 ) -> Result<Option<Seed>, Problem> {
     let files = TreeFiles::read(&[directory.to_owned()], &git::ReadLimits::default())?;
+    // Validate the files and build the desired tree, as `validate` does.
     let verdict = files.judge(&settings.rules(), &settings.decrypters()?)?;
     let found = &verdict.diagnostics;
     let secrets = settings.secret_names();
@@ -152,11 +153,11 @@ fn read(
 
 /// Serves the seeded database until a signal arrives.
 fn serve(listen: SocketAddr, seed: Seed, global: &Global) -> Result<Exit, Problem> {
-    // Listen first: a script that waits for the line below may send a signal at once.
+    // Handle signals first: a script that waits for the line below may send one at once.
     let interrupts = Interrupts::listen()?;
     let options = ServerOptions {
         listen,
-        // Unwanted exposure was refused above.
+        // The caller has already refused an address that would expose the server unintentionally.
         exposure: Exposure::Everybody,
         frame_bytes_max: request_limit(global),
         ..ServerOptions::default()
@@ -204,6 +205,7 @@ fn address(text: &str) -> Result<SocketAddr, Problem> {
 /// Imports a tree into an empty database, without the wire protocol: no client sees a partial tree, and no
 /// lock is left.
 fn import(database: &mut Database, tree: &DesiredTree, now: Millis) -> Result<(), Problem> {
+    // The session id 0 with a zeroed password requests a new session.
     let connect = Connect {
         last_zxid_seen: 0,
         timeout: 0,

@@ -122,6 +122,7 @@ fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> 
     }))?;
 
     let is_complete = rules.left_out.is_empty();
+    // `--strict` writes nothing incomplete. With `--json` and no output file, the reply has the rules.
     if (is_complete || !options.strict) && !(global.json && options.output.is_none()) {
         write(options.output.as_deref(), &rules.text())?;
     }
@@ -273,10 +274,12 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     {
         files::write(values, directory)?;
     }
+    // With `--json` and no output file, the text is part of the reply instead.
     if is_written && !(global.json && options.output.is_none()) {
         write(options.output.as_deref(), text)?;
     }
 
+    // Find the written files that contain secrets, including the value files beside the tree file.
     let beside = print_options.values.as_deref().unwrap_or_default();
     let output = if is_written { options.output.as_ref() } else { None };
     let secret_files =
@@ -470,6 +473,7 @@ fn export_snapshot(global: &Global, options: &ExportArgs, file: &Path) -> Result
 
     let settings = global.settings()?;
     let connection = settings.connection()?;
+    // This znode is included in addition to the managed subtrees.
     let besides = znode_path(&options.path)?;
     let snapshot_options = SnapshotOptions {
         actor: &actor(),

@@ -83,6 +83,7 @@ pub fn run(global: &Global, options: &FleetArgs) -> Result<Exit, Problem> {
 
 /// Prints the progress of a commit, after waiting for it if requested.
 fn follow(global: &Global, options: &FleetArgs, revision: &str) -> Result<Exit, Problem> {
+    // `Err` is no failure here: it holds the settings for reading the clusters without a daemon.
     let source = match options.server.daemon(global)? {
         Some(daemon) => Ok(daemon),
         None => Err(global.fleet()?),

@@ -53,6 +53,7 @@ pub fn run(global: &Global, options: &FmtArgs) -> Result<Exit, Problem> {
         &limits,
         &settings.read_limits(),
     )?;
+    // A file without a path is standard input (`-`), whose formatted text goes to standard output.
     let to_stdout = files.iter().any(|file| file.path.is_none());
     if to_stdout && global.json && !options.check {
         return Err(Problem::usage(

@@ -45,6 +45,8 @@ pub fn run(global: &Global, options: &ImportArgs) -> Result<Exit, Problem> {
     let base = import_place(&options.at)?;
 
     let source = source_file(&options.file, std::io::stdin().lock(), &settings.read_limits())?;
+    // Load the value files that the tree file references, and build the graft: the desired tree that the file
+    // defines below `base`.
     let rules = rules_for(&source, settings.rules(), &settings.read_limits())?;
     let graft = match graft(source, &base, &rules) {
         Ok(graft) => graft,

@@ -117,6 +117,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
     }
 
     let mut warnings = Vec::new();
+    // If the directory already has a copy of a live configset, mount that copy instead of writing another.
     if found.roots.iter().any(|root| root.system == System::Solr) {
         let existing = init::existing_configsets(&options.directory, &settings.read_limits());
         warnings = mount_existing(&mut found.roots, &existing);
@@ -135,6 +136,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
     })?;
 
     let report = InitReply::new(global, &settings, &options.directory, &found, places);
+    // `tops` names the top-level znodes, and `/treekeeper` holds treekeeper's own state.
     if found.tops.iter().any(|name| name == "treekeeper") {
         say::warning(
             "treekeeper has been used on this cluster; if another repository manages it, the first sync needs --adopt",
@@ -242,6 +244,7 @@ fn next_commands(global: &Global, settings: &Settings, directory: &Path) -> Vec<
         sync.push_str(&format!(" --url {}", word(top)));
     }
 
+    // `--path` is needed if the directory's place in the clone differs from the configured `git.path`.
     let below = absolute.strip_prefix(top).unwrap_or(Path::new(""));
     if Path::new(".").join(below) != Path::new(".").join(settings.meaning().path) {
         sync.push_str(&format!(
@@ -333,6 +336,8 @@ impl InitReply {
             from,
             znodes: root.znodes,
         };
+        // Describes an excluded subtree, with the `export` command that adopts it anyway. `is_ignored` means
+        // that its entry in `[ownership]` must be deleted too.
         let overridable = |path: &str, reason: String, line, is_ignored| Overridable {
             path: path.to_owned(),
             reason,
@@ -358,11 +363,13 @@ impl InitReply {
         let secrets = roots.iter().flat_map(|root| &root.secrets);
         let ignored = roots.iter().flat_map(|root| &root.ignored).map(|it| (it, true));
         let skipped = found.skipped.iter().map(|it| (it, false)).chain(ignored);
+        // These subtrees were left out only because they look like runtime state.
         let suspected = skipped.clone().filter(|(it, _)| it.is_guess);
         let has_solr = roots.iter().any(|root| root.system == System::Solr);
 
         InitReply {
             directory: directory.to_string_lossy().into_owned(),
+            // `places` has the file or directory of each subtree, or an empty string if it has no files.
             roots: roots
                 .iter()
                 .zip(places)
@@ -377,6 +384,7 @@ impl InitReply {
             secret_lines: secrets.map(secret).collect(),
             unvalidated: roots.iter().flat_map(|root| root.unvalidated.clone()).collect(),
             next: next_commands(global, settings, directory),
+            // Suggest a `[solr]` section if configsets were adopted and none is configured.
             solr: (has_solr && matches!(settings.solr(), Ok(None)))
                 .then_some(treekeeper_app::solr::SECTION_EXAMPLE),
         }

@@ -137,6 +137,7 @@ impl Command {
     /// # Errors
     /// The errors of the command.
     pub fn run(self, global: &Global, program: fn() -> clap::Command) -> Result<Exit, Problem> {
+        // `--path` names a directory of the repository, and is easily mistaken for a znode path.
         refuse_misplaced_path(global, &self)?;
         match self {
             Command::Init(options) => init::run(global, &options),

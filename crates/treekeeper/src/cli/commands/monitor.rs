@@ -59,6 +59,7 @@ pub fn run(global: &Global, options: &MonitorArgs) -> Result<Exit, Problem> {
         global.view().format
     };
 
+    // `--cluster` checks all hosts, and `show` prints that result itself.
     let found = if options.cluster.is_some() && !options.this_host {
         match show(
             global,
@@ -95,6 +96,7 @@ fn this_host(global: &Global, options: &MonitorArgs) -> Result<Finding, Problem>
                 .report("status", &[])
                 .and_then(|it: Published| it.hosts().map_err(Problem::error));
             (
+                // `--cluster` names one of the daemon's clusters, not one in this machine's configuration.
                 Global {
                     cluster: None,
                     ..global.clone()
@@ -115,6 +117,7 @@ fn this_host(global: &Global, options: &MonitorArgs) -> Result<Finding, Problem>
         Err(problem) => return Ok(Finding::unknown(problem.message())),
     };
 
+    // `original` is `--zkdeployment`, the configuration file of a legacy zc.zkdeployment agent.
     let agent = settings.host(options.original.file())?;
     let record = fs::read_to_string(agent.run_directory.join("status"));
     let status = record
@@ -127,7 +130,8 @@ fn this_host(global: &Global, options: &MonitorArgs) -> Result<Finding, Problem>
     let is_idle = status.as_ref().is_ok_and(|status| status.status == "done");
     let found = monitor::host(&cluster, &agent.host, status, thresholds, Timestamp::now());
 
-    // A monitor needs no more of [agent] than the host and its run directory.
+    // Between deploys, also warn if a file that the agent renders is missing or modified. This is skipped if
+    // [agent] is incomplete, since a monitor needs only the host and its run directory.
     if let Ok(agent_settings) = settings.agent(options.original.file())
         && is_idle
         && let Some(why) = wrong_file(&agent_settings)

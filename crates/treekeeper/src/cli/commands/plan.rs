@@ -104,6 +104,7 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
     if options.fleet {
         return plan_fleet(global, options, &preview, view);
     }
+    // A plan that reads and writes no local files is an ordinary query, which a daemon can answer too.
     if options.out.is_none() && options.worktree.is_none() && options.against.is_none() {
         return show_with(
             global,
@@ -132,6 +133,7 @@ fn with_local_files(
     preview: SyncPreview,
 ) -> Result<(Answer, bool), Problem> {
     let mut settings = global.settings()?;
+    // Plans are made from commits, so point the settings at a temporary repository with the working tree.
     let worktree = options.worktree.as_deref();
     let worktree = worktree
         .map(|directory| Worktree::replace_repository(&mut settings, directory))
@@ -148,6 +150,7 @@ fn with_local_files(
             &mut say::event_printer(global.quiet),
         )?;
     } else {
+        // Health verdicts concern the commits of the branch, and do not apply to a working tree.
         let service = if worktree.is_some() {
             ClusterService::new(&settings)?.without_verdicts()
         } else {
@@ -200,6 +203,7 @@ fn plan_fleet(
             block_on(async |cancel| fleet::plan(&settings, None, preview, None, &cancel).await)?
         }
     };
+    // The echoed options are not part of the output.
     plan.options = None;
 
     match view.format {

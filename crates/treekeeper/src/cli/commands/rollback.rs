@@ -66,6 +66,7 @@ pub struct RollbackArgs {
 
 /// Goes back to a commit and pins the cluster there.
 pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
+    // A hint that suggests another `rollback` repeats the user's `--reason`.
     hints::add(|reader| {
         reader.add(
             Scope::Command("rollback"),
@@ -76,6 +77,7 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
 
     let rollback = RollbackBody {
         target: options.target.clone(),
+        // This field would restrict the rollback to a commit that was reviewed beforehand.
         commit: None,
         force: options.force,
         prune_roots: options.prune_roots,

@@ -93,6 +93,7 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     let revision = options.revision.clone();
     let overrides = overrides(options);
     let server = &options.server;
+    // A hint that suggests another `sync` repeats the user's `--reason` and wait options.
     hints::add(|reader| {
         reader.add(
             Scope::Command("sync"),
@@ -124,9 +125,11 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     if options.show_secrets && server.is_set() {
         return Err(no_secrets_from_a_daemon());
     }
+    // The output of programs that saw decrypted data is shown only with `--show-secrets` on a terminal.
     output::reveal_program_output(options.show_secrets);
 
     let action = Action::Sync(SyncBody {
+        // This field would restrict the sync to a commit that was reviewed beforehand.
         commit: None,
         revision,
         overrides,

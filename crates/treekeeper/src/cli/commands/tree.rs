@@ -60,6 +60,7 @@ pub fn run(global: &Global, options: &TreeArgs) -> Result<Exit, Problem> {
         subtree.mask(settings.secret_names());
     }
 
+    // If ACLs deny reading some znodes, the rest is still printed, but the command fails.
     let unread = subtree.unread();
     if global.json {
         let body = TreeReply {

@@ -69,6 +69,7 @@ pub fn run(global: &Global, options: &ValidateArgs) -> Result<Exit, Problem> {
     let found = &verdict.diagnostics;
     let secrets = settings.secret_names();
 
+    // Files that lie beside mounted ones but belong to no mount may be intended, so they only get a warning.
     if let Some(unmounted) = &verdict.unmounted {
         say::warning(unmounted);
     }

@@ -52,6 +52,7 @@ impl Dashboard {
         // db-1 has no agent. The other hosts deploy each version, but web-2 never finishes.
         environment.converge("db-1")?;
         environment.slow_down("web-2")?;
+        // Deploy a commit, and then make db-1 appear as failed and web-3 as missing.
         run(environment, SCENE[0])?;
         fail(
             environment,
@@ -59,6 +60,7 @@ impl Dashboard {
             "the deploy exited with code 1: no space left on device",
         )?;
         miss(environment, "web-3")?;
+        // Create drift, and a commit that is not deployed yet.
         run(environment, SCENE[1])?;
 
         let output = run(environment, TOKEN)?;
@@ -67,6 +69,7 @@ impl Dashboard {
             .ok_or_else(|| Problem::error("no token was created"))?
             .to_owned();
 
+        // Start the daemon without colors ("never"), and read its address from its log.
         let mut command = environment.shell_of(SERVE, "never");
         let mut daemon = command
             .stdin(Stdio::piped())

@@ -36,6 +36,7 @@ impl Fleet {
     /// A server that is gone, a file that cannot be written.
     pub fn set_up(environment: &DemoEnvironment) -> Result<Fleet, Problem> {
         let file = environment.configuration();
+        // The single-cluster configuration is kept so that it can be restored after the chapter.
         let single = config::read_text(&file)?;
         let mut text = single.clone() + STAGES;
 

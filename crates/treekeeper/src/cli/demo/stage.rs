@@ -79,7 +79,7 @@ impl DemoEnvironment {
         let directory = Directory::make()?;
         directory.make_repository()?;
 
-        // The user's file is about a real server and does not apply to the embedded one.
+        // The credentials in the user's `--config` apply only to a server given with `--zookeeper`.
         let (server, auth) = match &global.zookeeper {
             Some(_) => (
                 None,
@@ -103,6 +103,8 @@ impl DemoEnvironment {
             });
             settings?.connection()
         };
+        // `outer` connects to the server itself, and `inner` to the demo's tree, which on the user's server
+        // is a chroot. Each call rewrites the configuration file, so `inner` must come last.
         let outer = connection_to(&outer_connect)?;
         let connect = match server {
             Some(_) => outer_connect,

@@ -25,6 +25,7 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::Trigger;
 use treekeeper_core::model::Revision;
 use treekeeper_core::model::cluster::LockStyle;
+use treekeeper_core::operation::Failure;
 use treekeeper_core::promotion::{Facts, Member, StageRecord};
 use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
 
@@ -248,4 +249,15 @@ async fn blocking<T: Send + 'static>(
 ) -> Result<T, Problem> {
     let done = tokio::task::spawn_blocking(work).await;
     done.unwrap_or_else(|_| Err(Problem::error("cannot read the repository")))
+}
+
+/// Awaits a read, unless it is cancelled.
+async fn unless<T>(
+    cancel: &CancellationToken,
+    read: impl Future<Output = Result<T, Problem>>,
+) -> Result<T, Problem> {
+    cancel
+        .run_until_cancelled(read)
+        .await
+        .ok_or_else(Failure::interrupted_before_writing)?
 }

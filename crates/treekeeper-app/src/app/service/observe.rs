@@ -15,8 +15,7 @@ use treekeeper_core::report::reading::{AheadReport, ReadingReport};
 use treekeeper_core::report::status::{ClusterStatus, Observations};
 
 use super::answer::StatusAnswer;
-use super::query::unless;
-use super::{ClusterService, Run, blocking};
+use super::{ClusterService, Run, blocking, unless};
 use crate::app::deploy::sync;
 use crate::app::operate::status;
 use crate::app::problem::Problem;

@@ -18,7 +18,7 @@ use treekeeper_core::report::subjects::Subjects;
 
 use super::answer::{Answer, StatusAnswer};
 use super::observe::Fetch;
-use super::{ClusterService, Run, blocking};
+use super::{ClusterService, Run, blocking, unless};
 use crate::app::deploy::{restore, sync};
 use crate::app::files::private_file::random_key;
 use crate::app::inspect::blame::{BlameInput, blame};
@@ -531,15 +531,4 @@ impl ClusterService {
 
 fn masked(receipt: Receipt, kind: PlanKind) -> MaskedPlan {
     MaskedPlan::new(receipt, kind, random_key())
-}
-
-/// Awaits a read, unless it is cancelled.
-pub(super) async fn unless<T>(
-    cancel: &CancellationToken,
-    read: impl Future<Output = Result<T, Problem>>,
-) -> Result<T, Problem> {
-    cancel
-        .run_until_cancelled(read)
-        .await
-        .ok_or_else(Failure::interrupted_before_writing)?
 }

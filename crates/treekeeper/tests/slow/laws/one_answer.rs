@@ -380,9 +380,10 @@ fn a_hint_repeats_the_options_that_reach_the_cluster_and_name_the_commit() {
         .run(&format!("sync --revision {old} {options}"))
         .expect(3)
         .stderr;
+    // The override follows the safe step.
     let hint = refused
-        .split("`treekeeper ")
-        .nth(1)
+        .rsplit("`treekeeper ")
+        .next()
         .and_then(|rest| rest.split_once('`'))
         .expect("a hint")
         .0;

@@ -287,7 +287,6 @@ impl<'a> Scan<'a> {
         // `settings['password'] = 'x'`
         let before = before.strip_suffix(']').unwrap_or(before);
 
-        let first = before.len().saturating_sub(KEY_BYTES_MAX);
         let quote = before
             .bytes()
             .next_back()
@@ -296,6 +295,7 @@ impl<'a> Scan<'a> {
             Some(quote) => {
                 // The quotes are escaped if the text is itself inside a string: `\"password\": ...`.
                 let end = before[..before.len() - 1].trim_end_matches('\\').len();
+                let first = end.saturating_sub(KEY_BYTES_MAX);
                 let start = self.bytes[first..end].iter().rposition(|byte| *byte == quote)?;
                 (first + start + 1, end)
             }
@@ -305,6 +305,7 @@ impl<'a> Scan<'a> {
                         || !byte.is_ascii()
                         || matches!(byte, b'_' | b'-' | b'.' | b'/' | b'$')
                 };
+                let first = before.len().saturating_sub(KEY_BYTES_MAX);
                 let start = self.bytes[first..before.len()]
                     .iter()
                     .rposition(|byte| !in_key(byte));

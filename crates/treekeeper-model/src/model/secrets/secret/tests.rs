@@ -480,3 +480,11 @@ fn places_of_secrets_hide_all_their_values() {
         assert_eq!(masked(text), shown);
     }
 }
+
+#[test]
+fn a_key_is_found_before_any_number_of_backslashes() {
+    for count in [1, 199, 200, 1_000] {
+        let text = format!("\"password{}\": hunter2", "\\".repeat(count));
+        assert!(!masked(&text).contains("hunter2"), "{count}");
+    }
+}

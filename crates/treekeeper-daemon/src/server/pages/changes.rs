@@ -116,7 +116,7 @@ impl Changes {
         // A large plan shows only the counts of each top-level znode, with links to its changes.
         let count = plan.count();
         let shown_max = if count <= ROWS_MAX { ROWS_MAX } else { 0 };
-        let left_out = roots.len().saturating_sub(part.from + ROWS_MAX);
+        let left_out = roots.len().saturating_sub(part.from).saturating_sub(ROWS_MAX);
         let more = (left_out > 0).then(|| (left_out, part.address("", part.from + ROWS_MAX)));
         let root = |(name, changes)| Root::new(name, changes, 0, shown_max, count <= OPEN_MAX, plan, part);
         let shown = roots.into_iter().skip(part.from).take(ROWS_MAX);

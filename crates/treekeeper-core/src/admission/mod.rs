@@ -261,6 +261,8 @@ fn withheld(
             commit: commit.clone(),
         },
         (Wait::Rejected(_), _) => LiftBlocker::Rejected(commit.clone()),
+        // No promotion skips the queue of `max_parallel`, the clusters that must record a place in it (the
+        // witnesses), or a stop that may be stored.
         (Wait::Turn { .. } | Wait::Witnesses { .. } | Wait::UnreadStops { .. }, _) => remedy(wait),
         (_, Some(stage)) if is_skippable() => {
             LiftBlocker::Promotion(Some((stage.name.clone(), commit.clone())))

@@ -319,6 +319,7 @@ impl Promoter {
                 self.signal_of(&name)
                     .modify_if(|known| std::mem::replace(known, decision) != *known || concerns_all);
             }
+            // Open pages show the decisions, which time alone can change.
             self.touch();
 
             // Every cluster reports several times for each commit, so a large fleet is decided in fewer rounds.

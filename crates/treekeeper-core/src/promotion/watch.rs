@@ -356,6 +356,7 @@ impl Verdict {
             .rolled_back_to
             .as_ref()
             .map(|to| format!(" was rolled back to {to:.12}{}", left.unwrap_or_default()));
+        // A commit cannot pass while a reload is owed, or while its znodes no longer hold its values.
         let obstacle = self.owed.as_ref().or(self.differs.as_ref());
 
         let text = match (self.state, back, &self.no_rollback) {
@@ -374,6 +375,7 @@ impl Verdict {
             (VerdictState::Watching, ..) if self.failures > 0 => {
                 format!("{commit:.12} is unhealthy: {reason}")
             }
+            // A proven commit has the tree of one that has passed.
             (VerdictState::Watching, ..) if self.watch.checked_at.is_none() && !self.watch.is_proven => {
                 format!("{commit:.12} has not been checked yet")
             }

@@ -105,6 +105,7 @@ fn diff_with(
         memory: memory.and_then(|memory| memory.for_plan(desired, options)),
     };
 
+    // `base` is where the desired tree is attached, and `within` limits the comparison to one subtree.
     match (live.find(&options.base), &options.within) {
         (Some(_), Some(within)) => {
             differ.compare_at(within);
@@ -115,6 +116,7 @@ fn diff_with(
         }),
     }
     if options.within.is_none() {
+        // Roots that only earlier commits define are reported, and deleted only if pruning was requested.
         differ.orphans();
     }
 
@@ -126,6 +128,7 @@ fn diff_with(
         parts.deletes.sort_by(|left, right| left.path().cmp(right.path()));
         plan.spared.sort_by(|left, right| left.path.cmp(&right.path));
     }
+    // The walk has counted only the live znodes that the files define.
     plan.managed += parts.deletes.len();
 
     // If every znode changes, a second list of changes would be the peak of a sync's memory use.

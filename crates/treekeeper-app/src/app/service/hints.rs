@@ -127,6 +127,7 @@ impl ClusterService {
             updates: &Self::unread_updates(),
             cancel: &cancel,
         };
+        // With `--adopt`, the run needs a session that reads the configured znode of the hosts.
         let mut planning = pin!(self.adopting(&command.overrides, &mut silent, plan));
         if let Ok(planned) = tokio::time::timeout(DRY_RUN_MAX, &mut planning).await {
             return planned.ok();

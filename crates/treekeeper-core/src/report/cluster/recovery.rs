@@ -77,7 +77,8 @@ impl FailedDeployReport {
             commit: failed.commit.to_string(),
             hosts: failed.hosts.clone(),
             next_steps: if failed.hosts.is_empty() && failed.last_good.is_none() {
-                // No commit has ever passed here.
+                // Without failed hosts, `last_good` comes from the verdicts: no commit has passed, so there is
+                // nothing to roll back to.
                 vec![sync]
             } else if newer.is_some() {
                 vec![sync, rollback]

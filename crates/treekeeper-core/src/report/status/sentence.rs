@@ -57,6 +57,7 @@ pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus
             if sync.reason == Some(SyncReason::Incomparable)
                 && cluster.drift != Drift::Unknown(UnknownDrift::NoRepository) =>
         {
+            // The comparison has failed, so this reads "Drift is unknown", followed by the cause.
             format!("Drift is {}.", cluster.drift.counted())
         }
         // Automatic syncs are paused, but host deploys are not.

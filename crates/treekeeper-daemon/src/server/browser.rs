@@ -98,10 +98,10 @@ fn cookies<'a>(headers: &'a HeaderMap, prefix: &'static str) -> impl Iterator<It
 }
 
 /// Returns the header that sets a login cookie; 0 seconds deletes it. Browsers store cookies by host name alone, so
-/// `context` distinguishes daemons.
-pub(super) fn cookie(context: &str, session: &str, seconds: u64) -> String {
-    let context = hex(&Sha256::digest(context)[..4]);
-    format!("{COOKIE_NAME}-{context}={session}; Path=/; Max-Age={seconds}; Secure; HttpOnly; SameSite=Strict")
+/// `site` distinguishes daemons.
+pub(super) fn cookie(site: &str, session: &str, seconds: u64) -> String {
+    let site = hex(&Sha256::digest(site)[..4]);
+    format!("{COOKIE_NAME}-{site}={session}; Path=/; Max-Age={seconds}; Secure; HttpOnly; SameSite=Strict")
 }
 
 /// Returns the value of a header as text, if the header occurs exactly once.

@@ -17,7 +17,7 @@ pub(crate) async fn submit(Extension(context): Extension<Arc<RequestContext>>, b
     let mut parts = PARTS.into_iter().map(|(address, _)| address).chain(["/fleet"]);
     Redirect::to(
         parts
-            .find(|part| field(&fields, "part") == Some(*part))
+            .find(|part| field(&fields, "part") == part.strip_prefix('/'))
             .unwrap_or("/"),
     )
 }

@@ -28,7 +28,7 @@ pub fn sentences(remedies: &[Remedy], command: Command) -> Option<String> {
 pub fn saved_fault(fault: &SavedFault) -> String {
     match fault {
         SavedFault::NotAPlan(why) => {
-            format!("it is not a plan written by `treekeeper plan --out FILE` ({why})")
+            format!("it is not a plan written by `plan --out` ({why})")
         }
         SavedFault::Schema { .. } | SavedFault::Digest => fault.to_string(),
     }

@@ -115,7 +115,7 @@ fn about(receipt: &Receipt, view: &PlanView<'_>, out: &mut String) {
                 .map(|name| format!(" of branch {}", code(&crate::model::printable(name))));
             format!(
                 "Commit {}{}",
-                code(&named_commit(revision.as_str(), receipt.subject.as_deref())),
+                span(&named_commit(revision.as_str(), receipt.subject.as_deref())),
                 branch.unwrap_or_default()
             )
         }

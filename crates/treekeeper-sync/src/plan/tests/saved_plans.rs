@@ -207,15 +207,15 @@ fn what_is_no_plan_of_this_release_is_refused_with_a_next_step() {
         ),
     };
     insta::assert_snapshot!(said(""), @"
-    it is not a plan written by `treekeeper plan --out FILE` (line 1, column 0)
+    it is not a plan written by `plan --out` (line 1, column 0)
     hint: pass a file written by `plan --out`
     ");
     insta::assert_snapshot!(said("{\"schema\":1}"), @"
-    it is not a plan written by `treekeeper plan --out FILE` (line 1, column 12)
+    it is not a plan written by `plan --out` (line 1, column 12)
     hint: pass a file written by `plan --out`
     ");
     insta::assert_snapshot!(said("{\"kind\":\"\u{202e}x\",\"schema\":1}"), @r"
-    it is not a plan written by `treekeeper plan --out FILE` (its kind is `\u{202e}x`)
+    it is not a plan written by `plan --out` (its kind is `\u{202e}x`)
     hint: pass a file written by `plan --out`
     ");
     insta::assert_snapshot!(said(&text.replace("\"schema\":1", "\"schema\":2")), @"
@@ -223,7 +223,7 @@ fn what_is_no_plan_of_this_release_is_refused_with_a_next_step() {
     hint: create a new plan with this release: `treekeeper plan --out FILE`
     ");
     insta::assert_snapshot!(said(&text[..text.len() / 2]), @r"
-    it is not a plan written by `treekeeper plan --out FILE` (line 18, column 0)
+    it is not a plan written by `plan --out` (line 18, column 0)
     hint: pass a file written by `plan --out`
     ");
     insta::assert_snapshot!(said(&text.replace("v1", "v2")), @"

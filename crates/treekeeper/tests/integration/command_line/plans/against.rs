@@ -155,15 +155,15 @@ fn gates_are_judged_by_the_snapshot() {
     fixture.treekeeper.run(&["resume"]).expect(0);
     let many: String = (0..40).map(|number| format!("  /n{number}\n")).collect();
     fixture.commit("many", &[("a.zk", &format!("/a\n{many}"))]);
-    assert_snapshot!(fixture.words(&against(&fixture, &[]).expect(0).stderr), @"
+    assert_snapshot!(fixture.words(&against(&fixture, &[]).expect(0).stderr), @r#"
     Planned against a snapshot of TIME, just taken, by MACHINE.
-    Plan for commit <many short> (branch main):
+    Plan for commit <many short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: fire
         host web-1 at old reports: no space
     hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
     hint: to lift the stop by deploying, run `treekeeper sync --force`
-    ");
+    "#);
 }
 
 #[test]

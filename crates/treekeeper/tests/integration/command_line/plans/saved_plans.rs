@@ -255,11 +255,11 @@ fn an_edited_file_and_other_files_are_refused() {
     hint: create a new plan with this release: `treekeeper plan --out newer.json`
     ");
     assert_snapshot!(run("half.json", &text[..100]), @"
-    error[TK1121]: cannot apply half.json: it is not a plan written by `treekeeper plan --out FILE` (line 5, column 38)
+    error[TK1121]: cannot apply half.json: it is not a plan written by `plan --out` (line 5, column 38)
     hint: pass a file written by `plan --out`
     ");
     assert_snapshot!(run("other.json", "{\"kind\":\"other\",\"schema\":1}"), @"
-    error[TK1121]: cannot apply other.json: it is not a plan written by `treekeeper plan --out FILE` (its kind is `other`)
+    error[TK1121]: cannot apply other.json: it is not a plan written by `plan --out` (its kind is `other`)
     hint: pass a file written by `plan --out`
     ");
     assert_snapshot!(fixture.refusal(&["apply", "absent.json"], 1), @"

@@ -89,7 +89,7 @@ fn the_help_of_sync() {
               Allow this plan to delete up to N znodes and remove up to N properties
 
           --take-over </ROOT>
-              Let the first sync of this top-level znode delete descendants that no tree file defines;
+              Let the first sync of this top-level znode delete descendants that are not in git;
               repeatable
 
           --allow-rewind

@@ -71,6 +71,9 @@ pub struct ClusterStatus {
     pub blockers: Vec<String>,
     /// The codes of the blockers for `explain`.
     pub codes: Vec<Code>,
+    /// The commit that the stage has released, unless it is deployed; `target` follows with the next poll.
+    #[serde(skip)]
+    pub released: Option<Revision>,
     /// The hints for the blockers.
     #[serde(skip)]
     pub hints: Vec<String>,
@@ -188,6 +191,7 @@ impl ClusterStatus {
             sync,
             health,
             held_back: known.held_back.clone(),
+            released: known.pending_release().cloned(),
             is_behind: known.is_behind(),
             reading: cluster.clone().map(Arc::new),
             commit: cluster.as_ref().and_then(|cluster| cluster.commit.clone()),

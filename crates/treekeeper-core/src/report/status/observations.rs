@@ -264,4 +264,12 @@ impl Observations {
             .iter()
             .find(|pause| matches!(pause.hold, Hold::Sync { .. }))
     }
+
+    /// Returns the commit that the stage has released, unless it is deployed.
+    pub(super) fn pending_release(&self) -> Option<&Revision> {
+        let current = self.reading()?.reading().current();
+        self.released
+            .as_ref()
+            .filter(|released| current.as_ref() != Some(released))
+    }
 }

@@ -318,9 +318,7 @@ fn tree_fault(known: &Observations, reading: &ReadingReport) -> Option<(SyncReas
         _ if is_due && !known.is_complete => (SyncReason::Observing, "a comparison is due".to_owned()),
         _ => {
             // The stage has released a commit for this cluster, which the last poll may not have seen.
-            if let Some(released) = &known.released
-                && reading.reading().current().as_ref() != Some(released)
-            {
+            if let Some(released) = known.pending_release() {
                 return Some((SyncReason::Pending, format!("{released:.12} is not deployed yet")));
             }
             let held = known.held_back.first()?;

@@ -193,3 +193,18 @@ fn the_sync_status_and_the_health_are_independent() {
         (SyncState::Unknown, HealthState::Unknown, 8)
     );
 }
+
+#[test]
+fn a_released_commit_is_pending_before_a_poll_has_seen_it() {
+    let mut known = Observations {
+        cluster: cluster(&format!("\"{DEPLOYED}\""), drift(0)),
+        released: Revision::parse(NEWER),
+        behind: Some(1),
+        ..Observations::default()
+    };
+    known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
+
+    let text = ClusterStatus::of(&known).text(false, &Default::default(), Timestamp::UNIX_EPOCH);
+    assert!(text.contains("\nstate     pending\n"), "{text}");
+    assert!(text.contains("1 commit ahead, at feed1234feed"), "{text}");
+}

@@ -112,6 +112,7 @@ impl ClusterStatus {
         held_back
             .chain(&self.commit)
             .chain(&self.target)
+            .chain(&self.released)
             .map(ToString::to_string)
             .collect()
     }
@@ -271,7 +272,8 @@ impl ClusterStatus {
         } else {
             None
         };
-        let ahead = match (self.behind?, tip.or(target)) {
+        let released = self.released.as_ref().map(Revision::as_str);
+        let ahead = match (self.behind?, tip.or(released).or(target)) {
             (0, None) => "up to date".to_owned(),
             (0, Some(tip)) => format!("at {}, which is not newer", subjects.name(tip)),
             (commits, None) => format!("{} ahead, with the same tree", counted(commits, "commit")),

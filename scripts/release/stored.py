@@ -6,6 +6,7 @@ import shutil
 import socket
 import threading
 from dataclasses import replace
+from http.server import BaseHTTPRequestHandler, HTTPServer
 from pathlib import Path
 
 from kazoo.client import KazooClient
@@ -22,11 +23,14 @@ def write(program: Path, record: Path) -> None:
     (record / "znodes").mkdir()
     since_0_3_0 = (backups, failed, promoted, acls, encrypted)
     since_0_4_0 = (owed, hardened, stored_stop)
-    for scene in (synced, half_applied, stopped, pinned, paused, services, *since_0_3_0, *since_0_4_0):
+    since_0_5_0 = (moved, skipped, remembered)
+    for scene in (synced, half_applied, stopped, pinned, paused, services, *since_0_3_0, *since_0_4_0, *since_0_5_0):
         with open_lab(program) as lab:
             if scene in since_0_3_0 and not lab.has("promote"):
                 continue
             if scene in since_0_4_0 and not lab.has("reject"):
+                continue
+            if scene in since_0_5_0 and "--allow-reindex" not in lab.output("sync --help"):
                 continue
             lab.output("sync")
             lab.commit(SECOND)
@@ -184,12 +188,15 @@ def encrypted(lab: Lab, record: Path) -> None:
     dump(lab, record, "encrypted")
 
 
-def owed(lab: Lab, record: Path) -> None:
-    """A fourth commit has changed a configset while Solr was down, and an optional command has failed after it."""
+def change_configset(lab: Lab, replica_states: list[str]) -> None:
+    """Deploys a third commit with the configset of a collection, and commits a change of it."""
     client = lab.client()
     node = "127.0.0.1:8983_solr"
-    replica = {"core": "shop_shard1_replica_n1", "node_name": node, "state": "active"}
-    state = {"shop": {"configName": "shop", "shards": {"shard1": {"replicas": {"1": replica}}}}}
+    replicas = {
+        str(number): {"core": f"shop_shard1_replica_n{number}", "node_name": node, "state": replica_state}
+        for number, replica_state in enumerate(replica_states, 1)
+    }
+    state = {"shop": {"configName": "shop", "shards": {"shard1": {"replicas": replicas}}}}
     client.create(f"/live_nodes/{node}", makepath=True)
     client.create("/collections/shop/state.json", json.dumps(state).encode(), makepath=True)
 
@@ -203,6 +210,11 @@ def owed(lab: Lab, record: Path) -> None:
 
     solrconfig.write_text("<config></config>")
     lab.commit(SECOND)
+
+
+def owed(lab: Lab, record: Path) -> None:
+    """A fourth commit has changed a configset while Solr was down, and an optional command has failed after it."""
+    change_configset(lab, ["active"])
     lab.configure('[solr]\nurl = "http://127.0.0.1:1/solr"\n[[after_sync]]\npaths = ["/configs/**"]\nrun = ["false"]')
     expect_exit(lab, "sync", 8)
     (record / "repository-owed.txt").write_text(lab.git("fast-export", "main"))
@@ -224,6 +236,51 @@ def stored_stop(lab: Lab, record: Path) -> None:
     lab.variables["TREEKEEPER_ZOOKEEPER"] = ""
     expect_exit(lab, "stop --all --reason incident", 1)
     dump(lab, record, "stored-stop")
+
+
+def moved(lab: Lab, record: Path) -> None:
+    """A third commit, on the branch `release`, has moved the files to the directory `trees`."""
+    lab.output("sync")
+    lab.git("checkout", "--quiet", "-b", "release")
+    (lab.repository / "trees").mkdir()
+    lab.git("mv", "shop.zk", "trees")
+    lab.git("commit", "--quiet", "--message", "Move the files")
+    lab.output("sync --branch release --path trees --adopt")
+    (record / "repository-moved.txt").write_text(lab.git("fast-export", "main", "release"))
+    dump(lab, record, "moved")
+
+
+class ReloadingSolr(BaseHTTPRequestHandler):
+    """A Solr node on which every request succeeds."""
+
+    def do_GET(self) -> None:
+        header = {"responseHeader": {"status": 0}}
+        body = json.dumps({**header, "success": {"127.0.0.1:8983_solr": header}, "initFailures": {}}).encode()
+        self.send_response(200)
+        self.send_header("Content-Length", str(len(body)))
+        self.end_headers()
+        self.wfile.write(body)
+
+
+def skipped(lab: Lab, record: Path) -> None:
+    """The commits of `owed` are deployed, and the reload has skipped a replica that was down."""
+    change_configset(lab, ["active", "down"])
+    with HTTPServer(("127.0.0.1", 0), ReloadingSolr) as solr:
+        threading.Thread(target=solr.serve_forever, daemon=True).start()
+        lab.configure(f'[solr]\nurl = "http://127.0.0.1:{solr.server_port}/solr"')
+        lab.output("sync")
+        solr.shutdown()
+    dump(lab, record, "skipped")
+
+
+def remembered(lab: Lab, record: Path) -> None:
+    """A daemon has seen a pin, and has stored it beside its mirror; CLUSTER stands for the connection string."""
+    lab.output("sync")
+    lab.output("rollback 1")
+    lab.listen("serve --tree-directory mirror")
+    file = lab.home / "mirror.seen.daemon.json"
+    wait("the daemon's file", file.exists)
+    (record / file.name).write_text(file.read_text().replace(lab.address, "CLUSTER"))
 
 
 def expect_exit(lab: Lab, line: str, code: int) -> None:

@@ -19,7 +19,7 @@ impl Release {
             directory: entry.path(),
         };
         let releases: Vec<Release> = entries.flatten().map(release).collect();
-        assert!(releases.len() >= 4, "0.1.0 to 0.4.0 are recorded");
+        assert!(releases.len() >= 5, "0.1.0 to 0.5.0 are recorded");
         releases
     }
 
@@ -38,6 +38,11 @@ impl Release {
     /// Returns the releases that store owed reloads, principals and the stops of other clusters.
     pub fn with_owed_reloads() -> impl Iterator<Item = Release> {
         Release::with_safeguards().filter(|release| release.version != "0.3.0")
+    }
+
+    /// Returns the releases that store the branch, the directory, skipped replicas and a daemon's last state.
+    pub fn with_branches() -> impl Iterator<Item = Release> {
+        Release::with_owed_reloads().filter(|release| release.version != "0.4.0")
     }
 
     pub fn path(&self, name: &str) -> String {

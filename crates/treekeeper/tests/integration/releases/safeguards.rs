@@ -8,6 +8,7 @@ use treekeeper_zookeeper::{Acl, Permissions};
 
 use super::stored::{Cluster, FIRST, SECOND};
 use crate::support::commands::solr_mock::start_node;
+use crate::support::foreground::Foreground;
 use crate::support::other_client::{OtherClient, wait, with_digest};
 use crate::support::releases::Release;
 use crate::support::treekeeper::Treekeeper;
@@ -300,5 +301,42 @@ fn a_stored_stop_reaches_the_cluster_that_missed_it() {
         let status = down.json(5, &["status", "--exit-code"]);
         assert_eq!(status["stop"]["reason"], "incident");
         assert_eq!(status["state"]["commit"], FIRST);
+    }
+}
+
+#[test]
+fn the_recorded_branch_is_followed_and_a_rollback_crosses_a_move() {
+    for release in Release::with_branches() {
+        let cluster = Cluster::restore_with(&release, "moved.json", "repository-moved.txt");
+        assert_eq!(cluster.json(0, &["sync", "--path", "trees"])["branch"], "release");
+
+        cluster.json(0, &["rollback", FIRST, "--path", "trees"]);
+        assert_eq!(cluster.session.json("/shop")["threads"], 2);
+    }
+}
+
+#[test]
+fn a_skipped_replica_is_still_named() {
+    for release in Release::with_branches() {
+        let cluster = Cluster::restore_with(&release, "skipped.json", "repository-owed.txt");
+        let status = cluster.treekeeper.stdout(&["status"]);
+        assert!(status.contains("shop_shard1_replica_n2"), "{status}");
+    }
+}
+
+#[test]
+fn a_remembered_pin_is_written_again_after_a_restore() {
+    const FILE: &str = "mirror.seen.daemon.json";
+    for release in Release::with_branches() {
+        let cluster = Cluster::restore(&release, "synced.json");
+        cluster
+            .treekeeper
+            .file(FILE, release.read(FILE).replace("CLUSTER", &cluster.connect));
+
+        let treekeeper = cluster.treekeeper.with(&["--tree-directory", "mirror"]);
+        let _daemon = Foreground::start(&treekeeper, &["serve", "--listen", "127.0.0.1:0"]);
+        treekeeper_testkit::waiting::wait("the pin", || {
+            cluster.session.json("/treekeeper/state")["pinned"]["commit"] == FIRST
+        });
     }
 }

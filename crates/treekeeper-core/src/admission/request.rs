@@ -73,6 +73,13 @@ pub enum Trigger {
     },
 }
 
+impl SyncRequest {
+    /// Returns whether the request names this commit by its id.
+    pub fn names(&self, commit: &Revision) -> bool {
+        self.revision.as_deref().is_some_and(|name| commit.has_id(name))
+    }
+}
+
 impl Trigger {
     /// Returns the commit that the caller has already chosen by the rules of its fleet.
     pub fn chosen(&self) -> Option<&SyncTarget> {

@@ -86,13 +86,22 @@ pub(super) fn add_gates(
         }
         (_, Some(_)) if request.intent == Intent::Rollback => restrict_rollback_targets(&ledger, gates),
         (_, Some(_)) => withhold_rejected(&ledger, gates),
-        // Without stages, an operator can deploy a failed commit by forcing the sync or naming the commit.
-        (_, None) if grants.force || request.revision.is_some() => return Ok(()),
-        (_, None) => withhold_failed(&ledger, gates),
+        // Without stages, an operator can deploy a failed commit by forcing the sync or naming its id.
+        (_, None) if grants.force || request.intent == Intent::Rollback => return Ok(()),
+        (_, None) => {
+            withhold_failed(&ledger, gates);
+            gates.named_failure = gates
+                .withheld
+                .iter()
+                .find(|failed| request.names(&failed.commit))
+                .cloned();
+        }
     }
 
     // The cluster's commit can fail and be rolled back before this sync has the lock.
-    if let Some(commit) = &evidence.written.replaced {
+    if let Some(commit) = &evidence.written.replaced
+        && (evidence.rules.stage.is_some() || !request.names(commit))
+    {
         gates.withheld.push(Withheld {
             commit: commit.clone(),
             why: "it was replaced during this sync".to_owned(),

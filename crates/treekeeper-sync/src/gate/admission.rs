@@ -13,6 +13,8 @@ use crate::model::{ClusterVersion, Intent, Revision, history};
 pub struct Admission {
     /// Commits that are refused unless the cluster already has them.
     pub withheld: Vec<Withheld>,
+    /// The failed commit that the operator has named by its id, which is deployed with a warning.
+    pub named_failure: Option<Withheld>,
     /// In a stage, a rollback may go only to an older commit or to one of these.
     pub rollback_targets: Option<Vec<Revision>>,
     /// The failed commit that an automatic rollback undoes.
@@ -94,8 +96,18 @@ impl Admission {
                 lift: lift.clone(),
                 ..refused(why)
             });
+            if self
+                .named_failure
+                .as_ref()
+                .is_some_and(|named| named.commit == *commit)
+            {
+                return closed;
+            }
+
+            // Under `bump = "tree"`, the deployed commit can be older than the current one.
+            let is_repair = intent == Intent::Repair && reading.deployed().as_ref() == Some(commit);
             let inherited = || {
-                if self.failed_trees.is_empty() {
+                if self.failed_trees.is_empty() || is_repair {
                     return None;
                 }
                 let digest = digest()?;

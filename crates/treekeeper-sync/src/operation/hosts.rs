@@ -1,7 +1,7 @@
 //! Host handling in a sync: unconverged hosts, missing hosts, and the order in which hosts deploy.
 
 use super::{Depth, Goal, Mode, Op, Operation};
-use crate::gate::{self, Absence, Blocker, MissingHost};
+use crate::gate::{self, Absence, Blocker, MissingHost, Withheld};
 use crate::model::cluster::{ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
 use crate::model::{NAMED_MAX, ZnodePath, listed, utc};
 use crate::plan::TreeDigest;
@@ -38,6 +38,18 @@ impl Operation {
             blockers.extend(gate::replaced_before_heal(&self.cluster, self.target()).map(Blocker::Withheld));
         }
         blockers
+    }
+
+    /// Warns if the target has failed before, and is deployed only because the operator has named it.
+    pub(super) fn warn_of_named_failure(&mut self) {
+        if let Some(Withheld { commit, why, .. }) = &self.options.admission.named_failure
+            && *commit == self.target().revision
+            && self.cluster.current().as_ref() != Some(commit)
+        {
+            self.receipt.warn_once(format!(
+                "{commit:.12} is accepted because its id was named, although {why}"
+            ));
+        }
     }
 
     /// Records when a sync first found a host missing, which the host's agent cannot do.

@@ -151,6 +151,7 @@ impl Operation {
         self.warn_of_unknown_drift(&plan);
         self.warn_of_idle_overwrites(&plan);
         self.warn_of_skipped_canaries();
+        self.warn_of_named_failure();
 
         // Drift is judged first, while the plan's data are still redacted like those of the live tree.
         let drift = self.refused_drift(&plan, live);

@@ -29,6 +29,16 @@ impl Revision {
         whole.then(|| Revision(text.into()))
     }
 
+    /// Returns whether a name has the form of a commit id, which may be abbreviated as far as git allows.
+    pub fn is_id(name: &str) -> bool {
+        (4..=64).contains(&name.len()) && name.bytes().all(|byte| byte.is_ascii_hexdigit())
+    }
+
+    /// Returns whether a name is this commit's id, or an abbreviation of it.
+    pub fn has_id(&self, name: &str) -> bool {
+        Revision::is_id(name) && self.as_str().starts_with(&name.to_ascii_lowercase())
+    }
+
     /// Returns all digits.
     pub fn as_str(&self) -> &str {
         &self.0

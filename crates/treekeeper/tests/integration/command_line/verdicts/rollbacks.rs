@@ -165,3 +165,28 @@ fn a_queued_rollback_keeps_the_target_that_it_had() {
     });
     assert_eq!(fixture.version_of("a"), first);
 }
+
+#[test]
+fn failed_files_are_deployed_again_only_by_the_id_of_their_commit() {
+    let shop = Shop::new("");
+    let bad = shop.commit("bad", BAD);
+    shop.run("sync --revision HEAD").expect(9);
+    shop.fixture.repository.git(&["tag", "release"]);
+    let readme = shop.commit("readme", BAD);
+
+    for name in ["HEAD", "main", "release", &readme] {
+        assert!(
+            shop.said(&format!("sync --revision {name}"), 3)
+                .contains("TK1025")
+        );
+    }
+    shop.run(&format!("sync --repair --revision {}", shop.first))
+        .expect(0);
+    assert_eq!(shop.version(), shop.first);
+
+    let said = shop.said(&format!("sync --revision {bad:.12}"), 9);
+    assert!(
+        said.contains("warning: <bad short> is accepted because its id was named"),
+        "{said}"
+    );
+}

@@ -9,6 +9,7 @@ pub use self::command::Command;
 use self::fixes::{fixing, of_file};
 use self::safe_steps::safe_step;
 pub use self::sync_command::{Override, SyncCommand};
+use crate::gate::{BranchChoice, TargetBranch};
 use crate::model::remedy::{CandidateRemedy, Inspect, Remedy, Retry};
 use crate::model::{Revision, printable, shell_word};
 use crate::plan::saved::SavedFault;
@@ -170,6 +171,22 @@ pub fn idle_rollback(target: &Revision, last_change: Option<(&str, &str)>) -> St
             &format!("; `treekeeper rollback {before:.12}` undoes the last change, which {changed:.12} made");
     }
     printable(&warning).into_owned()
+}
+
+/// Returns the warning of a sync that has changed the cluster's branch, with the way back.
+pub fn new_branch(former: &str, branch: &TargetBranch) -> String {
+    let way_back = match branch.choice {
+        BranchChoice::Successor => ", which no longer exists".to_owned(),
+        BranchChoice::Explicit | BranchChoice::Default => format!(
+            "; to return, sync with `--branch {}`, and add `--allow-rewind` if it lacks this commit",
+            shell_word(former)
+        ),
+    };
+    printable(&format!(
+        "the cluster now follows branch {} instead of {former}{way_back}",
+        branch.name
+    ))
+    .into_owned()
 }
 
 #[cfg(test)]

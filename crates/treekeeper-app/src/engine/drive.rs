@@ -13,7 +13,7 @@ use treekeeper_core::controller::CANCEL_GRACE;
 use treekeeper_core::exchange::LastReading;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_core::model::{ClusterVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_core::operation::{
     Answer, CommitAnswer, Commitment, Depth, Failure, FailureKind, KnownCommits, LockAnswer, Outcome,
     Receipt, Request, Restricted, Scope, Timestamp,
@@ -429,10 +429,20 @@ impl Driver<'_> {
         let Some(git) = &mut self.git else {
             return;
         };
+        if let (Some(branch), Some(commit)) = (receipt.branch.clone(), receipt.revision.clone()) {
+            let deployed = receipt
+                .from
+                .as_ref()
+                .and_then(ClusterVersion::revision)
+                .unwrap_or(commit);
+            let note = git.run(move |source| source.unfollowed_note(&branch, &deployed));
+            if let Some(Ok(note)) = self.cancel.run_until_cancelled(note).await {
+                receipt.unfollowed = note;
+            }
+        }
+
         if let (Outcome::Applied, Some(branch)) = (&receipt.outcome, receipt.branch.clone()) {
-            let _ = git
-                .run(move |source| Ok(source.mirror()?.prefer_branch(Some(&branch))))
-                .await;
+            let _ = git.run(move |source| source.follow(&branch)).await;
         } else if needs_annotation(receipt) {
             let mut copy = Box::new(receipt.clone());
             let annotating = git.run(move |source| {

@@ -522,6 +522,29 @@ impl RepositorySource {
         mirror.ahead(deployed).map_err(failure)
     }
 
+    /// See [`Mirror::unfollowed_note`].
+    ///
+    /// # Errors
+    /// Fails if git can't be run.
+    pub fn unfollowed_note(
+        &mut self,
+        followed: &str,
+        deployed: &Revision,
+    ) -> Result<Option<String>, Failure> {
+        self.mirror()?
+            .unfollowed_note(followed, deployed)
+            .map_err(failure)
+    }
+
+    /// Makes later fetches from a clone use the branch that a cluster has recorded.
+    ///
+    /// # Errors
+    /// Fails if the settings of the repository are invalid.
+    pub fn follow(&mut self, recorded: &str) -> Result<(), Failure> {
+        self.mirror()?.prefer_branch(Some(recorded));
+        Ok(())
+    }
+
     /// Returns how many commits `newer` has that `older` lacks; `None` if the mirror lacks one of the two.
     ///
     /// # Errors

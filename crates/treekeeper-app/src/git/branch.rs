@@ -7,10 +7,13 @@ use std::path::Path;
 use std::time::Instant;
 
 use treekeeper_core::gate::{BranchChoice, TargetBranch};
+use treekeeper_core::model::Revision;
 
 use super::error::GitError;
 use super::mirror::Mirror;
+use super::process::Input;
 use super::refs::{checked_branch, full_branch};
+use super::text::escape;
 use super::url::Transport;
 
 /// The extension of the file beside the mirror that names the cluster's branch.
@@ -19,12 +22,8 @@ const RECORDED_BRANCH: &str = "follows";
 impl Mirror {
     /// Makes a clone's default branch the one that the cluster has recorded; returns whether that changes it.
     pub fn prefer_branch(&mut self, recorded: Option<&str>) -> bool {
-        let url = &self.options.url;
-        let directory = Path::new(url.argument().trim_start_matches("file://"));
-        let is_here = url.transport() == Transport::Local || url.argument().starts_with("file://");
-        let has_work_tree = is_here && (directory.ends_with(".git") || directory.join(".git").exists());
         let recorded = recorded.and_then(|name| checked_branch(name).ok());
-        if !has_work_tree || recorded == self.preferred_branch {
+        if self.local_clone().is_none() || recorded == self.preferred_branch {
             return false;
         }
 
@@ -33,6 +32,59 @@ impl Mirror {
         self.preferred_branch = recorded;
         self.polled = None;
         self.options.branch.is_none()
+    }
+
+    /// Returns a note if a clone has a branch checked out whose commits are neither on `followed` nor deployed.
+    ///
+    /// # Errors
+    /// Fails if git cannot be run.
+    pub fn unfollowed_note(&self, followed: &str, deployed: &Revision) -> Result<Option<String>, GitError> {
+        let (None, Some(clone)) = (&self.options.branch, self.local_clone()) else {
+            return Ok(None);
+        };
+        let reference = full_branch(&checked_branch(followed)?);
+
+        // The usual case needs no process.
+        let head = std::fs::read_to_string(clone.join(".git/HEAD"));
+        if head.is_ok_and(|head| head.trim_end().strip_prefix("ref: ") == Some(&reference)) {
+            return Ok(None);
+        }
+
+        // Git prints nothing for a detached HEAD, and fails if the followed branch is gone.
+        let directory = clone.to_string_lossy();
+        let print = |arguments: &[&str]| {
+            let (_, output) = self.run(None, [&["-C", &directory], arguments].concat(), Input::Empty)?;
+            Ok::<_, GitError>(String::from_utf8_lossy(&output).trim_end().to_owned())
+        };
+        let name = print(&["branch", "--show-current"])?;
+        let not_followed = format!("^{reference}");
+        let not_deployed = format!("^{deployed}");
+        let newest = print(&[
+            "rev-list",
+            "-1",
+            "HEAD",
+            &not_followed,
+            "--ignore-missing",
+            &not_deployed,
+            "--",
+        ])?;
+        if name.is_empty() || newest.is_empty() {
+            return Ok(None);
+        }
+
+        Ok(Some(format!(
+            "the cluster follows branch {}, so new commits on the checked-out branch {} are not deployed",
+            escape(followed),
+            escape(&name)
+        )))
+    }
+
+    /// Returns the repository's directory, if it is a clone with a work tree.
+    fn local_clone(&self) -> Option<&Path> {
+        let url = &self.options.url;
+        let directory = Path::new(url.argument().trim_start_matches("file://"));
+        let is_here = url.transport() == Transport::Local || url.argument().starts_with("file://");
+        (is_here && (directory.ends_with(".git") || directory.join(".git").exists())).then_some(directory)
     }
 
     /// Returns the branch that [`Mirror::prefer_branch`] has noted.

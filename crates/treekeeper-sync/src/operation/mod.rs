@@ -261,6 +261,8 @@ struct Resolved {
     former_path: Option<String>,
     /// Whether the commit is deployed already, and only its branch is recorded.
     only_changes_branch: bool,
+    /// The branch that the cluster has followed so far, if the sync records another one.
+    former_branch: Option<String>,
     fetched_again: bool,
     fetched_in_lock: bool,
     /// The relation to the deployed commit, while git relates the target to the commit that was seen.
@@ -481,6 +483,8 @@ impl Operation {
 
     /// Completes the receipt and ends the operation.
     fn finish(&mut self) -> Request {
+        self.warn_of_new_branch();
+
         // Recording a new branch for the deployed commit is a write, but not a deployment.
         if self.commit.only_changes_branch && matches!(self.receipt.outcome, Outcome::Applied) {
             self.receipt.outcome = Outcome::InSync;

@@ -169,6 +169,8 @@ pub struct Receipt {
     pub subject: Option<String>,
     /// The commit's branch, unless the commit was named.
     pub branch: Option<String>,
+    /// The note about commits on a checked-out branch that the cluster does not follow; safe to print.
+    pub unfollowed: Option<String>,
     /// The commit's tree files, and its mounted files and directories.
     pub sources: Arc<[String]>,
     /// The deployed commit, if `/hosts` stays at it because the tree of the commit is the same.

@@ -2,10 +2,11 @@
 
 use std::sync::Arc;
 
-use super::{Operation, Request, Scope};
+use super::{Operation, Outcome, Request, Scope};
 use crate::gate::Blocker;
 use crate::model::cluster::{ClusterState, Meaning};
 use crate::model::{Intent, Layers, Revision, history};
+use crate::remedies;
 
 impl Operation {
     /// Returns whether the commit is from another branch than the cluster has recorded.
@@ -19,6 +20,17 @@ impl Operation {
         recorded
             .zip(ours)
             .is_some_and(|(recorded, ours)| *recorded != ours.name)
+    }
+
+    /// Tells the operator if the sync has recorded another branch, which its first transaction does.
+    pub(super) fn warn_of_new_branch(&mut self) {
+        let has_written = matches!(self.receipt.outcome, Outcome::Applied) || self.attempt.progress.is_some();
+        if has_written
+            && let Some(former) = &self.commit.former_branch
+            && let Some(branch) = &self.target().branch
+        {
+            self.receipt.warnings.push(remedies::new_branch(former, branch));
+        }
     }
 
     /// Returns the directory from which the target was deployed, if it lies before a move of the files.

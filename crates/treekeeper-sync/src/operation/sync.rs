@@ -518,6 +518,9 @@ impl Operation {
     }
 
     fn locked_gates(&mut self) -> Request {
+        if self.changes_branch() {
+            self.commit.former_branch = self.cluster.state.state().and_then(|state| state.branch.clone());
+        }
         self.commit.only_changes_branch = self.only_notes() && self.stays_at().is_none();
         match self.refuse_when_blocked() {
             Some(request) => request,

@@ -25,6 +25,8 @@ pub struct DaemonLog {
     last_ending: Vec<Line>,
     /// The errors of the last reload, kept because a failed reload is retried repeatedly.
     last_errors: Vec<Line>,
+    /// The last note about a checked-out branch that the cluster does not follow.
+    unfollowed: Option<String>,
 }
 
 impl DaemonLog {
@@ -36,6 +38,7 @@ impl DaemonLog {
             resynced: Vec::new(),
             last_ending: Vec::new(),
             last_errors: Vec::new(),
+            unfollowed: None,
         }
     }
 
@@ -101,6 +104,11 @@ impl DaemonLog {
     }
 
     fn polled(&mut self, receipt: &Receipt) {
+        if receipt.branch.is_some() && receipt.unfollowed != self.unfollowed {
+            self.unfollowed.clone_from(&receipt.unfollowed);
+            say::warnings(self.unfollowed.as_slice());
+        }
+
         let lines = ending::lines(receipt, Command::Serve);
         if !lines.is_empty() && lines != self.last_ending {
             self.print_held_back();

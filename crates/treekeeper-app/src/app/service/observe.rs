@@ -70,6 +70,7 @@ impl ClusterService {
             Ok(reading) => reading,
             Err(problem) => return Ok(StatusAnswer::unreachable(problem)),
         };
+        self.observe_branch(reading.reading(), &mut known).await;
         if fetch == Fetch::First && self.has_repository && self.newest.is_none() {
             engine::resolve(self.repository()?.source(None), run.cancel).await?;
         }
@@ -146,6 +147,27 @@ impl ClusterService {
             Timestamp::now(),
         );
         Ok(report.with_files(self.meaning().as_ref()))
+    }
+
+    /// Records the branch that syncs deploy, and whether a clone has other commits checked out.
+    async fn observe_branch(&self, cluster: &ClusterReading, known: &mut Observations) {
+        let Ok(repository) = self.repository() else {
+            return;
+        };
+        let recorded = cluster.state.state().and_then(|state| state.branch.clone());
+        let (None, Some(recorded), Some(deployed)) = (repository.branch(), recorded, cluster.current())
+        else {
+            known.branch = repository.followed_branch();
+            return;
+        };
+
+        // If git cannot be run, the comparison of the tree reports that.
+        let mut source = repository.source(None);
+        let note = blocking(move || {
+            source.follow(&recorded)?;
+            Ok(source.unfollowed_note(&recorded, &deployed)?)
+        });
+        known.unfollowed = note.await.ok().flatten();
     }
 
     /// Returns the drift from the deployed commit, and the warnings of the comparison.

@@ -85,6 +85,9 @@ pub struct Ending {
     /// The commit's branch, unless the commit was named.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
+    /// See [`Receipt::unfollowed`].
+    #[serde(skip)]
+    pub unfollowed: Option<String>,
     /// The result of the server check, if there was one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check: Option<ServerCheck>,
@@ -138,6 +141,7 @@ impl Ending {
                 .flatten()
                 .cloned()
                 .chain(follow_up::manual_reloads(receipt))
+                .chain(receipt.unfollowed.clone())
                 .collect(),
             reloads: receipt.reloads.clone(),
             schema_findings: receipt.schema_findings.clone(),
@@ -153,6 +157,7 @@ impl Ending {
             // This is the name that release 0.1.0 had for `commit`.
             revision: receipt.revision.clone(),
             branch: receipt.branch.clone(),
+            unfollowed: receipt.unfollowed.clone(),
             stays_at: receipt.stays_at.clone(),
             check: receipt.server_check.as_ref().map(ServerCheck::of),
             holder: match &receipt.outcome {
@@ -291,6 +296,10 @@ pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
     let mut lines: Vec<Line> = receipt.warnings.iter().cloned().map(Line::Warning).collect();
     if matches!(receipt.outcome, Outcome::Planned) {
         lines.extend(follow_up::manual_reloads(receipt).map(Line::Warning));
+    }
+    // A daemon logs this note once, and not with each outcome.
+    if command != Command::Serve {
+        lines.extend(receipt.unfollowed.clone().map(Line::Warning));
     }
     lines.extend(backup(receipt));
     lines.extend(match &receipt.outcome {

@@ -55,6 +55,12 @@ pub struct ClusterStatus {
     /// The newest commit, as it was last resolved.
     #[schemars(with = "Option<String>")]
     pub target: Option<Revision>,
+    /// The branch that syncs deploy, if it is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub branch: Option<String>,
+    /// A note if the clone has another branch checked out, whose commits are not deployed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub unfollowed: Option<String>,
     /// The version that hosts should run.
     pub version: Option<String>,
     /// When the cluster was read; RFC 3339.
@@ -199,6 +205,8 @@ impl ClusterStatus {
             hints: poll.map(|poll| poll.hints.clone()).unwrap_or_default(),
             conflicts: poll.and_then(|poll| poll.conflicts.clone()),
             target,
+            branch: known.branch.clone().or_else(|| known.state()?.branch.clone()),
+            unfollowed: known.unfollowed.clone(),
             observed: ObservationTimes {
                 cluster: observed_at,
                 drift: known.drift_at,

@@ -27,6 +27,10 @@ pub struct Observations {
     pub poll: Option<Ending>,
     /// The newest commit, as git last reported it.
     pub newest: Option<Newest>,
+    /// The branch of that commit, if it is configured or a poll has named it.
+    pub branch: Option<String>,
+    /// The note about commits on a checked-out branch that the cluster does not follow.
+    pub unfollowed: Option<String>,
     /// When git last responded, if polls use the result of a shared fetch.
     pub fetched_at: Option<Timestamp>,
     /// Up to when the drift is known.
@@ -177,6 +181,10 @@ impl Observations {
             self.newest
                 .iter_mut()
                 .for_each(|newest| newest.stays_at.clone_from(&poll.stays_at));
+        }
+        if poll.branch.is_some() {
+            self.branch.clone_from(&poll.branch);
+            self.unfollowed.clone_from(&poll.unfollowed);
         }
         self.poll = Some(poll);
     }

@@ -35,6 +35,12 @@ pub struct LocalStatus<'a> {
     held_back: &'a [HeldBack],
     /// The newest commit, as it was last resolved.
     target: Option<&'a str>,
+    /// The branch that syncs deploy, if it is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    branch: Option<&'a str>,
+    /// A note if the clone has another branch checked out, whose commits are not deployed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unfollowed: Option<&'a str>,
     /// How many commits the deployed commit is behind the newest, if known.
     behind: Option<usize>,
     /// Why the newest commit is not deployed.
@@ -132,6 +138,8 @@ impl ClusterStatus {
             health: &self.health,
             held_back: &self.held_back,
             target: self.target.as_ref().map(Revision::as_str),
+            branch: self.branch.as_deref(),
+            unfollowed: self.unfollowed.as_deref(),
             behind: self.behind,
             blockers: &self.blockers,
             problems: &self.problems,
@@ -220,6 +228,7 @@ impl ClusterStatus {
             .chain(blockers.iter().map(|it| ("blocked", it.clone())))
             .chain(held)
             .chain(contested)
+            .chain(self.unfollowed.iter().map(|note| ("note", note.clone())))
             .chain(self.problems.iter().map(|it| ("problem", it.clone())))
             .chain(
                 self.busy
@@ -254,15 +263,25 @@ impl ClusterStatus {
             .collect()
     }
 
-    /// Returns the row that says how far the branch is ahead of the cluster, and when it was fetched.
+    /// Returns the row that names the branch, and says how far it is ahead.
     fn branch_row(&self, subjects: &Subjects, now: Timestamp) -> Option<String> {
+        let parts: Vec<String> = self
+            .branch
+            .clone()
+            .into_iter()
+            .chain(self.branch_lead(subjects, now))
+            .collect();
+        (!parts.is_empty()).then(|| format!("branch    {}", parts.join(", ")))
+    }
+
+    /// Returns how far the branch is ahead of the cluster, and when it was fetched.
+    fn branch_lead(&self, subjects: &Subjects, now: Timestamp) -> Option<String> {
         let Some(fetched) = self.observed.git else {
             let is_compared = self
                 .reading
                 .as_ref()
                 .is_some_and(|it| matches!(it.drift, super::Drift::Known(_)));
-            return is_compared
-                .then(|| "branch    not fetched yet; --fetch looks for newer commits".to_owned());
+            return is_compared.then(|| "not fetched yet; --fetch looks for newer commits".to_owned());
         };
 
         // Name the newest commit that the stage holds back, or else the commit that is to be deployed.
@@ -283,7 +302,7 @@ impl ClusterStatus {
         };
 
         Some(format!(
-            "branch    {ahead} (fetched {} ago; --fetch refreshes)",
+            "{ahead} (fetched {} ago; --fetch refreshes)",
             age(fetched.as_millisecond(), now)
         ))
     }

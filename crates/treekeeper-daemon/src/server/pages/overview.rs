@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_core::access::Role;
-use treekeeper_core::model::{Revision, short_version, utc};
+use treekeeper_core::model::{Revision, printable, short_version, utc};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::drift::Drift;
@@ -281,7 +281,12 @@ fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
         contested: some(&report.contested),
         failed: None,
         holds: Vec::new(),
-        problems: report.problems.clone(),
+        problems: report
+            .problems
+            .iter()
+            .chain(&report.unfollowed)
+            .cloned()
+            .collect(),
         health: match &report.verdict {
             Some(verdict) if report.state != Condition::Unhealthy => Some(verdict.sentence()),
             _ => None,
@@ -370,7 +375,10 @@ fn delivery_steps(report: &ClusterStatus) -> [DeliveryStep; 4] {
         address,
     };
     let seen = if target.is_empty() { PLAIN } else { GOOD };
-    let seen = (seen, "newest commit".to_owned());
+    let seen = match &report.branch {
+        Some(branch) => (seen, format!("branch {}", printable(branch))),
+        None => (seen, "newest commit".to_owned()),
+    };
     let version = match report.version.as_deref() {
         Some(version) if converged > 0 && converged == all => shown_version(version),
         _ => String::new(),

@@ -3,7 +3,7 @@
 use insta::assert_snapshot;
 
 use crate::support::fixture::Fixture;
-use crate::support::requests::state;
+use crate::support::requests::{get, state};
 use crate::support::treekeeper::Treekeeper;
 use treekeeper_testkit::waiting::wait;
 
@@ -205,4 +205,37 @@ fn the_mirror_that_0_4_0_kept_for_a_dot_is_taken_over_with_its_records() {
             earlier + 1
         );
     }
+}
+
+#[test]
+fn commits_beside_the_followed_branch_are_named_until_it_changes() {
+    const NOTE: &str =
+        "follows branch gitops, so new commits on the checked-out branch main are not deployed";
+    let fixture = Fixture::new();
+    fixture.commit_value("first");
+    fixture.repository.git(&["checkout", "-b", "gitops"]);
+    fixture.said(&["sync"]);
+    fixture.repository.git(&["checkout", "main"]);
+    assert_eq!(fixture.said(&["sync", "--quiet"]), "");
+
+    fixture.commit_value("second");
+    let status = fixture.printed(&["status", "--exit-code"]);
+    assert!(
+        status.contains(NOTE) && status.contains("branch    gitops, up to date"),
+        "{status}"
+    );
+    assert!(fixture.said(&["sync", "--quiet"]).contains(NOTE));
+    assert_eq!(fixture.said(&["sync", "--quiet", "--branch", "gitops"]), "");
+
+    let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);
+    daemon.line_with(NOTE);
+    for _ in 0..2 {
+        let polled = state(&address)["observed"]["git"].clone();
+        wait("another poll", || state(&address)["observed"]["git"] != polled);
+    }
+    assert!(get(&address, "/").1.contains("<span>branch gitops</span>"));
+    assert!(!daemon.messages_until_ended("TERM").contains(NOTE));
+
+    assert_snapshot!(fixture.said(&["sync", "--quiet", "--branch", "main"]), @"warning: the cluster now follows branch main instead of gitops; to return, sync with `--branch gitops`, and add `--allow-rewind` if it lacks this commit");
+    assert_eq!(fixture.said(&["sync", "--quiet"]), "");
 }

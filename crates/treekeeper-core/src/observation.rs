@@ -11,6 +11,7 @@ use crate::model::cluster::ClusterReading;
 use crate::model::follow_up::FollowUps;
 use crate::model::lock_queue::Contender;
 use crate::model::pauses::Pauses;
+use crate::model::rewind::Rewind;
 use crate::model::{Observed, RecordFault};
 use crate::operation::HeldDrift;
 use crate::promotion::{ClusterBlocker, ClusterHealth, Ledger, WatchRules};
@@ -34,6 +35,7 @@ pub struct Records {
     pub ledger: Observed<Option<Arc<Ledger>>>,
     pub pauses: Observed<Pauses>,
     pub heals: Observed<StoredHeals>,
+    pub rewind: Observed<Option<Rewind>>,
 }
 
 impl ClusterObservation {
@@ -59,11 +61,13 @@ impl ClusterObservation {
             ledger,
             pauses,
             heals,
+            rewind,
         } = &self.records;
         let mut faults = Vec::from_iter(ledger.fault());
         faults.extend(self.follow_ups.faults());
         faults.extend(pauses.fault());
         faults.extend(heals.fault());
+        faults.extend(rewind.fault());
         faults.extend(self.cluster.rollout_faults());
         faults.dedup();
         faults
@@ -125,6 +129,7 @@ impl Records {
             ledger: Observed::Known(None),
             pauses: Observed::Known(Pauses::default()),
             heals: Observed::Known(StoredHeals::default()),
+            rewind: Observed::Known(None),
         }
     }
 

@@ -324,6 +324,10 @@ async fn rest(scene: &Rc<Scene>) {
         push();
         scene.hook();
         actors::restore_a_held_lock(scene).await;
+
+        // Daemons respond to the restore once they are connected again.
+        world.sleep(10 * SECOND).await;
+        actors::end_pauses(scene).await;
     }
     let tip = push();
     world.sleep(400 * DAEMON_SECOND).await;

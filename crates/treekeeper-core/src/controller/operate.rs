@@ -5,7 +5,8 @@ use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use super::steps::Steps;
 use super::store::ledger;
-use crate::operation::{FollowUpEnd, Outcome, Receipt};
+use crate::exchange::Client;
+use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt};
 use crate::report::problem::Problem;
 
 /// The treatment of the steps that earlier operations have left owed, by an operation that writes nothing.
@@ -30,7 +31,30 @@ pub async fn operate<S: Service>(
 
 /// Runs the follow-up steps of an operation.
 pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, backlog: Backlog, run: &Run<'_, S>) {
-    service.remember(receipt);
+    if !may_be_outdated(service, receipt, run).await {
+        service.remember(receipt);
+    }
+
+    /// Returns whether an operation may have read an older generation only because another process has synced since.
+    async fn may_be_outdated<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) -> bool {
+        let last = service.last_generation();
+        let is_older = receipt
+            .generation
+            .is_some_and(|generation| (1..last).contains(&generation));
+        if !is_older || matches!(receipt.outcome, Outcome::Applied) {
+            return false;
+        }
+
+        let session = run.connection.session();
+        let read = async {
+            session.await_leader().await?;
+            session.read_cluster(Depth::Versions).await
+        };
+        let Some(Ok(cluster)) = service.runtime().until_cancelled(run.cancel, read).await else {
+            return true;
+        };
+        cluster.state.state().is_none_or(|state| state.generation >= last)
+    }
     if backlog == Backlog::Run || matches!(receipt.outcome, Outcome::Applied) {
         follow_up(service, receipt, run).await;
     }

@@ -5,15 +5,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::Stream;
-use serde::{Deserialize, Serialize};
 
 use super::connection::Connection;
+use super::last_state::LastState;
 use super::runtime::Runtime;
 use super::written::Written;
 use crate::action::ActionRequest;
 use crate::admission::{Clearance, ServiceRules, SyncRequest};
 use crate::intervention;
-use crate::model::cluster::{ClusterReading, Meaning, Pin};
+use crate::model::cluster::{ClusterReading, Meaning};
 use crate::model::follow_up::{FollowUpStep, Owed, StepResult};
 use crate::model::skipped::{ReplicaChanges, SkippedReplicas};
 use crate::model::{OnDrift, Revision, ZnodePath};
@@ -73,6 +73,11 @@ pub trait Service: Clone {
     async fn drive(&self, task: Task<'_>, run: &mut Run<'_, Self>) -> Receipt;
     /// Adds a warning to a receipt if the cluster has gone back to an older state since an earlier receipt.
     fn remember(&self, receipt: &mut Receipt);
+    /// Returns the highest generation of the state that [`Service::remember`] has seen on this machine.
+    fn last_generation(&self) -> u64 {
+        0
+    }
+
     /// Returns the state that a daemon on this machine has stored last.
     fn last_state(&self) -> LastState {
         LastState::default()
@@ -136,14 +141,6 @@ pub trait Service: Clone {
 
     /// Runs the optional commands, and returns the name of each with its error, if any.
     async fn run_optional(&self, receipt: &mut Receipt) -> Vec<(String, Option<String>)>;
-}
-
-/// The part of the state that a daemon remembers, in order to notice a restore of ZooKeeper.
-#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub struct LastState {
-    pub generation: u64,
-    pub commit: Option<Revision>,
-    pub pin: Option<Pin>,
 }
 
 /// An operation on the managed tree.

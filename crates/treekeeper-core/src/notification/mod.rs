@@ -71,6 +71,8 @@ pub enum Event {
     VerdictOverdue,
     /// A commit has not passed a stage within its timeout, although it waits for no approval or window.
     StageStuck,
+    /// ZooKeeper was restored from an older copy, so automatic syncs and self-healing are paused.
+    Restored,
 }
 
 /// The longest text of a message, in characters.

@@ -9,6 +9,8 @@ use super::verdicts::{self, VerdictEvent};
 use super::{Event, TEXT_MAX, shown};
 use crate::code::Code;
 use crate::model::follow_up::StepFailure;
+use crate::model::pauses::Pause;
+use crate::model::rewind::REWOUND;
 use crate::model::{NAMED_MAX, Revision, listed, short_version, utc};
 use crate::operation::Timestamp;
 use crate::promotion::VerdictState;
@@ -62,6 +64,9 @@ pub(super) struct NotifiedState {
     /// Whether a reload is owed after an attempt without a verdict.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_delayed: bool,
+    /// When the last restore of ZooKeeper was noticed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    rewound_at: Option<Timestamp>,
 }
 
 impl NotifiedState {
@@ -80,6 +85,10 @@ impl NotifiedState {
                 commit: commit.map(ToString::to_string),
             });
         };
+
+        if let Some(text) = self.of_restore(report) {
+            add(Event::Restored, &text, report.commit.as_ref());
+        }
 
         // An ongoing state, such as drift, is notified once when it begins. Only the end of a stop is
         // notified too.
@@ -132,6 +141,22 @@ impl NotifiedState {
             add(Event::HostFailed, &text, report.commit.as_ref());
         }
         news
+    }
+
+    /// Returns the message about a new restore of ZooKeeper, and records it as notified.
+    fn of_restore(&mut self, report: &ClusterStatus) -> Option<String> {
+        let rewind = report
+            .reading
+            .as_ref()?
+            .observation
+            .records
+            .rewind
+            .partial()?
+            .as_ref()?;
+        let is_new = self.rewound_at.replace(rewind.noticed_at) != Some(rewind.noticed_at);
+        let is_paused = report.pauses.iter().any(Pause::is_of_a_rewind);
+        (is_new && is_paused)
+            .then(|| format!("{REWOUND}. Automatic syncs and self-healing are paused until you resume them."))
     }
 
     /// Returns the new events of verdicts and approvals, and records them as notified.

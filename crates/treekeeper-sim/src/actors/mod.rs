@@ -30,7 +30,7 @@ pub use editor::{chronicler, editor, unprotect};
 pub use fighter::fighter;
 pub use host::host;
 pub use legacy::{kazoo, zktools};
-pub use operator::{act, operator, resume, unpin};
+pub use operator::{act, end_pauses, operator, resume, unpin};
 pub use replica::{ClusterSettings, Daemons, Fleet, Service, backups, replica};
 pub use restorer::{restore_a_held_lock, restorer};
 pub use treekeeper::{Ask, clean, treekeeper};

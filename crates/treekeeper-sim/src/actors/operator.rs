@@ -2,12 +2,15 @@
 
 use std::rc::Rc;
 
+use treekeeper_core::controller::Connection as _;
+use treekeeper_core::exchange::Client;
 use treekeeper_core::intervention::{Command, Ending};
+use treekeeper_core::model::pauses::PAUSES_PATH;
 
 use super::Scene;
 use super::treekeeper::access;
 use crate::checker::Who;
-use crate::driver::intervene;
+use crate::driver::{Connection, intervene};
 use crate::time::{MILLISECOND, SECOND};
 
 /// Operates the cluster until the scene is calm.
@@ -62,6 +65,17 @@ pub async fn resume(scene: &Rc<Scene>) {
 /// Lifts a pin, without faults.
 pub async fn unpin(scene: &Rc<Scene>) {
     act(scene, Who::Operator, Command::Unpin, false).await;
+}
+
+/// Ends the pauses that a daemon has set after a restore, without faults.
+pub async fn end_pauses(scene: &Rc<Scene>) {
+    let Ok(connection) = Connection::open(&access(scene, Who::OtherClient, false)).await else {
+        return;
+    };
+    if let Ok(true) = connection.session().delete(PAUSES_PATH).await {
+        scene.world.count("operator: resume after a restore");
+    }
+    connection.close().await;
 }
 
 /// Carries out an intervention, on a session of its own; `None` if no server could be reached.

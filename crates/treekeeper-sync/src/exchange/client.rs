@@ -3,10 +3,10 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use super::{Fault, Found, Kind, NewNode, Read, Stat, ZkReply, ZkRequest};
-use crate::model::cluster::Host;
+use super::{Fault, Found, Kind, Multi, NewNode, Read, Stat, ZkReply, ZkRequest};
+use crate::model::cluster::{Host, STATE_PATH};
 use crate::model::{DataVersion, LiveTree, SharedBytes, ZnodePath};
-use crate::operation::{OpFault, Scope};
+use crate::operation::{Op, OpFault, Scope};
 
 /// The maximum number of attempts to write a znode that other clients write at the same time.
 pub(super) const TRIES_MAX: usize = 5;
@@ -56,6 +56,14 @@ pub trait Client {
     async fn hosts(&self) -> Result<Vec<Host>, Self::Error>;
     /// Waits until a broken connection is back, or the session has ended.
     async fn reconnected(&self);
+
+    /// Waits until this session's server has every earlier write. Even a refused check passes through the leader.
+    async fn await_leader(&self) -> Result<(), Self::Error> {
+        let check = Op::Check(ZnodePath::fixed(STATE_PATH), DataVersion::ANY);
+        self.ask(&ZkRequest::Write(Multi::of_ops(vec![check])))
+            .await
+            .map(drop)
+    }
 
     /// Reads a znode; `None` if it is absent.
     async fn get(&self, path: &str) -> Result<Option<ReadNode>, Self::Error> {

@@ -84,9 +84,12 @@ impl GenerationRecord {
 
     /// Returns whether a sync of this cluster was seen before.
     pub fn was_synced(&self) -> bool {
-        read::<u64>(&self.file)
-            .get(&self.cluster)
-            .is_some_and(|generation| *generation > 0)
+        self.last_generation() > 0
+    }
+
+    /// Returns the generation that was recorded last.
+    pub fn last_generation(&self) -> u64 {
+        read::<u64>(&self.file).remove(&self.cluster).unwrap_or(0)
     }
 
     /// Returns the state that a daemon has stored last.
@@ -96,7 +99,7 @@ impl GenerationRecord {
             .unwrap_or_default()
     }
 
-    /// Stores a daemon's last state, so that a restart does not make it forget a pin.
+    /// Stores a daemon's last state, so that a restart does not make it forget a stop or a pin.
     pub fn store_last_state(&self, state: &LastState) {
         let mut all = read(&self.daemon_file());
         all.insert(self.cluster.clone(), state.clone());

@@ -128,6 +128,10 @@ impl Service for ClusterService {
         }
     }
 
+    fn last_generation(&self) -> u64 {
+        self.memory().map_or(0, GenerationRecord::last_generation)
+    }
+
     fn last_state(&self) -> LastState {
         self.memory()
             .map(GenerationRecord::last_state)

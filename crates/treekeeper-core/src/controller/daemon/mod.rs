@@ -33,14 +33,14 @@ use self::publisher::StatusPublisher;
 use self::stage::StageTask;
 use self::watcher::Watcher;
 use super::connection::{Connection, Watches};
+use super::last_state::LastState;
 use super::membership::Membership;
 use super::runtime::Runtime;
-use super::service::{LastState, Service};
+use super::service::Service;
 use super::signal::{Receiver, Signal};
 use crate::admission::ServiceRules;
 use crate::exchange::Replica;
 use crate::exchange::agent::first;
-use crate::intervention::Command;
 use crate::model::{Revision, ZnodePath, whole_seconds};
 use crate::operation::Timestamp;
 use crate::reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
@@ -88,8 +88,8 @@ pub struct Daemon<P: Process> {
     spared_parents: BTreeSet<ZnodePath>,
     replica: Replica,
     last_state: LastState,
-    /// The command that writes a lost pin again, until it has succeeded.
-    repin: Option<Command>,
+    /// Whether a restore of ZooKeeper is confirmed, and the response to it is incomplete.
+    is_rewound: bool,
     /// The first znodes of the drift that was measured last.
     drifted: Arc<[ZnodePath]>,
     /// The queued actions, while this replica is the leader.
@@ -154,7 +154,7 @@ impl<P: Process> Daemon<P> {
             unlisted_roots: Vec::new(),
             spared_parents: BTreeSet::new(),
             replica: Replica::default(),
-            repin: None,
+            is_rewound: false,
             drifted: Arc::default(),
             actions: VecDeque::new(),
             was_aborted: false,
@@ -310,7 +310,7 @@ impl<P: Process> Daemon<P> {
         let is_other = !new.service.has_same_connection(&self.service);
         if is_other {
             self.last_state = new.service.last_state();
-            self.repin = None;
+            self.is_rewound = false;
         }
         if is_other && let Some(connection) = self.connection.take() {
             connection.close().await;

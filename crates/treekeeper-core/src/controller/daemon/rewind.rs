@@ -1,100 +1,220 @@
-//! The daemon's reaction to a restore of ZooKeeper from an older copy, which shows as a lower generation of the state.
+//! The daemon's response to a restore of ZooKeeper from an older copy: it pauses, and writes lost holds again.
+//!
+//! Any replica responds, since a new leader may not know what was lost. A record in the cluster keeps the others from
+//! repeating the response.
+
+use std::sync::Arc;
+
+use futures_util::future::join;
+use jiff::{SignedDuration, Timestamp};
 
 use super::Daemon;
-use super::process::{CancelOf, ConnectionOf, Process};
+use super::process::{CancelOf, ConnectionOf, Process, SessionOf};
+use crate::action::{Action, ActionRequest};
+use crate::code::Code;
 use crate::controller::connection::{ClusterClient, Connection};
+use crate::controller::last_state::LastState;
 use crate::controller::runtime::Runtime;
-use crate::controller::service::{LastState, Service};
+use crate::controller::service::Service;
+use crate::controller::store::{audit, pauses, records};
+use crate::exchange::{Client, ReadNode, update_own};
 use crate::intervention::{Command, Ending};
-use crate::model::cluster::ClusterReading;
+use crate::model::pauses::{Hold, Pause, UNTIL_RESUMED};
+use crate::model::rewind::{REWIND_PATH, REWOUND, Rewind};
+use crate::observation::Records;
 use crate::operation::Depth;
-use crate::reconciler::{Event, Role};
-use crate::report::conclusion::Conclusion;
+use crate::report::conclusion::{ActionState, Conclusion};
 use crate::report::problem::Problem;
-use crate::report::status::Rewind;
 
 impl<P: Process> Daemon<P> {
-    /// Compares a reading with the last one, and notes a restore.
-    pub(super) fn note_generation(&mut self, cluster: &ClusterReading) {
-        // A cluster without a sync is a new one at the same address.
-        if cluster.state.is_absent() {
-            self.last_state = LastState::default();
+    /// Remembers a state, unless it may be that of a restore; returns whether it was remembered.
+    pub(super) fn advance_last_state(&mut self, state: LastState) -> bool {
+        if self.is_rewound || state.precedes(&self.last_state) {
+            return false;
         }
-        let Some(state) = cluster.state.state() else {
-            return;
-        };
-        let commit = cluster.current();
+        self.set_last_state(state);
+        true
+    }
 
-        let last = std::mem::take(&mut self.last_state);
-
-        // The generation only grows, unless ZooKeeper was restored from a backup.
-        if (1..last.generation).contains(&state.generation) {
-            // A pin keeps the cluster at a commit after a rollback. If the restore lost it, `keep_pin` writes
-            // it again.
-            let lost = last.pin.clone().filter(|pin| Some(pin) != cluster.pin());
-            let rewind = Rewind {
-                noticed_at: self.time(),
-                before: last.commit.clone(),
-                after: commit.clone(),
-                lost_pin: lost.as_ref().map(|pin| pin.commit.clone()),
-            };
-            self.runtime.warn(&rewind.to_string());
-            self.known.rewind = Some(rewind);
-            self.repin = lost
-                .map(|pin| Command::Repin {
-                    pin,
-                    generation: last.generation,
-                })
-                .or(self.repin.take());
-            self.handle_event(Event::CoordinationChanged);
-        }
-
-        // The notice stays until the cluster has moved on.
-        self.known
-            .rewind
-            .take_if(|rewind| commit != rewind.before && commit != rewind.after);
-        self.last_state = LastState {
-            generation: state.generation,
-            commit,
-            pin: cluster.pin().cloned(),
-        };
-        // Until the pin is written, a restarted daemon must notice the restore too.
-        if self.last_state != last && self.repin.is_none() {
-            self.service.store_last_state(&self.last_state);
+    /// Remembers a stop that only the observer has seen, during a long task.
+    pub(super) fn adopt_observed_stop(&mut self) {
+        let (published, _) = self.publisher.known();
+        if let (Some(observed), Some(own)) = (published.reading(), self.known.reading())
+            && !Arc::ptr_eq(&observed.observation, &own.observation)
+        {
+            let state = self
+                .last_state
+                .updated(observed.reading(), &observed.observation.records);
+            if state.is_stopped {
+                self.advance_last_state(state);
+            }
         }
     }
 
-    /// Writes a pin again that a restore has lost. A standby does so too, since a new leader may not know the pin.
+    /// Reads the cluster, and responds if it was restored. Returns whether a restore has come to light.
     ///
     /// # Errors
-    /// Fails on the leader while the pin is missing, so that it deploys nothing.
-    pub(super) async fn keep_pin(
+    /// Fails if a read or a write fails. The next call then continues the response.
+    pub(super) async fn respond_to_restore(
         &mut self,
         connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
-    ) -> Result<(), Problem> {
-        // A session can survive a restore, so the last observation may be older than that.
-        if self.last_state.pin.is_some() {
-            let read = async { Ok(connection.session().read_cluster(Depth::Permitted).await?) };
-            let cluster = self.runtime.unless_cancelled(cancel, read).await?;
-            self.note_generation(&cluster);
+    ) -> Result<bool, Problem> {
+        let rewound_at = self.last_state.rewound_at;
+        let (mut state, mut records) = self.read_state(connection.session()).await?;
+        if state.precedes(&self.last_state) {
+            // A new session can be on a server that lags behind.
+            connection.session().await_leader().await?;
+            (state, records) = self.read_state(connection.session()).await?;
         }
-        let Some(command) = self.repin.take() else {
-            return Ok(());
+        if self.advance_last_state(state.clone()) {
+            return Ok(state.rewound_at > rewound_at);
+        }
+
+        self.is_rewound = true;
+        match records.rewind.known() {
+            // Another replica has responded. Until an operator resumes, add the holds that it did not know of.
+            Ok(Some(other)) if state.rewound_at > rewound_at => {
+                let is_paused = records.pauses.known()?.syncing_until(self.time()) == Some(UNTIL_RESUMED);
+                if is_paused && other.known_until_ms < self.last_state.hosts_modified_ms {
+                    self.rewrite_holds(&state, connection, cancel).await?;
+                }
+            }
+            // The record comes last, so that a response is repeated after a crash.
+            _ => {
+                self.pause_for_restore(connection.session()).await?;
+                self.rewrite_holds(&state, connection, cancel).await?;
+                self.record_restore(connection.session()).await?;
+            }
+        }
+
+        let (state, _) = self.read_state(connection.session()).await?;
+        self.is_rewound = false;
+        self.set_last_state(state);
+        Ok(true)
+    }
+
+    async fn read_state(&self, session: &SessionOf<P>) -> Result<(LastState, Records), Problem> {
+        let (cluster, records) = join(session.read_cluster(Depth::Permitted), records::read(session)).await;
+        let records = records?;
+        Ok((self.last_state.updated(&cluster?, &records), records))
+    }
+
+    fn set_last_state(&mut self, state: LastState) {
+        if state != self.last_state {
+            self.service.store_last_state(&state);
+            self.last_state = state;
+        }
+    }
+
+    /// Pauses automatic syncs and self-healing until an operator resumes them.
+    async fn pause_for_restore(&self, session: &SessionOf<P>) -> Result<(), Problem> {
+        let now = self.time();
+        let reason = match &self.last_state.commit {
+            Some(commit) => format!("{REWOUND}; the cluster had {commit:.12} before"),
+            None => REWOUND.to_owned(),
+        };
+        let pause = |hold| Pause {
+            hold,
+            by: self.rules.actor.clone(),
+            reason: Some(reason.clone()),
+            at: now,
         };
 
-        let ending = Box::pin(self.service.intervene(connection, command.clone(), cancel)).await;
-        if matches!(ending, Ending::Repinned) {
-            self.service.store_last_state(&self.last_state);
-            return Ok(());
+        let until = UNTIL_RESUMED;
+        pauses::update(session, |stored| {
+            stored
+                .with(pause(Hold::Sync { until }), now)
+                .with(pause(Hold::Heal { path: None, until }), now)
+        })
+        .await?;
+        self.runtime.warn(&format!(
+            "history rewound: {reason}; automatic syncs and self-healing are paused"
+        ));
+        Ok(())
+    }
+
+    /// Writes the pin and the stop that the `restored` state lacks.
+    async fn rewrite_holds(
+        &self,
+        restored: &LastState,
+        connection: &mut ConnectionOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<(), Problem> {
+        let last = &self.last_state;
+        let mut commands = Vec::from_iter(last.pin.clone().map(|pin| Command::Repin {
+            pin,
+            generation: last.generation,
+        }));
+        let note = last.stop.as_ref();
+        if last.is_stopped
+            && !restored.is_stopped
+            && !self.is_stop_lifted(restored, connection.session()).await?
+        {
+            let reason = note
+                .and_then(|note| note.reason.as_deref())
+                .unwrap_or("no reason given");
+            commands.push(Command::Stop {
+                reason: Some(format!("{reason} (written again after a restore of ZooKeeper)")),
+            });
         }
-        self.repin = Some(command);
-        if self.reconciler.role() != Some(Role::Leader) {
-            return Ok(());
+
+        // The stop keeps its author.
+        let request = ActionRequest {
+            action: Action::Stop,
+            by: note.map_or(&self.rules.actor, |note| &note.by).clone(),
+            reason: None,
+        };
+        let service = self.service.acting(&request, None);
+        for command in commands {
+            let ending = Box::pin(service.intervene(connection, command, cancel)).await;
+            if !matches!(ending, Ending::Repinned | Ending::Stopped { .. }) {
+                let why = Conclusion::of_intervention(&ending, &[]).result;
+                return Err(Problem::error(format!(
+                    "cannot write a hold that the restore has lost: {why}"
+                )));
+            }
         }
-        let why = Conclusion::of_intervention(&ending, &[]).result;
-        Err(Problem::error(format!(
-            "cannot write the pin that the restore has lost: {why}"
-        )))
+        Ok(())
+    }
+
+    /// Returns whether an operator has stopped or resumed the running cluster since the stop that the daemon remembers.
+    async fn is_stop_lifted(&self, restored: &LastState, session: &SessionOf<P>) -> Result<bool, Problem> {
+        let stopped_ms = self.last_state.hosts_modified_ms;
+        if restored.hosts_modified_ms <= stopped_ms {
+            return Ok(false);
+        }
+
+        // A sync from a timer also writes `/hosts`, but only the audit log shows a decision. Without it, the stop holds.
+        let log = match audit::log(session).await {
+            Err(problem) if problem.code() == Some(Code::DENIED) => return Ok(false),
+            log => log?,
+        };
+        Ok(log.entries.iter().any(|entry| {
+            matches!(&entry.action[..], "stop" | "resume")
+                && entry.state == ActionState::Succeeded
+                && entry
+                    .at
+                    .parse()
+                    .is_ok_and(|at: Timestamp| at.as_second() >= stopped_ms / 1_000)
+        }))
+    }
+
+    /// Stores the record of the restore, unless another replica has just done so.
+    async fn record_restore(&self, session: &SessionOf<P>) -> Result<(), Problem> {
+        // The last record may come from a machine whose clock was ahead.
+        let earlier = self.last_state.rewound_at;
+        let after_earlier = earlier.and_then(|at| at.checked_add(SignedDuration::from_secs(1)).ok());
+        let record = Rewind {
+            noticed_at: self.time().max(after_earlier.unwrap_or(Timestamp::MIN)),
+            known_until_ms: self.last_state.hosts_modified_ms,
+        };
+
+        let update = async |old: Option<ReadNode>| {
+            let stored: Option<Rewind> = records::for_update(REWIND_PATH, old)?;
+            let is_first = stored.map(|stored| stored.noticed_at) <= earlier;
+            Ok::<_, Problem>(((), is_first.then(|| record.to_bytes())))
+        };
+        update_own(session, REWIND_PATH, update).await.map(drop)
     }
 }

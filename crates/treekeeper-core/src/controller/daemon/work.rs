@@ -129,7 +129,7 @@ impl<P: Process> Daemon<P> {
         let read = self
             .runtime
             .clone()
-            .unless_cancelled(cancel, self.observe(&connection))
+            .unless_cancelled(cancel, self.observe(&mut connection, cancel))
             .await;
         if connection.is_usable() {
             self.connection = Some(connection)
@@ -175,7 +175,7 @@ impl<P: Process> Daemon<P> {
         Ok(connection.with_cache())
     }
 
-    /// Restores a lost pin and applies a missed stop, then runs the task itself.
+    /// Responds to a restore and applies a missed stop, then runs the task itself.
     async fn work_on(
         &mut self,
         work: Work,
@@ -192,8 +192,18 @@ impl<P: Process> Daemon<P> {
         if work != Work::Join && (std::mem::take(&mut self.has_returned) || self.known.outage.is_some()) {
             self.read_fleet_stops(cancel).await;
         }
-        if work != Work::CheckChangedZnodes {
-            self.keep_pin(connection, cancel).await?;
+
+        // A session can survive a restore, so the last observation may be older than that.
+        if matches!(work, Work::Deploy | Work::Heal) {
+            let runtime = self.runtime.clone();
+            if runtime
+                .unless_cancelled(cancel, Box::pin(self.respond_to_restore(connection, cancel)))
+                .await?
+            {
+                self.handle_event(Event::PollBy(self.now()));
+                self.handle_event(Event::CompareBy(self.now()));
+                return Ok(Ending::Blocked);
+            }
         }
         self.apply_fleet_stop(connection, cancel).await?;
 
@@ -250,15 +260,32 @@ impl<P: Process> Daemon<P> {
     }
 
     /// Observes the cluster, renews the watches, and takes part in the election.
-    async fn observe(&mut self, connection: &ConnectionOf<P>) -> Result<ClusterObservation, Problem> {
+    async fn observe(
+        &mut self,
+        connection: &mut ConnectionOf<P>,
+        cancel: &CancelOf<P>,
+    ) -> Result<ClusterObservation, Problem> {
         self.process.record(Progress::Reading);
+        self.adopt_observed_stop();
         let mut observation =
             Membership::observe(self.membership.as_ref(), connection.session(), &self.rules).await?;
+
+        // Respond to a restore first, so that no status shows a lost stop as lifted. If that fails, each sync and each
+        // heal tries again and reports the error, while operators' actions still run.
+        let state = self
+            .last_state
+            .updated(&observation.cluster, &observation.records);
+        if !self.advance_last_state(state)
+            && Box::pin(self.respond_to_restore(connection, cancel))
+                .await
+                .is_ok()
+        {
+            observation =
+                Membership::observe(self.membership.as_ref(), connection.session(), &self.rules).await?;
+        }
         if let Some(earlier) = self.known.observation() {
             observation.records.pauses.remember(&earlier.records.pauses);
         }
-
-        self.note_generation(&observation.cluster);
 
         // New watches cause another observation, so that nothing is missed between the read and the watch.
         self.watch(connection, &observation.cluster).await;

@@ -1,4 +1,4 @@
-//! The one place that reads and decodes the ledger, the pauses and the heals.
+//! The one place that reads and decodes the ledger, the pauses, the heals and the record of a restore.
 
 use std::sync::Arc;
 
@@ -7,6 +7,7 @@ use serde::de::DeserializeOwned;
 use crate::controller::connection::ClusterClient;
 use crate::exchange::{Found, ReadNode};
 use crate::model::pauses::PAUSES_PATH;
+use crate::model::rewind::REWIND_PATH;
 use crate::model::{Observed, RecordFault};
 use crate::observation::Records;
 use crate::promotion::{LEDGER_PATH, Ledger};
@@ -18,8 +19,8 @@ use crate::report::problem::Problem;
 /// # Errors
 /// Fails on a lost session.
 pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
-    let [ledger, pauses, heals] = session
-        .get_all_permitted([LEDGER_PATH, PAUSES_PATH, HEALS_PATH])
+    let [ledger, pauses, heals, rewind] = session
+        .get_all_permitted([LEDGER_PATH, PAUSES_PATH, HEALS_PATH, REWIND_PATH])
         .await?;
     let ledger = match ledger {
         Found::Absent => Observed::Known(None),
@@ -29,11 +30,12 @@ pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
         ledger,
         pauses: decode(PAUSES_PATH, pauses),
         heals: decode(HEALS_PATH, heals),
+        rewind: decode(REWIND_PATH, rewind),
     })
 }
 
 /// Decodes a record that is about to be updated; `None` if it is absent. A damaged record is never overwritten.
-pub(super) fn for_update<T: DeserializeOwned>(
+pub(in crate::controller) fn for_update<T: DeserializeOwned>(
     path: &str,
     node: Option<ReadNode>,
 ) -> Result<Option<T>, Problem> {

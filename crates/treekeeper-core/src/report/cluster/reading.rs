@@ -21,6 +21,7 @@ use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase};
 use crate::model::lock_queue::Queue;
 use crate::model::pauses::Pause;
+use crate::model::rewind::REWOUND;
 use crate::model::{ClusterVersion, RecordFault, Revision, Zxid, printable};
 use crate::observation::ClusterObservation;
 use crate::promotion::{Ledger, Verdict, VerdictState};
@@ -223,6 +224,15 @@ impl ReadingReport {
             return false;
         };
         self.reading().vanished_hosts(version).next().is_some()
+    }
+
+    /// Returns the notice of a restore of ZooKeeper, for as long as one of its pauses lasts.
+    pub(crate) fn rewind_notice(&self) -> Option<String> {
+        let pause = self.pauses.iter().find(|pause| pause.is_of_a_rewind())?;
+        Some(format!(
+            "history rewound at {}: {REWOUND}, so later syncs, verdicts and approvals are lost",
+            pause.at
+        ))
     }
 
     /// Returns the verdicts and approvals, if the cluster is watched and they are known.

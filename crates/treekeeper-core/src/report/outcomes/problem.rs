@@ -9,6 +9,7 @@ use crate::model::cluster::ROLLOUT_PATH;
 use crate::model::follow_up::{FAILURES_PATH, OWED_PREFIX};
 use crate::model::pauses::PAUSES_PATH;
 use crate::model::remedy::Remedy;
+use crate::model::rewind::REWIND_PATH;
 use crate::model::skipped::SKIPPED_PATH;
 use crate::operation::Failure;
 use crate::promotion::LEDGER_PATH;
@@ -263,6 +264,7 @@ impl From<&RecordFault> for Problem {
                  every pause, so first commit any hotfix"
             ),
             HEALS_PATH => format!("delete {HEALS_PATH}; self-healing then forgets the contested znodes"),
+            REWIND_PATH => format!("delete {REWIND_PATH}; a daemon may then pause syncs as after a restore"),
             ROLLOUT_PATH => format!(
                 "delete {ROLLOUT_PATH}; hosts then deploy the current version without waiting for canaries"
             ),

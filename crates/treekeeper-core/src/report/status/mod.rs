@@ -28,7 +28,7 @@ use crate::model::pauses::Pause;
 use crate::operation::Timestamp;
 use crate::promotion::{StageEvents, Verdict};
 
-pub use observations::{Busy, GitFailure, HeldBack, Newest, Observations, Rewind};
+pub use observations::{Busy, GitFailure, HeldBack, Newest, Observations};
 pub use parts::{Condition, Health, HealthReason, HealthState, SyncReason, SyncState, SyncStatus};
 pub use sentence::{HEAL_WITHHELD, capitalized};
 pub use views::{LocalStatus, MonitorReport};
@@ -294,7 +294,7 @@ fn problems(known: &Observations) -> Vec<String> {
         .map(|(since, why)| format!("the leader's git fetch has been failing since {since}: {why}"));
 
     [
-        known.rewind.as_ref().map(ToString::to_string),
+        known.reading().and_then(ReadingReport::rewind_notice),
         git,
         of_leader,
         heal,

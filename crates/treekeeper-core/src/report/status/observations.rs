@@ -1,7 +1,5 @@
 //! The facts about a cluster, each with its time: the input of its status.
 
-use std::fmt;
-
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
@@ -71,7 +69,6 @@ pub struct Observations {
     pub git_failure: Option<GitFailure>,
     /// The same for the leader, if this replica is a standby.
     pub leader_git_failure: Option<(String, String)>,
-    pub rewind: Option<Rewind>,
     /// The blockers of a forced rollback from a failed commit, as far as they were checked.
     pub rollback_blockers: Vec<Blocker>,
 }
@@ -83,38 +80,6 @@ pub struct GitFailure {
     pub since: Timestamp,
     /// The message of the last failure.
     pub reason: String,
-}
-
-/// A restore of ZooKeeper from an older copy.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Rewind {
-    /// When the daemon noticed the restore.
-    pub noticed_at: Timestamp,
-    /// The cluster's commit before the restore.
-    pub before: Option<Revision>,
-    /// The commit in the copy.
-    pub after: Option<Revision>,
-    /// The commit of a pin that the copy lacks.
-    pub lost_pin: Option<Revision>,
-}
-
-impl fmt::Display for Rewind {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(
-            formatter,
-            "history rewound at {}: ZooKeeper was restored from an older copy, so later stops, pauses and verdicts \
-             are lost",
-            self.noticed_at
-        )?;
-        match &self.lost_pin {
-            Some(commit) if self.lost_pin != self.after => write!(
-                formatter,
-                "; the pin at {commit:.12} is written again, and `treekeeper rollback {commit:.12}` deploys it"
-            ),
-            Some(commit) => write!(formatter, "; the pin at {commit:.12} is written again"),
-            None => Ok(()),
-        }
-    }
 }
 
 /// The tip of the branch.

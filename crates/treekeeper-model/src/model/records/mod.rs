@@ -10,4 +10,5 @@ pub mod history;
 pub mod lock_queue;
 pub(super) mod observed;
 pub mod pauses;
+pub mod rewind;
 pub mod skipped;

@@ -8,12 +8,16 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::fleet_stop::FleetStop;
+use super::rewind::REWOUND;
 use crate::model::{ZnodePath, printable, utc};
 
 /// The znode that stores the pauses.
 pub const PAUSES_PATH: &str = "/treekeeper/pauses";
 /// The maximum number of pauses that operators can have set at once.
 pub const PAUSES_MAX: usize = 100;
+
+/// The end of a pause that lasts until an operator resumes, in the year 2200: every release needs a time there.
+pub const UNTIL_RESUMED: Timestamp = Timestamp::constant(7_258_118_400, 0);
 /// The prefix of the reason of a pause that a restore created.
 pub const RESTORED: &str = "restored from backup ";
 /// The limits on the number of restore pauses and on the size of their paths; beyond either, pauses are merged into
@@ -88,6 +92,13 @@ impl Hold {
 }
 
 impl Pause {
+    /// Returns whether a daemon has set the pause after a restore of ZooKeeper.
+    pub fn is_of_a_rewind(&self) -> bool {
+        self.reason
+            .as_ref()
+            .is_some_and(|reason| reason.starts_with(REWOUND))
+    }
+
     fn is_of_a_restore(&self) -> bool {
         matches!(self.hold, Hold::Heal { .. })
             && self.reason.as_ref().is_some_and(|it| it.starts_with(RESTORED))
@@ -146,6 +157,7 @@ impl Pause {
 
     fn details(&self) -> String {
         let until = match self.hold.until() {
+            Some(until) if until == UNTIL_RESUMED => "further notice".to_owned(),
             Some(until) => utc(until),
             None => "the next sync".to_owned(),
         };

@@ -1,0 +1,143 @@
+//! A daemon beside an Apache ZooKeeper whose data directory is replaced by an older copy.
+
+use tempfile::TempDir;
+use treekeeper_testkit::launcher::ZooKeeper;
+use treekeeper_testkit::repository::text_of;
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::fixture::{APP_FILES, Cluster, Fixture};
+use crate::support::foreground::Foreground;
+use crate::support::requests::state;
+
+const SETTINGS: &str = "limits.session_timeout = '6s'\n\
+    [[notify]]\nname = 'file'\nevents = ['restored']\ncommand = ['sh', '-c', 'echo sent >> ~/sent']";
+
+/// A synced cluster, and a copy of its server's files.
+struct BackedUp {
+    fixture: Fixture,
+    server: ZooKeeper,
+    copy: TempDir,
+}
+
+impl BackedUp {
+    fn new() -> BackedUp {
+        let server = ZooKeeper::start();
+        let fixture = Fixture::builder()
+            .on(&server.chroot())
+            .files(APP_FILES)
+            .synced()
+            .build();
+        fixture.configure(SETTINGS);
+        BackedUp {
+            copy: server.back_up(),
+            fixture,
+            server,
+        }
+    }
+
+    fn restore(&mut self) {
+        self.server.kill();
+        self.server.restore(&self.copy);
+        self.server.start_again();
+        wait("the server", || self.server.role().is_some());
+        let cluster = Cluster::on(self.fixture.connect());
+        self.fixture.clusters.insert(String::new(), cluster);
+    }
+
+    /// Starts a replica with its own memory, and waits until it has read the cluster.
+    fn replica(&self, name: &str) -> Foreground {
+        let (daemon, address) = self.fixture.serve(&["--poll", "1s", "--tree-directory", name]);
+        wait("the first reading", || !state(&address)["observed_at"].is_null());
+        daemon
+    }
+
+    /// Lets a replica see the cluster, and ends it.
+    fn visit(&self, name: &str) {
+        self.replica(name).messages_until_ended("TERM");
+    }
+
+    fn holds(&self) -> Vec<String> {
+        let status: serde_json::Value =
+            serde_json::from_str(&self.fixture.run("status --json").stdout).unwrap();
+        let holds = status["holds"].as_array().unwrap().iter();
+        holds
+            .map(|hold| hold["kind"].as_str().unwrap().to_owned())
+            .collect()
+    }
+
+    fn run(&self, commands: &[&str]) {
+        for command in commands {
+            self.fixture.run(command).expect(0);
+        }
+    }
+}
+
+#[test]
+fn a_running_daemon_writes_a_lost_stop_again_and_no_replica_repeats_that() {
+    let mut cluster = BackedUp::new();
+    cluster.run(&["stop --reason fire"]);
+    let held_back = cluster.fixture.push(2);
+    cluster.visit("away");
+    let _daemon = cluster.replica("running");
+
+    cluster.restore();
+    let sent = cluster.fixture.treekeeper.home().join("sent");
+    wait("the notification", || sent.exists());
+    assert_eq!(cluster.holds(), ["stop", "sync", "heal"]);
+    let status = cluster.fixture.printed(&["status"]);
+    assert!(
+        status.contains("fire") && status.contains("history rewound"),
+        "{status}"
+    );
+    assert_ne!(cluster.fixture.state()["commit"], held_back);
+
+    cluster.run(&["resume", "resume --sync", "resume --heal"]);
+    cluster.fixture.wait_for_commit(&held_back);
+    cluster.visit("away");
+    assert!(cluster.holds().is_empty());
+    assert_eq!(text_of(&sent), "sent\n");
+}
+
+#[test]
+fn each_restore_gets_one_response() {
+    let mut cluster = BackedUp::new();
+    cluster.fixture.push(2);
+    cluster.run(&["sync"]);
+    cluster.visit("early");
+    cluster.run(&["stop"]);
+    cluster.visit("late");
+    cluster.visit("away");
+
+    // The second restore of the same copy loses only the response to the first.
+    for _ in 0..2 {
+        cluster.restore();
+        cluster.visit("early");
+        assert_eq!(cluster.holds(), ["sync", "heal"]);
+    }
+
+    // Only this replica knows of the stop.
+    cluster.visit("late");
+    assert_eq!(cluster.holds(), ["stop", "sync", "heal"]);
+
+    cluster.run(&["resume", "resume --sync", "resume --heal"]);
+    cluster.visit("away");
+    assert!(cluster.holds().is_empty());
+}
+
+#[test]
+fn a_stop_that_was_lifted_while_the_daemon_was_away_stays_lifted() {
+    let mut cluster = BackedUp::new();
+    cluster.fixture.push(2);
+    cluster.run(&["sync", "stop"]);
+    cluster.visit("only");
+    cluster.run(&["resume"]);
+    cluster.visit("only");
+    assert!(cluster.holds().is_empty());
+
+    cluster.run(&["stop"]);
+    cluster.visit("only");
+    cluster.restore();
+    cluster.run(&["stop", "resume"]);
+    cluster.visit("only");
+    assert_eq!(cluster.holds(), ["sync", "heal"]);
+}

@@ -84,6 +84,13 @@ impl LiveConfigsets<'_> {
             return None;
         }
         let files = zk::observe_permitted(self.session, configset).await.ok()?;
+        if files
+            .find(configset)
+            .is_some_and(|top| files.walk_from(top).any(|id| files.content(id).is_unread()))
+        {
+            return None;
+        }
+
         let names = self.secret_names;
         let mut found = Vec::new();
         for id in files.walk() {

@@ -6,10 +6,10 @@ use futures_util::FutureExt;
 use futures_util::future::BoxFuture;
 use treekeeper_core::controller::{ClusterClient, Runtime};
 use treekeeper_core::exchange::{Client, Fault, Found, ZkReply, ZkRequest};
-use treekeeper_core::model::LiveTree;
 use treekeeper_core::model::cluster::{ClusterReading, Host, LockStyle};
 use treekeeper_core::model::history::HistoryRecord;
 use treekeeper_core::model::lock_queue::Contender;
+use treekeeper_core::model::{LiveTree, Observed};
 use treekeeper_core::operation::{Denial, Depth, OpFault, Scope};
 use treekeeper_core::plan::Plan;
 
@@ -121,7 +121,7 @@ impl ClusterClient for Session {
         contenders(self, lock).await
     }
 
-    async fn history(&self) -> Result<Vec<HistoryRecord>, ZkError> {
+    async fn history(&self) -> Result<Observed<Vec<HistoryRecord>>, ZkError> {
         read_history(self).await
     }
 

@@ -2,6 +2,7 @@
 
 use futures_util::stream::{self, StreamExt};
 use treekeeper_core::model::history::{EDITS_PATH, Entry, HISTORY_PATH, HistoryRecord, number};
+use treekeeper_core::model::{Observed, RecordFault};
 use treekeeper_zookeeper::Stat;
 
 use super::session::Presence;
@@ -13,32 +14,30 @@ const READS_IN_FLIGHT_MAX: usize = 32;
 /// Returns the history entries, oldest first; empty if there is no history.
 ///
 /// # Errors
-/// NoAuth on the whole history, a missing chroot, a lost session, the request deadline.
-pub async fn read_history(session: &Session) -> Result<Vec<HistoryRecord>, ZkError> {
+/// A missing chroot, a lost session, the request deadline.
+pub async fn read_history(session: &Session) -> Result<Observed<Vec<HistoryRecord>>, ZkError> {
     read_ring(session, HISTORY_PATH).await
 }
 
-/// Returns the entries of heals, edits and interrupted operations, oldest first; none if they may not be read.
+/// Returns the entries of heals, edits and interrupted operations, oldest first.
 ///
 /// # Errors
 /// A missing chroot, a lost session, the request deadline.
-pub async fn read_edits(session: &Session) -> Result<Vec<HistoryRecord>, ZkError> {
-    match read_ring(session, EDITS_PATH).await {
-        Err(ZkError::Denied { .. }) => Ok(Vec::new()),
-        read => read,
-    }
+pub async fn read_edits(session: &Session) -> Result<Observed<Vec<HistoryRecord>>, ZkError> {
+    read_ring(session, EDITS_PATH).await
 }
 
-async fn read_ring(session: &Session, ring: &str) -> Result<Vec<HistoryRecord>, ZkError> {
+async fn read_ring(session: &Session, ring: &str) -> Result<Observed<Vec<HistoryRecord>>, ZkError> {
     let list = || session.client.get_children(ring);
     let names = match session.repeat("listing", ring, list).await {
         Ok(names) => names,
         Err(ZkError::NoNode(_)) => {
             return match session.presence("/").await? {
                 Presence::Absent => Err(ZkError::NoChroot(session.chroot().to_owned())),
-                Presence::Unreadable | Presence::Present(_) => Ok(Vec::new()),
+                Presence::Unreadable | Presence::Present(_) => Ok(Observed::Known(Vec::new())),
             };
         }
+        Err(ZkError::Denied { .. }) => return Ok(RecordFault::denied(ring).into()),
         Err(error) => return Err(error),
     };
     let mut numbers: Vec<u64> = names.iter().filter_map(|name| number(name)).collect();
@@ -49,7 +48,8 @@ async fn read_ring(session: &Session, ring: &str) -> Result<Vec<HistoryRecord>, 
             .map(|number| read_entry(session, ring, number)),
     );
     let read: Vec<_> = reads.buffered(READS_IN_FLIGHT_MAX).collect().await;
-    read.into_iter().filter_map(Result::transpose).collect()
+    let records: Result<_, _> = read.into_iter().filter_map(Result::transpose).collect();
+    records.map(Observed::Known)
 }
 
 /// Reads one entry; `None` if it was dropped since it was listed.

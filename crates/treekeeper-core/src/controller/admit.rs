@@ -93,8 +93,8 @@ impl<S: Service> Admitting<'_, S> {
     async fn settle(&mut self, run: &mut Run<'_, S>) -> Result<Clearance, Problem> {
         // A rollback must also work without the history.
         let history = match self.request.intent {
-            Intent::Rollback => run.connection.session().history().await.unwrap_or_default(),
-            Intent::Deploy | Intent::Repair => Vec::new(),
+            Intent::Rollback => run.connection.session().history().await?,
+            Intent::Deploy | Intent::Repair => Observed::Known(Vec::new()),
         };
 
         let mut evidence = self.read(run.connection.session()).await?;
@@ -105,9 +105,12 @@ impl<S: Service> Admitting<'_, S> {
             let Some(write) = writes.find(|write| !performed.contains(&discriminant(write))) else {
                 let mut clearance = decision.clearance?;
                 clearance.gates.history = history
+                    .partial()
                     .into_iter()
-                    .filter_map(|record| record.entry.ok())
+                    .flatten()
+                    .filter_map(|record| record.entry.clone().ok())
                     .collect();
+                clearance.gates.history_fault = history.fault().cloned();
                 return Ok(clearance);
             };
 

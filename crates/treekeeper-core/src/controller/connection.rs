@@ -6,13 +6,13 @@ use std::time::Duration;
 use super::runtime::Runtime;
 use super::signal::Signal;
 use crate::exchange::Client;
-use crate::model::ZnodePath;
 use crate::model::audit::AUDIT_PATH;
 use crate::model::cluster::{ClusterReading, LockStyle, ROSTER_PATH};
 use crate::model::follow_up::FOLLOW_UP_PREFIX;
 use crate::model::history::HistoryRecord;
 use crate::model::lock_queue::Contender;
 use crate::model::pauses::PAUSES_PATH;
+use crate::model::{Observed, ZnodePath};
 use crate::operation::{Denial, Depth, Timestamp};
 use crate::plan::Plan;
 use crate::promotion::LEDGER_PATH;
@@ -31,7 +31,7 @@ pub trait ClusterClient: Client<Error: SessionError> + Clone {
     /// Returns the queue of the cluster lock, starting with its holder.
     async fn contenders(&self, lock: LockStyle) -> Result<Vec<Contender>, Self::Error>;
     /// Returns the history entries, oldest first.
-    async fn history(&self) -> Result<Vec<HistoryRecord>, Self::Error>;
+    async fn history(&self) -> Result<Observed<Vec<HistoryRecord>>, Self::Error>;
     /// Returns the permissions that a plan needs and this session lacks.
     async fn denials(&self, plan: &Plan) -> Result<Vec<Denial>, Self::Error>;
     /// Returns the path of a NoAuth error, or `None` for other errors.

@@ -14,7 +14,7 @@ use crate::admission::{Clearance, SyncRequest, Trigger, check_reviewed};
 use crate::code::Code;
 use crate::model::{Intent, Revision, history};
 use crate::operation::{Mode, Outcome, Receipt};
-use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Wait};
+use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, Wait};
 use crate::report::ending::Ending;
 use crate::report::problem::Problem;
 use crate::report::remedies;
@@ -98,6 +98,14 @@ async fn roll_back<S: Service>(service: &S, task: Task<'_>, run: &mut Run<'_, S>
         .as_ref()
         .and_then(|commit| verdicts.failure_warning(commit));
     receipt.warnings.extend(warning);
+    for member in &verdicts.members {
+        if let Some(Unavailable::Unreadable(why)) = &member.unavailable {
+            receipt.warnings.push(format!(
+                "it is unknown whether the target has failed in {}: {why}",
+                member.name
+            ));
+        }
+    }
     receipt
 }
 
@@ -177,17 +185,18 @@ async fn verdicts<S: Service>(service: &S, session: &Session<S>, cancel: &Cancel
             .runtime()
             .until_cancelled(cancel, records::read(session))
             .await;
-        let health = ClusterHealth {
-            ledger: stored
-                .and_then(|read| read.ok()?.ledger.known().ok()?.clone())
-                .unwrap_or_default(),
-            ..ClusterHealth::default()
-        };
-        vec![Member {
+        let mut member = Member {
             name: "this cluster".to_owned(),
-            health,
             ..Member::default()
-        }]
+        };
+        // A lost session or a cancellation also ends the rollback.
+        if let Some(Ok(records)) = stored {
+            member.note_health(&records.ledger.map(|ledger| ClusterHealth {
+                ledger: ledger.clone().unwrap_or_default(),
+                ..ClusterHealth::default()
+            }));
+        }
+        vec![member]
     };
     Facts {
         members,

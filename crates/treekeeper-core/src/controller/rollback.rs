@@ -111,7 +111,8 @@ async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<E
     let cluster = session.read_cluster(Depth::Versions).await;
     let recorded = session.history().await;
     let cluster = cluster?;
-    let recorded = recorded?;
+    let history = recorded?;
+    let recorded = history.known()?;
     let Some(deployed) = cluster.deployed() else {
         return Err(
             Problem::absent("nothing has been deployed yet, so there is nothing to roll back to")

@@ -7,7 +7,7 @@ use treekeeper_core::exchange::{Client, Delivery, Fault, Found, ZkReply, ZkReque
 use treekeeper_core::model::cluster::{ClusterReading, Host, LockStyle};
 use treekeeper_core::model::history::{self, Entry, HISTORY_PATH, HistoryRecord};
 use treekeeper_core::model::lock_queue::{Contender, Queue};
-use treekeeper_core::model::{ClusterVersion, LiveTree};
+use treekeeper_core::model::{ClusterVersion, LiveTree, Observed};
 use treekeeper_core::operation::{Denial, Depth, Scope};
 use treekeeper_core::plan::Plan;
 
@@ -109,7 +109,7 @@ impl ClusterClient for Session {
         Ok(found)
     }
 
-    async fn history(&self) -> Result<Vec<HistoryRecord>, SessionError> {
+    async fn history(&self) -> Result<Observed<Vec<HistoryRecord>>, SessionError> {
         let names = self.children(HISTORY_PATH).await?;
         let mut numbers: Vec<u64> = names.iter().filter_map(|name| history::number(name)).collect();
         numbers.sort_unstable();
@@ -125,7 +125,7 @@ impl ClusterClient for Session {
             }));
         }
         found.retain(|_| self.access.tampering.bug() != Some(Bug::NewRootLeft));
-        Ok(found)
+        Ok(Observed::Known(found))
     }
 
     async fn denials(&self, _: &Plan) -> Result<Vec<Denial>, SessionError> {

@@ -6,7 +6,7 @@ use super::{Relation, Target};
 use crate::model::backup::OriginalZnode;
 use crate::model::cluster::ClusterReading;
 use crate::model::remedy::LiftBlocker;
-use crate::model::{ClusterVersion, Intent, Revision, history};
+use crate::model::{ClusterVersion, Intent, RecordFault, Revision, history};
 
 /// The commits that a sync may not deploy because of health verdicts and stages.
 #[derive(Clone, Debug, Default)]
@@ -38,6 +38,8 @@ pub struct Admission {
     pub stored_stop: Option<String>,
     /// For a rollback: the readable entries of the history, oldest first.
     pub history: Vec<history::Entry>,
+    /// Why those entries are unknown.
+    pub history_fault: Option<RecordFault>,
 }
 
 /// A commit that may not be deployed now.

@@ -123,6 +123,11 @@ impl Operation {
         });
         // If the files have moved since this commit was deployed, they are read from their old directory.
         self.commit.former_path = self.former_path();
+        if let Some(fault) = &self.options.admission.history_fault {
+            self.receipt.warn_once(format!(
+                "the rollback cannot use the directories and backups of earlier syncs: {fault}"
+            ));
+        }
 
         if let Some(request) = self.refuse_other_repository() {
             return request;

@@ -28,7 +28,7 @@ impl BlameInput {
     /// Fails on NoAuth or a lost session.
     pub async fn read(session: &Session, path: &ZnodePath) -> Result<BlameInput, Problem> {
         let cluster = zk::read_cluster(session, Depth::Versions).await?;
-        let recorded = zk::read_history(session).await?.into_iter();
+        let recorded = zk::read_history(session).await?.known()?.clone().into_iter();
         let mut entries: Vec<_> = recorded
             .filter_map(|recorded| Some((recorded.number, recorded.entry.ok()?)))
             .collect();

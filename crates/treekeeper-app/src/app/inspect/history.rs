@@ -6,11 +6,11 @@ use std::sync::Arc;
 use treekeeper_core::code::Code;
 use treekeeper_core::controller::store::follow_ups;
 use treekeeper_core::layer::Rules;
-use treekeeper_core::model::SecretPaths;
 use treekeeper_core::model::backup::PartName;
 use treekeeper_core::model::history::{Entry, HistoryRecord};
 use treekeeper_core::model::remedy::Inspect;
 use treekeeper_core::model::{DesiredTree, Revision};
+use treekeeper_core::model::{RecordFault, SecretPaths};
 use treekeeper_core::operation::{Depth, KnownCommits};
 use treekeeper_core::plan::{Plan, between};
 use treekeeper_core::report::history::{Deployment, HistoryReport, KnownDeployment, SavedZnode};
@@ -26,7 +26,8 @@ use crate::zk::{self, Session, ZkError};
 pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
     // The history is readable even if the hosts are not.
     let cluster = async { Ok(zk::read_cluster(session, Depth::Hosts).await.ok()) };
-    let (recorded, stored, cluster) = tokio::try_join!(recorded(session), stored(session), cluster)?;
+    let ((recorded, edits_fault), stored, cluster) =
+        tokio::try_join!(recorded(session), stored(session), cluster)?;
     let mut older: BTreeSet<u64> = stored
         .iter()
         .filter(|it| !it.is_data)
@@ -34,6 +35,7 @@ pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
         .collect();
     older.retain(|number| recorded.iter().all(|one| one.number != *number));
     let mut report = HistoryReport::of(&recorded, cluster.and_then(|cluster| cluster.converged()));
+    report.edits_unknown = edits_fault.map(|fault| fault.to_string());
     report.older_backups = older.into_iter().collect();
     let steps = follow_ups::observe(session).await?;
     report.failures_unknown = steps.log.fault().map(ToString::to_string);
@@ -45,16 +47,22 @@ pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
     Ok(report)
 }
 
-/// Returns the entries of both rings, oldest first.
-async fn recorded(session: &Session) -> Result<Vec<HistoryRecord>, ZkError> {
+/// Returns the entries of both rings, oldest first, and the fault if they lack those of the ring of edits.
+async fn recorded(session: &Session) -> Result<(Vec<HistoryRecord>, Option<RecordFault>), Problem> {
     let (edits, deployments) = tokio::try_join!(zk::read_edits(session), zk::read_history(session))?;
-    let mut all = [edits, deployments].concat();
+    let mut all: Vec<_> = edits
+        .partial()
+        .into_iter()
+        .flatten()
+        .chain(deployments.known()?)
+        .cloned()
+        .collect();
     all.sort_by_key(|one| one.number);
-    Ok(all)
+    Ok((all, edits.fault().cloned()))
 }
 
 /// Returns the parts of the backups, unless they may not be listed.
-async fn stored(session: &Session) -> Result<BTreeSet<PartName>, ZkError> {
+async fn stored(session: &Session) -> Result<BTreeSet<PartName>, Problem> {
     match zk::list_backups(session).await {
         Err(ZkError::Denied { .. }) => Ok(BTreeSet::new()),
         listed => Ok(listed?.unwrap_or_default()),
@@ -78,7 +86,8 @@ pub struct SelectedDeployment {
 /// # Errors
 /// Fails if no readable entry has that number, and on NoAuth or a lost session.
 pub async fn chosen(session: &Session, number: u64) -> Result<SelectedDeployment, Problem> {
-    let mut chosen = choose(&recorded(session).await?, number).ok_or_else(|| {
+    let (recorded, _) = recorded(session).await?;
+    let mut chosen = choose(&recorded, number).ok_or_else(|| {
         Problem::absent(format!(
             "deployment {number} is not in the history, or cannot be read"
         ))
@@ -163,7 +172,10 @@ impl CommitRecords {
     /// Fails on NoAuth or a lost session.
     pub async fn read(session: &Session) -> Result<CommitRecords, Problem> {
         let recorded = zk::read_history(session).await?;
-        Ok(CommitRecords::of(&recorded, zk::decrypted(session).await?))
+        Ok(CommitRecords::of(
+            recorded.known()?,
+            zk::decrypted(session).await?,
+        ))
     }
 
     fn of(recorded: &[HistoryRecord], secret: SecretPaths) -> CommitRecords {

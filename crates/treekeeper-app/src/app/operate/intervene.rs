@@ -13,7 +13,7 @@ use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::cluster::FailedDeploy;
 use treekeeper_core::model::history::Entry;
 use treekeeper_core::model::remedy::Inspect;
-use treekeeper_core::model::{Revision, quoted};
+use treekeeper_core::model::{Observed, Revision, quoted};
 use treekeeper_core::operation::{Depth, Failure, KnownCommits, Timestamp};
 
 use crate::app::problem::Problem;
@@ -40,9 +40,11 @@ pub async fn named_version(
     repository: Option<&Repository>,
     git_timeout: Duration,
 ) -> Result<String, Problem> {
-    let recorded = zk::read_history(connection.session()).await.unwrap_or_default();
-    let entries: Vec<_> = recorded
-        .iter()
+    let history = zk::read_history(connection.session()).await?;
+    let entries: Vec<_> = history
+        .partial()
+        .into_iter()
+        .flatten()
         .filter_map(|recorded| recorded.entry.as_ref().ok())
         .collect();
 
@@ -69,12 +71,31 @@ pub async fn named_version(
     // and hosts cannot deploy those.
     let is_version = !matches!(version.as_str(), "None" | "False");
     let is_old = |entry: &&Entry| is_version && entry.from.as_ref() == Some(&version);
-    if entries.is_empty() || entries.iter().any(is_old) {
+    if entries.iter().any(is_old) {
+        return Ok(version);
+    }
+
+    // The hosts of a cluster that treekeeper has never synced can have any version.
+    let recorded = history.known().map_err(|fault| {
+        Problem::error(format!(
+            "cannot look {} up in the history: {fault}",
+            quoted(&version)
+        ))
+        .with_code(Code::DENIED)
+        .with_hint("pass the full id of the commit")
+    })?;
+    let cluster = zk::read_cluster(connection.session(), Depth::Versions).await?;
+    let deployed = cluster.state.state().and_then(|state| state.commit.as_ref());
+    if recorded.is_empty() && deployed.is_none() && cluster.state.fault().is_none() {
         return Ok(version);
     }
 
     // The text can now only be an abbreviation, which must match exactly one deployed commit.
-    let commits: BTreeSet<&str> = entries.iter().map(|entry| entry.commit.as_str()).collect();
+    let commits: BTreeSet<&str> = entries
+        .iter()
+        .map(|entry| entry.commit.as_str())
+        .chain(deployed.map(Revision::as_str))
+        .collect();
     let mut meant = commits
         .iter()
         .filter(|commit| version.len() >= ABBREVIATED_MIN && commit.starts_with(&version));
@@ -125,11 +146,13 @@ pub async fn intervene(
         return ending;
     }
 
-    let recorded = zk::read_history(connection.session()).await.unwrap_or_default();
-    let mut entries = recorded
-        .iter()
-        .filter_map(|recorded| recorded.entry.as_ref().ok());
-    let Some(newest) = entries.next_back() else {
+    let history = match zk::read_history(connection.session()).await {
+        Ok(Observed::Known(history)) => history,
+        Ok(Observed::Unreadable { fault, .. }) => return Ending::Failed(Problem::from(&fault).into()),
+        Err(error) => return Ending::Failed(error.into()),
+    };
+    // An older entry cannot stand in for an unreadable one: the tree is that of the newest.
+    let Some(Ok(newest)) = history.last().map(|record| &record.entry) else {
         return ending;
     };
     let deployed = Command::Resume {

@@ -2,6 +2,7 @@
 
 use super::process::{CancelOf, ConnectionOf, Process, Progress, SessionOf};
 use crate::action::{Action, ActionRequest, HealBody, SyncBody};
+use crate::code::Code;
 use crate::controller::connection::{ClusterClient, Connection};
 use crate::controller::deploy::check_deployed;
 use crate::controller::rollback;
@@ -70,10 +71,11 @@ impl<P: Process> Daemon<P> {
         };
 
         // An action stays queued until its outcome is recorded, so it may have run already.
-        let recorded = audit::stored(connection.session(), &queued.id)
-            .await
-            .ok()
-            .flatten();
+        let recorded = match audit::stored(connection.session(), &queued.id).await {
+            // Actions must work without the permission to use the audit log.
+            Err(problem) if problem.code() == Some(Code::DENIED) => None,
+            stored => stored?,
+        };
         let mut known = recorded.into_iter().chain(self.process.recent_action(&queued.id));
         if known.all(|entry| entry.is_pending()) {
             let elected = connection.session().id();

@@ -163,6 +163,8 @@ impl<S: Service> Watch<'_, S> {
         let history = connection.session().history().await.ok()?;
         // An unreadable entry may have been a deployment, so it counts as one.
         let mut deployments = history
+            .known()
+            .ok()?
             .iter()
             .filter(|it| it.entry.as_ref().map_or(true, |entry| entry.kind.is_deployment()));
         let first = deployments.next()?;

@@ -6,8 +6,8 @@ use std::ops::RangeInclusive;
 use crate::controller::connection::ClusterClient;
 use crate::controller::service::{Service, Session};
 use crate::exchange::Client;
-use crate::model::Revision;
 use crate::model::backup::OriginalZnode;
+use crate::model::{Observed, Revision};
 use crate::report::problem::Problem;
 
 /// The syncs after the target of a rollback.
@@ -28,9 +28,9 @@ impl Undone {
         session: &Session<S>,
         target: &Revision,
     ) -> Result<Undone, Problem> {
-        let history = match session.history().await {
-            Err(error) if Session::<S>::is_unanswered(&error) => return Err(Problem::from(error)),
-            history => history.unwrap_or_default(),
+        // The rollback itself warns of an unreadable history.
+        let Observed::Known(history) = session.history().await? else {
+            return Ok(Undone::default());
         };
 
         let mut undone = Undone::default();

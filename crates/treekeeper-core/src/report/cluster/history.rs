@@ -19,6 +19,9 @@ pub struct HistoryReport {
     /// The numbers of backups whose entries have left the history.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub older_backups: Vec<u64>,
+    /// Why heals and edits are not listed, if ACLs hide them.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub edits_unknown: Option<String>,
     /// Why it is unknown which reloads and commands have failed, if ACLs hide that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failures_unknown: Option<String>,
@@ -149,6 +152,7 @@ impl HistoryReport {
         HistoryReport {
             deployments,
             older_backups: Vec::new(),
+            edits_unknown: None,
             failures_unknown: None,
         }
     }
@@ -197,6 +201,11 @@ impl HistoryReport {
             self.failures_unknown
                 .iter()
                 .map(|why| format!("(failed reloads are not listed: {why})\n")),
+        );
+        text.extend(
+            self.edits_unknown
+                .iter()
+                .map(|why| format!("(heals and edits are not listed: {why})\n")),
         );
         if !self.older_backups.is_empty() {
             let numbers: Vec<String> = self.older_backups.iter().rev().map(u64::to_string).collect();

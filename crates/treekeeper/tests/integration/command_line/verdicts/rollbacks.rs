@@ -4,6 +4,7 @@ use std::fs;
 
 use treekeeper_testkit::waiting::wait;
 
+use crate::command_line::incidents::unreadable_hosts::hide;
 use crate::support::commands::solr_mock::{BAD, Shop};
 use crate::support::fixture::Fixture;
 use crate::support::requests::state;
@@ -189,4 +190,18 @@ fn failed_files_are_deployed_again_only_by_the_id_of_their_commit() {
         said.contains("warning: <bad short> is accepted because its id was named"),
         "{said}"
     );
+}
+
+#[test]
+fn an_unreadable_history_is_not_an_empty_one() {
+    for path in ["/treekeeper/history", "/treekeeper/history/0000000001"] {
+        let (fixture, [first, _]) = deployed_twice("");
+        fixture.run("stop").expect(0);
+        hide(&fixture.clusters["a"].session, path);
+
+        fixture.run(&format!("resume {first:.12} --force")).expect(1);
+        assert!(fixture.version_of("a").is_null());
+        fixture.run(&format!("resume {first} --force")).expect(0);
+        assert_eq!(fixture.version_of("a"), first);
+    }
 }

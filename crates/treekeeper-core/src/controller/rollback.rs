@@ -6,9 +6,11 @@ use super::service::{Run, Service};
 use crate::action::RollbackBody;
 use crate::admission::{SyncRequest, Trigger, sync_request};
 use crate::code::Code;
+use crate::model::cluster::ClusterReading;
 use crate::model::history as ring;
+use crate::model::history::HistoryRecord;
 use crate::model::remedy::Inspect;
-use crate::model::{Intent, Revision};
+use crate::model::{Intent, Revision, printable};
 use crate::operation::{Depth, Receipt};
 use crate::report::counted;
 use crate::report::problem::Problem;
@@ -38,8 +40,8 @@ impl Target {
 #[derive(Clone, Debug, PartialEq, Eq)]
 struct EarlierDeployment {
     commit: String,
-    /// A warning for each history entry that was skipped as unreadable; safe to print.
-    passed_over: Vec<String>,
+    /// Warnings about skipped history entries, and about a number that is also that of a row; safe to print.
+    warnings: Vec<String>,
 }
 
 /// Runs a rollback.
@@ -53,7 +55,14 @@ pub async fn run<S: Service>(
     run: &mut Run<'_, S>,
 ) -> Result<Receipt, Problem> {
     let (revision, warnings) = match (Target::parse(&body.target), &body.commit) {
-        (Target::Steps(_), Some(fixed)) if trigger.is_served() => (fixed.to_string(), Vec::new()),
+        (Target::Steps(steps), Some(fixed)) if trigger.is_served() => {
+            let history = run.connection.session().history().await?;
+            let rows = history.partial().map_or(&[][..], Vec::as_slice);
+            (
+                fixed.to_string(),
+                Vec::from_iter(counted_back(steps, fixed.as_str(), rows)),
+            )
+        }
         // Only a full id can be checked against the review without the git host.
         (Target::Revision(id), Some(reviewed)) if reviewed.as_str().starts_with(&id) => {
             (reviewed.to_string(), Vec::new())
@@ -98,7 +107,7 @@ pub async fn resolve(target: &str, session: &impl ClusterClient) -> Result<(Stri
         Target::Revision(revision) => (revision, Vec::new()),
         Target::Steps(steps) => {
             let earlier = deployed_before(session, steps).await?;
-            (earlier.commit, earlier.passed_over)
+            (earlier.commit, earlier.warnings)
         }
     })
 }
@@ -126,7 +135,11 @@ async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<E
         .map(|entry| (entry.kind, entry.commit.as_str()))
         .collect();
     // Repairs, and deployments that a rollback has undone, do not count as steps.
-    let found = |steps| ring::back(entries.iter().copied(), deployed.as_str(), steps);
+    let line: Vec<&str> = (0..)
+        .map_while(|steps| ring::back(entries.iter().copied(), deployed.as_str(), steps))
+        .collect();
+    let incomplete = usize::from(has_incomplete_deployment(&cluster, &line));
+    let found = |steps: usize| line.get(steps.checked_sub(incomplete)?).copied();
     let passed_over = recorded.iter().filter_map(|recorded| {
         let reason = recorded.entry.as_ref().err()?;
         let number = recorded.number;
@@ -136,7 +149,7 @@ async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<E
     });
     let earlier = |commit: &str| EarlierDeployment {
         commit: commit.to_owned(),
-        passed_over: passed_over.collect(),
+        warnings: passed_over.chain(counted_back(steps, commit, recorded)).collect(),
     };
 
     // If the history is too short, the error says how far it reaches.
@@ -146,12 +159,46 @@ async fn deployed_before(session: &impl ClusterClient, steps: usize) -> Result<E
             .find(|fewer| found(*fewer).is_some())
             .unwrap_or(0);
         let deployments = counted(reach, "deployment");
+        let newest = cluster.state.state().and_then(|state| state.to.as_ref());
+        let deployed = match newest {
+            Some(newest) if incomplete > 0 => newest,
+            _ => &deployed,
+        };
         Problem::absent(format!(
             "the history has only {deployments} before {deployed:.12}, not {steps}"
         ))
         .with_code(Code::NO_WAY_BACK)
         .with_remedy(Inspect::History)
     })
+}
+
+/// Returns whether the tree has a part of a new commit, which counts as the latest deployment. `line` has the
+/// deployed commit and those before it, which only a repair or a rollback applies again.
+fn has_incomplete_deployment(cluster: &ClusterReading, line: &[&str]) -> bool {
+    let Some(state) = cluster.state.state() else {
+        return false;
+    };
+    let pinned = cluster.pin().map(|pin| &pin.commit);
+    state
+        .interrupted
+        .iter()
+        .chain(&state.to)
+        .any(|commit| Some(commit) != pinned && !line.contains(&commit.as_str()))
+}
+
+/// Returns the warning for a number that the operator may have taken from a row of the history.
+fn counted_back(steps: usize, commit: &str, history: &[HistoryRecord]) -> Option<String> {
+    if steps == 1 {
+        return None;
+    }
+
+    let mut warning = format!("counted back {steps} deployments, to {commit:.12}");
+    if let Some(row) = history.iter().find(|row| row.number == steps as u64)
+        && let Ok(entry) = &row.entry
+    {
+        warning += &format!("; row #{steps} of the history is {:.12}", entry.commit);
+    }
+    Some(printable(&warning).into_owned())
 }
 
 #[cfg(test)]

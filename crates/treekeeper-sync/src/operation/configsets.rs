@@ -5,9 +5,11 @@ use std::mem::take;
 
 use super::{Operation, OperationStep, Request};
 use crate::gate::Blocker;
-use crate::model::{Intent, LiveTree, ZnodePath};
+use crate::model::{Intent, LiveTree, ZnodePath, printable};
 use crate::plan::{Change, Plan};
-use crate::solr::{Baseline, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, Znodes, layout};
+use crate::solr::{
+    Baseline, BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, Znodes, layout,
+};
 
 /// A plan that waits for Solr's collections, and the result of checking them.
 #[derive(Debug, Default)]
@@ -117,6 +119,9 @@ impl Operation {
             secret: &plan.secret,
         };
         let mut effect = changed.effect(live, read, &rules);
+        if let Some(request) = self.keep_used_configsets(&effect.broken) {
+            return request;
+        }
 
         let dependent: Vec<_> = effect
             .schemas
@@ -130,7 +135,11 @@ impl Operation {
                 .collect(),
             is_advisory: dependent.iter().all(|schema| !schema.may_block),
             // A daemon that polls the same commit again may reuse Solr's recent answer.
-            polled: if admission.is_poll { target } else { None },
+            polled: if self.options.admission.is_poll {
+                target
+            } else {
+                None
+            },
         });
 
         self.receipt.reloads.clone_from(&effect.needed);
@@ -142,6 +151,33 @@ impl Operation {
             Some(query) => self.request(OperationStep::AskingSolr, Request::ReadIndexes(query)),
             None => self.indexes_read(None),
         }
+    }
+
+    /// Takes the configsets that are in use, and that a rollback's commit lacks, out of the plan, and checks it again.
+    fn keep_used_configsets(&mut self, broken: &[BrokenConfigset]) -> Option<Request> {
+        let desired = self.files.desired.clone()?;
+        let kept: Vec<_> = broken
+            .iter()
+            .filter(|broken| desired.tree.find(&broken.configset).is_none())
+            .collect();
+        if kept.is_empty() || self.options.policy.intent != Intent::Rollback {
+            return None;
+        }
+
+        // Drift that is already kept must not be subtracted from the delete budget twice.
+        let (mut plan, live) = self.configsets.waiting.take()?;
+        let drift = take(&mut plan.kept_drift);
+        plan.keep_drift(|path| kept.iter().any(|kept| path.is_within(&kept.configset)));
+        plan.discount_kept_drift(&desired);
+        plan.kept_drift = drift;
+
+        for BrokenConfigset { configset, users, .. } in kept {
+            let path = printable(configset.as_str());
+            self.receipt.warn_once(format!(
+                "the rollback keeps {path}, which its commit lacks, because {users}"
+            ));
+        }
+        Some(self.check_configsets(plan, live))
     }
 
     /// Completes the findings, and continues with the ACLs.

@@ -154,13 +154,22 @@ impl fmt::Display for BrokenConfigset {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let path = printable(self.configset.as_str());
         let loses = self.loses;
-        write!(formatter, "the plan leaves {path} without {loses}, and ")?;
-        match self.users.unknown.first() {
-            Some(unknown) if self.users.collections.is_empty() => {
+        write!(
+            formatter,
+            "the plan leaves {path} without {loses}, and {}",
+            self.users
+        )
+    }
+}
+
+impl fmt::Display for ConfigsetUsers {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.unknown.first() {
+            Some(unknown) if self.collections.is_empty() => {
                 let unknown = printable(unknown.as_str());
                 write!(formatter, "Solr may use it: {unknown} cannot be read")
             }
-            _ => write!(formatter, "Solr uses it for {}", named(&self.users.collections)),
+            _ => write!(formatter, "Solr uses it for {}", named(&self.collections)),
         }
     }
 }

@@ -495,3 +495,16 @@ fn a_session_that_expires_in_the_middle_leaves_the_marker() {
     fixture.sync(&[]).expect(0);
     expect_whole(&fixture, &after(), &new);
 }
+
+#[test]
+fn an_interrupted_sync_is_the_first_step_of_a_rollback() {
+    let fixture = Fixture::builder().proxy().configuration(SHORT).build();
+    fixture.deploy("/big\n");
+    let complete = fixture.deploy(&text(&before()));
+    fixture.commit_tree(&text(&after()));
+    held_at(&fixture, 2).kill();
+    fixture.wait_unlocked();
+
+    fixture.direct().run(&["rollback", "1"]).expect(0);
+    expect_whole(&fixture, &before(), &complete);
+}

@@ -4,15 +4,17 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::code::Code;
-use treekeeper_core::controller::store::follow_ups;
+use treekeeper_core::controller::store::{follow_ups, records};
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::backup::PartName;
+use treekeeper_core::model::cluster::FailedDeploy;
 use treekeeper_core::model::history::{Entry, HistoryRecord};
 use treekeeper_core::model::remedy::Inspect;
 use treekeeper_core::model::{DesiredTree, Revision};
 use treekeeper_core::model::{RecordFault, SecretPaths};
 use treekeeper_core::operation::{Depth, KnownCommits};
 use treekeeper_core::plan::{Plan, between};
+use treekeeper_core::promotion::VerdictState;
 use treekeeper_core::report::history::{Deployment, HistoryReport, KnownDeployment, SavedZnode};
 
 use crate::app::problem::Problem;
@@ -34,13 +36,30 @@ pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
         .map(|it| it.number)
         .collect();
     older.retain(|number| recorded.iter().all(|one| one.number != *number));
+    let on_hosts = cluster.as_ref().and_then(FailedDeploy::of);
     let mut report = HistoryReport::of(&recorded, cluster.and_then(|cluster| cluster.converged()));
     report.edits_unknown = edits_fault.map(|fault| fault.to_string());
     report.older_backups = older.into_iter().collect();
     let steps = follow_ups::observe(session).await?;
-    report.failures_unknown = steps.log.fault().map(ToString::to_string);
+    let ledger = records::read(session).await?.ledger;
+    report.failures_unknown = steps.log.fault().or(ledger.fault()).map(ToString::to_string);
+    let verdicts = ledger
+        .partial()
+        .into_iter()
+        .flatten()
+        .flat_map(|ledger| &ledger.verdicts);
+    let failed: Vec<&str> = verdicts
+        .filter(|verdict| verdict.state == VerdictState::Failed)
+        .map(|verdict| verdict.commit.as_str())
+        .chain(on_hosts.iter().map(|deploy| deploy.commit.as_str()))
+        .collect();
+
     for deployment in &mut report.deployments {
-        if let (Deployment::Known(known), Ok(log)) = (deployment, steps.log.known()) {
+        let Deployment::Known(known) = deployment else {
+            continue;
+        };
+        known.failed = known.is_deployment() && failed.contains(&&known.commit[..]);
+        if let Ok(log) = steps.log.known() {
             known.note_failures(log);
         }
     }

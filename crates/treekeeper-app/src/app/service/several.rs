@@ -229,7 +229,9 @@ fn check_one_commit(targets: &[&Member]) -> Result<(), Problem> {
             .filter(|it| it.unavailable.is_none() && it.stage.is_some())
     };
     for one in known() {
-        if let Some(other) = known().find(|it| it.stage == one.stage && it.current() != one.current()) {
+        // An incomplete sync counts as a deployment.
+        let newest = |member: &Member| member.health.applying.as_ref().or(member.current()).cloned();
+        if let Some(other) = known().find(|other| other.stage == one.stage && newest(other) != newest(one)) {
             let one = &one.name;
             let other = &other.name;
             let message =

@@ -22,7 +22,7 @@ pub struct HistoryReport {
     /// Why heals and edits are not listed, if ACLs hide them.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub edits_unknown: Option<String>,
-    /// Why it is unknown which reloads and commands have failed, if ACLs hide that.
+    /// Why it is unknown which commits, reloads and commands have failed, if ACLs hide that.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub failures_unknown: Option<String>,
 }
@@ -79,6 +79,9 @@ pub struct KnownDeployment {
     /// Whether the deployment wrote its backup but did not finish. The counts then come from its plan.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub interrupted: bool,
+    /// Whether the commit is known to have failed in this cluster; only in the list.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub failed: bool,
     /// The znodes in the backup, if they were requested and the backup is still stored.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub backup: Vec<SavedZnode>,
@@ -126,9 +129,8 @@ pub struct CommitReport {
 /// The most older backups that are listed by number.
 const OLDER_SHOWN_MAX: usize = 20;
 
-const HEAD: [&str; 7] = ["no", "commit", "when", "kind", "changes", "took", "by"];
-/// The columns of numbers, which are right-aligned.
-const NUMBERS: [usize; 2] = [0, 5];
+/// The width of the text.
+const COLUMNS_MAX: usize = 80;
 
 impl HistoryReport {
     /// Returns the report of entries that come oldest first.
@@ -164,34 +166,31 @@ impl HistoryReport {
 
     /// Returns the table of deployments, followed by notes on failures and backups.
     fn table(&self, commits: &Commits) -> String {
-        let rows: Vec<[String; 7]> = self
-            .deployments
-            .iter()
-            .filter_map(|deployment| deployment.cells(commits))
-            .collect();
-        let width = |column: usize| {
-            let cells = rows.iter().map(|row| row[column].chars().count());
-            cells.chain([HEAD[column].len()]).max().unwrap_or(0)
-        };
-        let widths: Vec<usize> = (0..HEAD.len()).map(width).collect();
-        let head = HEAD.map(str::to_owned);
-        let rows = [&head].into_iter().chain(&rows);
-        let mut text: String = rows.map(|row| line(row, &widths)).collect();
+        let known = self.deployments.iter().filter_map(|deployment| match deployment {
+            Deployment::Known(known) => Some(known),
+            Deployment::Unreadable { .. } => None,
+        });
+        let digits = known
+            .clone()
+            .map(|known| known.number.to_string().len())
+            .max()
+            .unwrap_or(0);
+        let mut text: String = known.map(|known| known.row(digits, commits)).collect();
 
         for deployment in &self.deployments {
             match deployment {
                 Deployment::Unreadable { number, unreadable } => {
-                    text.push_str(&format!("(number {number} cannot be read: {unreadable})\n"));
+                    text.push_str(&format!("(#{number} cannot be read: {unreadable})\n"));
                 }
                 Deployment::Known(known) => {
                     let number = known.number;
                     // Losses are znodes that were not backed up, and older backups that were evicted.
-                    text.extend(known.losses().map(|loss| format!("(number {number} {loss})\n")));
+                    text.extend(known.losses().map(|loss| format!("(#{number} {loss})\n")));
                     text.extend(
                         known
                             .failures
                             .iter()
-                            .map(|why| format!("(after number {number}, {why})\n")),
+                            .map(|why| format!("(after #{number}, {why})\n")),
                     );
                 }
             }
@@ -200,7 +199,7 @@ impl HistoryReport {
         text.extend(
             self.failures_unknown
                 .iter()
-                .map(|why| format!("(failed reloads are not listed: {why})\n")),
+                .map(|why| format!("(some failures are not listed: {why})\n")),
         );
         text.extend(
             self.edits_unknown
@@ -214,7 +213,7 @@ impl HistoryReport {
                 listed(&numbers, OLDER_SHOWN_MAX)
             ));
         }
-        text
+        text + "To roll back, name a commit by its id: `treekeeper rollback COMMIT`\n"
     }
 }
 
@@ -240,6 +239,7 @@ impl KnownDeployment {
             not_saved_reason: entry.not_saved_reason.clone(),
             evicted: entry.evicted.clone(),
             interrupted: entry.interrupted,
+            failed: false,
             backup: Vec::new(),
             failures: Vec::new(),
             failures_unknown: None,
@@ -250,6 +250,35 @@ impl KnownDeployment {
     /// Adds the steps that failed after the deployment.
     pub fn note_failures(&mut self, log: &FailureLog) {
         self.failures = log.after(&self.sync_id).map(ToString::to_string).collect();
+    }
+
+    /// Returns the entry's two lines in the list, in which a number has this many digits.
+    fn row(&self, digits: usize, commits: &Commits) -> String {
+        let KnownDeployment {
+            number,
+            commit,
+            at,
+            by,
+            created,
+            changed,
+            deleted,
+            ..
+        } = self;
+        let mark = if self.failed { "failed  " } else { "" };
+        let subject = commits.get(commit).map(|commit| quoted_subject(&commit.subject));
+        let heading = printable(&format!("#{number:<digits$}  {commit:12.12}  {mark}")).into_owned();
+
+        let mut changes = format!("+{created} ~{changed} -{deleted}{}", and_acls(self.acls));
+        if self.saved > 0 {
+            changes += &format!(", {} saved", self.saved);
+        }
+        let details = format!(
+            "{:digits$}   {at}  {}  {changes}  {}  {by}",
+            "",
+            self.kind_text(),
+            self.took()
+        );
+        fitted(&(heading + &subject.unwrap_or_default())) + &fitted(&printable(&details))
     }
 
     /// Returns the heading above the changes, which describes the deployment, its actor and its time.
@@ -352,51 +381,15 @@ impl Deployment {
             Ok(entry) => Deployment::Known(KnownDeployment::of(recorded, entry)),
         }
     }
-
-    /// Returns the cells of the deployment's row; `None` if its entry cannot be read.
-    fn cells(&self, commits: &Commits) -> Option<[String; 7]> {
-        let Deployment::Known(known) = self else {
-            return None;
-        };
-
-        // This is the number of znodes that the deployment copied into its backup.
-        let saved = match known.saved {
-            0 => String::new(),
-            saved => format!(", {saved} saved"),
-        };
-        let subject = commits
-            .get(&known.commit)
-            .map(|commit| quoted_subject(&commit.subject));
-        let plain = |text: &str| printable(text).into_owned();
-
-        Some([
-            known.number.to_string(),
-            plain(&known.commit.chars().take(12).collect::<String>()),
-            plain(&known.at),
-            known.kind_text(),
-            format!(
-                "+{} ~{} -{}{}{saved}",
-                known.created,
-                known.changed,
-                known.deleted,
-                and_acls(known.acls)
-            ),
-            took(known.duration_ms),
-            format!("{}  {}", plain(&known.by), subject.unwrap_or_default()),
-        ])
-    }
 }
 
-fn line(row: &[String; 7], widths: &[usize]) -> String {
-    let cell = |(column, text): (usize, &String)| {
-        if NUMBERS.contains(&column) {
-            format!("{text:>width$}", width = widths[column])
-        } else {
-            format!("{text:<width$}", width = widths[column])
-        }
-    };
-    let cells: Vec<String> = row.iter().enumerate().map(cell).collect();
-    format!("{}\n", cells.join("  ").trim_end())
+/// Cuts a line to the width of the text, and ends it.
+fn fitted(line: &str) -> String {
+    let line = line.trim_end();
+    if line.chars().count() <= COLUMNS_MAX {
+        return format!("{line}\n");
+    }
+    format!("{line:.0$}...\n", COLUMNS_MAX - 3)
 }
 
 /// Returns `0.04s`, `12.3s` or `7m05s`.

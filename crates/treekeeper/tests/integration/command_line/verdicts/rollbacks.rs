@@ -205,3 +205,51 @@ fn an_unreadable_history_is_not_an_empty_one() {
         assert_eq!(fixture.version_of("a"), first);
     }
 }
+
+#[test]
+fn the_history_marks_failures_and_a_number_is_not_taken_for_a_row() {
+    let shop = Shop::new("");
+    for (name, config, status) in [("second", "<two/>", 0), ("bad", BAD, 9), ("third", "<three/>", 0)] {
+        shop.commit(name, config);
+        shop.run("sync").expect(status);
+    }
+
+    let history = shop.said("history", 0);
+    assert!(
+        history.contains("#3  <bad short>  failed  \"Edit\"\n"),
+        "{history}"
+    );
+    assert!(history.contains("#2  <second short>  \"Edit\"\n"), "{history}");
+    let said = shop.said("rollback 2", 0);
+    assert!(
+        said.contains(
+            "counted back 2 deployments, to <first short>; row #2 of the history is <second short>"
+        ),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_rollback_keeps_a_newer_configset_that_is_in_use() {
+    let shop = Shop::new("");
+    let settings = mount("configs");
+    let older = shop.fixture.commit(
+        "older",
+        &[
+            ("treekeeper.toml", &settings),
+            ("configs/shop/solrconfig.xml", "<old/>"),
+        ],
+    );
+    shop.run("sync --remove-configset logs").expect(0);
+    shop.commit("newer", "<new/>");
+    shop.run("sync").expect(0);
+
+    assert!(shop.said("rollback 1", 0).contains("keeps /configs/logs"));
+    assert_eq!(shop.loaded(), "<old/>");
+    assert!(shop.fixture.session().exists("/configs/logs/solrconfig.xml"));
+
+    shop.run("unpin").expect(0);
+    shop.run(&format!("rollback {older} --remove-configset logs"))
+        .expect(0);
+    assert!(!shop.fixture.session().exists("/configs/logs"));
+}

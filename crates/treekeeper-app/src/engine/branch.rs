@@ -1,6 +1,7 @@
 //! Fetches the branch for several clusters at once.
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::controller::Mirrored;
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::Failure;
 use treekeeper_core::promotion::Branch;
@@ -50,4 +51,12 @@ pub async fn branch_at(
         .run_until_cancelled(list, cancel)
         .await
         .map(Branch::new)
+}
+
+/// Returns the source's commit and branch from the mirror, if it is named by its id and the remote is down.
+pub async fn mirrored(source: RepositorySource, cancel: &CancellationToken) -> Option<Mirrored> {
+    GitThread::new(source)
+        .run_until_cancelled(|source| Ok(source.mirrored()), cancel)
+        .await
+        .ok()?
 }

@@ -42,7 +42,7 @@ use crate::progress::Amount;
 use crate::solr::Solr;
 
 pub use against::run_against;
-pub use branch::{branch, branch_at};
+pub use branch::{branch, branch_at, mirrored};
 pub use commit_cache::CommitCache;
 pub use connection::{Connection, ConnectionOptions};
 pub use decrypt::{Decrypter, Decrypters};

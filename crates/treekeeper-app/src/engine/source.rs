@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_core::controller::Mirrored;
 use treekeeper_core::gate::Relation;
 use treekeeper_core::layer::{DeclaredMount, Rules, Vault};
 use treekeeper_core::model::{DesiredTree, Ownership, Revision, ZnodePath};
@@ -53,13 +54,13 @@ impl RepositorySource {
         RepositorySource {
             options,
             is_of_branch: revision.is_none(),
+            is_fetch_optional: revision.as_deref().is_some_and(Revision::is_id),
             revision,
             limits,
             decrypters: Decrypters::default(),
             mirror: None,
             early: None,
             asks_mirror_first: false,
-            is_fetch_optional: false,
             is_unfetched: false,
             related: None,
             cache: None,
@@ -120,7 +121,7 @@ impl RepositorySource {
         self
     }
 
-    /// Does without the remote if that fails, and the mirror has the commit that an id or a tag names.
+    /// Does without the remote if that fails, and the mirror has the commit that a tag names, as for an id.
     pub fn with_optional_fetch(mut self) -> RepositorySource {
         self.is_fetch_optional = true;
         self
@@ -144,6 +145,20 @@ impl RepositorySource {
         self.revision = Some(commit.to_string());
         self.asks_mirror_first = true;
         Ok(())
+    }
+
+    /// Returns the commit of an id and the mirror's tip of the branch, if the mirror has both and the remote is down.
+    pub(super) fn mirrored(&self) -> Option<Mirrored> {
+        let id = self.revision.as_deref().filter(|name| Revision::is_id(name))?;
+        let mut mirror = Mirror::open(quick(self.options.clone())).ok()?;
+        let commit = mirror.resolve_offline(id)?;
+        if mirror.is_reachable() {
+            return None;
+        }
+        Some(Mirrored {
+            commit,
+            tip: mirror.last_fetched_tip()?,
+        })
     }
 
     /// Fetches the commit that an operation is to deploy, from the branch that its cluster follows.
@@ -176,7 +191,9 @@ impl RepositorySource {
     /// # Errors
     /// Fails if git still fails after the configured retries.
     pub fn fetch(&mut self, known: &KnownCommits) -> Result<(Revision, Revision), Failure> {
-        if std::mem::take(&mut self.is_fetch_optional) {
+        let skips_fetch =
+            self.asks_mirror_first && self.revision.as_deref().and_then(Revision::parse).is_some();
+        if std::mem::take(&mut self.is_fetch_optional) && !skips_fetch {
             self.fetch_if_possible()?;
         }
         if let Some(here) = self.cached_commit_and_root(known) {

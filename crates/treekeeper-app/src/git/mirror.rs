@@ -157,11 +157,22 @@ impl Mirror {
 
     /// Returns the commit of an id or a tag without a fetch. The mirror's branches can be stale, so they do not count.
     pub fn resolve_offline(&mut self, name: &str) -> Option<Revision> {
+        // The first clone must not be made under the time limit of an optional fetch.
+        if !self.place.has_mirror().ok()? {
+            return None;
+        }
+
         let name = refs::checked_revision(name).ok()?;
         let tag = format!("refs/tags/{}", name.trim_start_matches("refs/tags/"));
         let mut found = self.repairing(|mirror| mirror.commits(&[&tag, &name])).ok()?;
         let by_id = found.pop()?.filter(|commit| commit.as_str().starts_with(&name));
         found.pop()?.or(by_id)
+    }
+
+    /// Returns the tip of the branch as of the last fetch into the mirror, which can be stale.
+    pub fn last_fetched_tip(&mut self) -> Option<Revision> {
+        let branch = refs::full_branch(&refs::checked_branch(&self.followed_branch()?).ok()?);
+        self.repairing(|mirror| mirror.commits(&[&branch])).ok()?.pop()?
     }
 
     /// Runs `read` on the locked mirror; if it finds the mirror damaged, recreates it once and runs `read`

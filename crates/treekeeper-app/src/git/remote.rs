@@ -44,6 +44,11 @@ impl Mirror {
         Ok(self.remote_tip()?.inspect(|tip| self.note_tip(tip)))
     }
 
+    /// Returns whether the remote answers a poll.
+    pub fn is_reachable(&mut self) -> bool {
+        self.remote_tip().is_ok()
+    }
+
     pub(super) fn remote_tip(&mut self) -> Result<Option<Revision>, GitError> {
         if !self.place.has_mirror()? || self.place.flaw().is_some() {
             return Ok(None);

@@ -16,9 +16,10 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use crate::gate::{Admission, Withheld};
+use crate::model::cluster::ClusterReading;
 use crate::model::fleet_stop::FleetStop;
 use crate::model::remedy::LiftBlocker;
-use crate::model::{Intent, Revision, SyncGrants};
+use crate::model::{ClusterVersion, Intent, Revision, SyncGrants};
 use crate::observation::Records;
 use crate::operation::{HeldDrift, Mode};
 use crate::promotion::{Facts, Member, SyncTarget, Wait};
@@ -27,7 +28,7 @@ use crate::report::problem::Problem;
 pub use options::sync_request;
 pub use request::{SyncRequest, Trigger};
 pub use rules::ServiceRules;
-pub use target::{FleetRead, check_reviewed, fleet_read, needs_resolving};
+pub use target::{FleetRead, check_reviewed, fleet_read, needs_resolving, waits_for_git};
 
 /// Everything that was read for a decision.
 #[derive(Clone, Debug)]
@@ -104,18 +105,39 @@ pub struct Clearance {
 /// Decides on a sync, a rollback or a plan.
 pub fn decide(request: &SyncRequest, trigger: &Trigger, evidence: &Evidence) -> Decision {
     // A stored stop comes first, and arrives even if the sync then fails.
-    let mut writes = Vec::new();
-    if request.mode == Mode::Apply
-        && let Some(stop) = evidence.stop_due()
-    {
-        writes.push(Write::ApplyStop(stop.clone()));
-    }
+    let mut writes = Vec::from_iter(stop_write(request, evidence));
 
     let clearance = clear(request, trigger, evidence).map(|(clearance, more)| {
         writes.extend(more);
         clearance
     });
     Decision { writes, clearance }
+}
+
+/// Returns the write that applies a stop which the other clusters store, if one is due.
+pub fn stop_write(request: &SyncRequest, evidence: &Evidence) -> Option<Write> {
+    let stop = evidence.stop_due()?;
+    (request.mode == Mode::Apply).then(|| Write::ApplyStop(stop.clone()))
+}
+
+/// Returns the terms of a sync that a stop refuses, whichever commit it would have deployed.
+pub fn stopped(request: &SyncRequest, evidence: &Evidence, cluster: &ClusterReading) -> Option<Clearance> {
+    let mut clearance = Clearance::ungated(request);
+    if request.mode != Mode::Apply {
+        clearance.gates.stored_stop = evidence.stop_due().map(FleetStop::reported);
+    }
+    let is_lifted = request.grants.force && evidence.written.stop != Some(StopResult::Applied);
+    let is_stopped = cluster.version() == Ok(ClusterVersion::Stop) && !is_lifted;
+    if !is_stopped && clearance.gates.stored_stop.is_none() {
+        return None;
+    }
+
+    // No other gate was evaluated, so a resume at this moment must not let the sync pass.
+    let why = "the cluster was stopped when this sync began".to_owned();
+    clearance.grants.force = false;
+    clearance.gates.unrepairable = Some(why.clone());
+    clearance.gates.closed = Some((why, LiftBlocker::Promotion(None)));
+    Some(clearance)
 }
 
 /// Returns the terms of the operation, and the writes that they need.

@@ -6,6 +6,7 @@ use super::Evidence;
 use super::request::{SyncRequest, Trigger};
 use super::rules::ServiceRules;
 use crate::model::{Intent, Revision};
+use crate::operation::Mode;
 use crate::promotion::{Grant, SyncTarget};
 use crate::report::problem::Problem;
 
@@ -47,6 +48,14 @@ pub fn needs_resolving(request: &SyncRequest, trigger: &Trigger, rules: &Service
         FleetRead::Facts(_) => request.revision.is_some() && !matches!(trigger, Trigger::Promotion(_)),
         FleetRead::Stops | FleetRead::Nothing => request.reviewed.is_some(),
     }
+}
+
+/// Returns whether the decision on an operator's sync waits for the git host.
+pub fn waits_for_git(request: &SyncRequest, trigger: &Trigger, rules: &ServiceRules) -> bool {
+    let is_sync = request.mode != Mode::Plan && request.intent != Intent::Rollback && !trigger.is_poll();
+    is_sync
+        && (fleet_read(request, trigger, rules) == FleetRead::Facts(None)
+            || needs_resolving(request, trigger, rules))
 }
 
 /// Checks that an action would use the commit whose plan was reviewed. `which` names the actual commit in the error.

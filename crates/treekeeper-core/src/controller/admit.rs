@@ -3,9 +3,11 @@
 use std::mem::discriminant;
 use std::sync::Arc;
 
+use futures_util::future::join;
+
 use super::connection::{ClusterClient, Connection};
 use super::runtime::Runtime;
-use super::service::{Run, Service};
+use super::service::{Cancel, Mirrored, Run, Service};
 use super::store::{ledger, records};
 use super::{fleet_stop, turn};
 use crate::admission::{
@@ -47,29 +49,39 @@ pub(super) async fn admit<S: Service>(
     let rules = service.rules();
     let cancel = run.cancel;
 
-    // Git and the other clusters can be slow, so they are asked before the cluster's own records are read.
-    let facts = match admission::fleet_read(request, trigger, &rules) {
-        FleetRead::Nothing => None,
-        FleetRead::Stops => Some(Facts {
-            members: service.members(cancel).await,
-            ..Facts::default()
-        }),
-        FleetRead::Facts(tip) => Some(service.facts(tip.as_ref(), cancel).await?),
-    };
-    let resolved = if admission::needs_resolving(request, trigger, &rules) {
-        Some(service.resolve(request.revision.as_deref(), cancel).await?)
-    } else {
-        None
-    };
-
     let mut admitting = Admitting {
         service,
         request,
         trigger,
-        facts: facts.map(Arc::new),
-        resolved,
+        facts: None,
+        resolved: None,
         written: WriteResults::default(),
     };
+
+    // Git and the other clusters can be slow, so they are asked before the cluster's own records are read. Only a
+    // stop does not wait for git. If its reading fails, the decision below reads it again.
+    let runtime = service.runtime();
+    let git = runtime.child(cancel);
+    let stop = async {
+        if !admission::waits_for_git(request, trigger, &rules) {
+            return None;
+        }
+        let stopped = runtime
+            .until_cancelled(cancel, Box::pin(admitting.stopped(run)))
+            .await?;
+        stopped.ok()?.inspect(|_| runtime.cancel(&git))
+    };
+    let (stopped, surveyed) = join(stop, survey(service, request, trigger, &git)).await;
+    if let Some(clearance) = stopped {
+        return Ok(Admitted {
+            clearance,
+            facts: None,
+        });
+    }
+    let (facts, resolved) = surveyed?;
+    admitting.facts = facts.map(Arc::new);
+    admitting.resolved = resolved;
+
     let settled = async {
         let clearance = admitting.settle(run).await;
         // A daemon must be elected again after it has lost its session.
@@ -88,7 +100,57 @@ pub(super) async fn admit<S: Service>(
     })
 }
 
+/// Reads the fleet and resolves the request's revision, as far as the decision needs them.
+async fn survey<S: Service>(
+    service: &S,
+    request: &SyncRequest,
+    trigger: &Trigger,
+    cancel: &Cancel<S>,
+) -> Result<(Option<Facts>, Option<Revision>), Problem> {
+    let rules = service.rules();
+    let fleet_read = admission::fleet_read(request, trigger, &rules);
+    if fleet_read == FleetRead::Facts(None)
+        && let Some(id) = &request.revision
+        && let Some(Mirrored { commit, tip }) = service.mirrored(id, cancel).await
+    {
+        return Ok((Some(service.facts(Some(&tip), cancel).await?), Some(commit)));
+    }
+
+    let facts = match fleet_read {
+        FleetRead::Nothing => None,
+        FleetRead::Stops => Some(stops(service, cancel).await),
+        FleetRead::Facts(tip) => Some(service.facts(tip.as_ref(), cancel).await?),
+    };
+    let resolved = if admission::needs_resolving(request, trigger, &rules) {
+        Some(service.resolve(request.revision.as_deref(), cancel).await?)
+    } else {
+        None
+    };
+    Ok((facts, resolved))
+}
+
+/// Returns the facts that need no git, which include the stored stops.
+async fn stops<S: Service>(service: &S, cancel: &Cancel<S>) -> Facts {
+    Facts {
+        members: service.members(cancel).await,
+        ..Facts::default()
+    }
+}
+
 impl<S: Service> Admitting<'_, S> {
+    /// Applies a stored stop, and returns the terms of the sync if a stop refuses it.
+    async fn stopped(&mut self, run: &mut Run<'_, S>) -> Result<Option<Clearance>, Problem> {
+        self.facts = Some(Arc::new(stops(self.service, run.cancel).await));
+        let mut evidence = self.read(run.connection.session()).await?;
+        if let Some(write) = admission::stop_write(self.request, &evidence) {
+            Box::pin(self.perform(write, &mut evidence, run)).await?;
+            self.written.clone_from(&evidence.written);
+        }
+
+        let cluster = run.connection.session().read_cluster(Depth::Versions).await?;
+        Ok(admission::stopped(self.request, &evidence, &cluster))
+    }
+
     /// Decides again after each write, until none is left. Each kind of write is performed once.
     async fn settle(&mut self, run: &mut Run<'_, S>) -> Result<Clearance, Problem> {
         // A rollback must also work without the history.

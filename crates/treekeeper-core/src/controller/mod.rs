@@ -30,6 +30,6 @@ pub use last_state::LastState;
 pub use membership::Membership;
 pub use promoter::Promoter;
 pub use runtime::{CANCEL_GRACE, Runtime};
-pub use service::{Cancel, Round, Run, Service, Session, Task};
+pub use service::{Cancel, Mirrored, Round, Run, Service, Session, Task};
 pub use source::{Fetched, Source};
 pub use written::Written;

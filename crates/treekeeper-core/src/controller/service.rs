@@ -106,6 +106,11 @@ pub trait Service: Clone {
 
     /// Resolves a commit, tag or branch with git, or the newest commit if `revision` is `None`.
     async fn resolve(&self, revision: Option<&str>, cancel: &Cancel<Self>) -> Result<Revision, Problem>;
+    /// Looks a commit id up in the mirror if the git host is down; `None` if a fetch has to decide.
+    async fn mirrored(&self, _id: &str, _cancel: &Cancel<Self>) -> Option<Mirrored> {
+        None
+    }
+
     /// Returns how many commits the deployed commit is behind the newest, as of the last fetch.
     async fn behind(&self, cluster: &ClusterReading) -> Option<usize>;
     /// Returns whether an operation failed in git.
@@ -141,6 +146,12 @@ pub trait Service: Clone {
 
     /// Runs the optional commands, and returns the name of each with its error, if any.
     async fn run_optional(&self, receipt: &mut Receipt) -> Vec<(String, Option<String>)>;
+}
+
+/// A commit in the mirror, and the tip of the branch at the last fetch.
+pub struct Mirrored {
+    pub commit: Revision,
+    pub tip: Revision,
 }
 
 /// An operation on the managed tree.

@@ -230,7 +230,7 @@ fn surveyed(
     } else {
         None
     };
-    let facts = block_on(async |cancel| fleet::survey(settings, last, None, &cancel).await)?;
+    let facts = block_on(async |cancel| fleet::survey_for(settings, last, requested.commit, &cancel).await)?;
     Ok((requested.resolved(&facts, &actor(), reason)?, facts))
 }
 

@@ -42,10 +42,24 @@ pub(in crate::app) fn default_mirror(url: &str) -> Result<PathBuf, Problem> {
     }
 
     // A relative path names another repository in each working directory.
-    let Ok(repository) = fs::canonicalize(url) else {
+    let Some(repository) = former_place(Path::new(url)) else {
         return Ok(as_written);
     };
     let own = mirrors.join(directory_name(&repository.to_string_lossy()));
+    // A path that does not exist is a remote URL, or a repository that has moved and left its mirror behind.
+    if !repository.exists() && !own.is_dir() {
+        return Ok(as_written);
+    }
+
+    /// Returns the canonical form of a relative path, or the one that it had while its last components existed.
+    fn former_place(path: &Path) -> Option<PathBuf> {
+        let path = std::path::absolute(path).ok()?;
+        path.ancestors().find_map(|ancestor| {
+            let mut place = fs::canonicalize(ancestor).ok()?;
+            place.extend(path.strip_prefix(ancestor).ok()?);
+            Some(place)
+        })
+    }
     if !as_written.is_dir() {
         return Ok(own);
     }

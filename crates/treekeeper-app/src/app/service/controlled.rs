@@ -9,7 +9,7 @@ use futures_util::Stream;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::ActionRequest;
 use treekeeper_core::admission::{ServiceRules, SyncRequest};
-use treekeeper_core::controller::{LastState, Round, Service, Task, Written};
+use treekeeper_core::controller::{LastState, Mirrored, Round, Service, Task, Written};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::Owed;
@@ -172,6 +172,10 @@ impl Service for ClusterService {
 
     async fn resolve(&self, revision: Option<&str>, cancel: &CancellationToken) -> Result<Revision, Problem> {
         ClusterService::resolve(self, revision, cancel).await
+    }
+
+    async fn mirrored(&self, id: &str, cancel: &CancellationToken) -> Option<Mirrored> {
+        engine::mirrored(self.repository().ok()?.source(Some(id)), cancel).await
     }
 
     async fn behind(&self, cluster: &ClusterReading) -> Option<usize> {

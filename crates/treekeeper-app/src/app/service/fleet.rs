@@ -164,6 +164,26 @@ pub async fn survey(
     with_trees(fleet, branch.map(Arc::new)?, members?).await
 }
 
+/// Like [`survey`], for an action on one commit, which works without the git host if the mirror has that id.
+///
+/// # Errors
+/// See [`survey`].
+pub async fn survey_for(
+    fleet: &FleetSettings,
+    last: Option<usize>,
+    commit: &str,
+    cancel: &CancellationToken,
+) -> Result<Facts, Problem> {
+    let mirrored = engine::mirrored(fleet.clusters[0].repository()?.source(Some(commit)), cancel).await;
+    survey(
+        fleet,
+        last,
+        mirrored.map(|mirrored| mirrored.tip).as_ref(),
+        cancel,
+    )
+    .await
+}
+
 /// Returns the facts, with the digests of the trees that the stages compare.
 async fn with_trees(
     fleet: &FleetSettings,
@@ -258,7 +278,7 @@ pub async fn progress(
     cancel: &CancellationToken,
 ) -> Result<CommitProgress, Problem> {
     check_stages(&fleet.stages)?;
-    let facts = survey(fleet, None, None, cancel).await?;
+    let facts = survey_for(fleet, None, revision, cancel).await?;
 
     let commit = match commit_named(&facts, revision) {
         Ok(commit) => commit,

@@ -354,3 +354,15 @@ fn a_daemon_reads_the_stops_again_when_a_cluster_returns() {
     proxy.light();
     missed.wait_for_the_stop();
 }
+
+#[test]
+fn a_stored_stop_arrives_without_git() {
+    let missed = Missed::new(STAGES, "dev-1", "prod-1");
+    let repository = &missed.fixture.repository;
+    std::fs::rename(repository.path(), repository.place("away")).unwrap();
+
+    assert!(missed.sync(" --dry-run", 5).contains("fire"));
+    assert_eq!(missed.fixture.version_of("dev-1"), missed.deployed);
+    missed.sync(" --force", 5);
+    assert!(missed.fixture.version_of("dev-1").is_null());
+}

@@ -253,3 +253,45 @@ fn a_rollback_keeps_a_newer_configset_that_is_in_use() {
         .expect(0);
     assert!(!shop.fixture.session().exists("/configs/logs"));
 }
+
+#[test]
+fn a_commit_id_needs_no_git_host() {
+    for stage in ["", "[[stage]]\nname = 'prod'"] {
+        let fixture = Fixture::builder().clusters(&["prod-1"]).build();
+        fixture.configure_clusters(&format!("git.retries = 0\n{stage}"));
+        let commit = fixture.push(1);
+        fixture.run("sync --wait").expect(0);
+        fs::rename(fixture.repository.path(), fixture.treekeeper.home().join("away")).unwrap();
+
+        for id in [&commit, &commit[..12]] {
+            fixture.clusters["prod-1"].session.set("/app", b"{}");
+            fixture.run(&format!("sync --repair --revision {id}")).expect(0);
+            assert_eq!(fixture.json("prod-1", "/app")["workers"], 1);
+        }
+        for name in ["main", "HEAD"] {
+            fixture.run(&format!("sync --repair --revision {name}")).expect(1);
+        }
+        if !stage.is_empty() {
+            fixture.run(&format!("reject {commit:.12}")).expect(0);
+        }
+        fixture.run("stop").expect(0);
+        fixture.run("sync").expect(5);
+    }
+}
+
+#[test]
+fn a_moved_repository_with_a_relative_url_keeps_its_mirror() {
+    let fixture = Fixture::new();
+    let first = fixture.push(1);
+    fixture.push(2);
+    let home = fixture.treekeeper.home();
+    fs::rename(fixture.repository.path(), home.join("trees")).unwrap();
+    fixture
+        .run(&format!("sync --url ./trees/ --revision {first}"))
+        .expect(0);
+    fixture.run("sync --url ./trees/").expect(0);
+
+    fs::rename(home.join("trees"), home.join("away")).unwrap();
+    fixture.run("rollback 1 --url ./trees/").expect(0);
+    assert_eq!(fixture.version(), first);
+}

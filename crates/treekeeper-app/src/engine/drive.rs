@@ -115,7 +115,7 @@ struct Driver<'a> {
     desired: Option<DesiredTree>,
     /// The commit to deploy; the files of earlier ones are read too.
     fetched: Option<Revision>,
-    /// The znodes of the last write that are not open to every client.
+    /// The new znodes that are not open to every client.
     restricted: Vec<Restricted>,
     last_reading: LastReading,
     /// Whether the current request is performed even after a cancellation.
@@ -305,7 +305,15 @@ impl Driver<'_> {
         }
 
         let (answer, restricted) = zk::commit(session, commitment, connection, &self.halt()).await;
-        self.restricted = restricted;
+
+        // A later plan of the same operation has only the znodes that are still missing.
+        if !matches!(answer, CommitAnswer::Rejected { transaction: 0, .. }) {
+            for group in restricted {
+                if self.restricted.iter().all(|earlier| earlier.acl != group.acl) {
+                    self.restricted.push(group);
+                }
+            }
+        }
         answer
     }
 

@@ -49,7 +49,7 @@ impl Operation {
         plan.keep_drift(|path| staying.contains(path));
         plan.discount_kept_drift(target);
         plan.kept_drift.extend(discounted);
-        sort(&mut plan.kept_drift);
+        Change::sort(&mut plan.kept_drift);
 
         // A znode that another client has written since then is not ours to overwrite.
         let deleted: BTreeSet<ZnodePath> = plan
@@ -81,7 +81,7 @@ impl Operation {
                 czxid: node.czxid,
             });
         }
-        sort(&mut plan.changes);
+        Change::sort(&mut plan.changes);
     }
 
     /// Returns the saved ACLs of the adopted znodes that a plan creates again.
@@ -148,18 +148,4 @@ fn is_adopted(path: &ZnodePath, target: &DesiredTree, failed: &DesiredTree) -> b
 /// Returns a znode and its ancestors.
 fn lineage(path: &ZnodePath) -> impl Iterator<Item = ZnodePath> {
     successors(Some(path.clone()), ZnodePath::parent)
-}
-
-/// Puts changes into the order of a plan, and keeps the first of two changes of the same kind for one znode.
-fn sort(changes: &mut Vec<Change>) {
-    let rank = |change: &Change| match change {
-        Change::Create { .. } => 0,
-        Change::Set { .. } => 1,
-        Change::Delete { .. } => 2,
-    };
-    changes.sort_by(|one, other| match (one, other) {
-        (Change::Delete { .. }, Change::Delete { .. }) => other.path().cmp(one.path()),
-        _ => (rank(one), one.path()).cmp(&(rank(other), other.path())),
-    });
-    changes.dedup_by(|one, other| one.path() == other.path());
 }

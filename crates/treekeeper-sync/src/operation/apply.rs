@@ -72,7 +72,7 @@ impl Operation {
             Err(failure) => return self.fail(failure),
         };
 
-        self.receipt.transactions = commitment.transactions().len();
+        self.receipt.transactions = self.attempt.earlier_parts.transactions + commitment.transactions().len();
         if commitment.transactions().is_empty() {
             // Another client has made the changes, so do not report the batches of an earlier plan.
             self.receipt.batches.clear();

@@ -297,6 +297,10 @@ impl Operation {
             return;
         };
 
+        self.attempt
+            .earlier_parts
+            .add(commitment, transactions, &self.receipt);
+
         let landed = commitment.transactions().iter().take(transactions);
         let end = landed
             .map(|transaction| transaction.changes.end)

@@ -78,6 +78,7 @@ impl Operation {
         }
 
         if matches!(self.goal, Goal::Edit(_)) {
+            self.attempt.is_unanswered = true;
             // An edit records no progress in the state, so assume that its backup is needed by now.
             self.store_changes.has_overwritten |=
                 self.attempt.commitment.is_some() && self.store_changes.is_ahead;
@@ -159,6 +160,7 @@ impl Operation {
     pub(super) fn reopened(&mut self, cluster: ClusterReading) -> Request {
         self.candidates.clear();
         if matches!(self.goal, Goal::Edit(_)) {
+            self.attempt.is_unanswered = true;
             return self.verify_edit(cluster);
         }
 

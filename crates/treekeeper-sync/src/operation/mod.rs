@@ -27,6 +27,7 @@ mod history;
 mod hooks;
 mod hosts;
 mod known;
+mod landed;
 mod lost_reply;
 mod options;
 mod outcome;
@@ -295,6 +296,10 @@ struct Attempt {
     progress: Option<(usize, usize)>,
     /// The counts of the changes that earlier commitments applied.
     landed: Counts,
+    /// The changes themselves, for the receipt.
+    earlier_parts: landed::Landed,
+    /// Whether it is still unknown how much of an edit's last commitment was applied.
+    is_unanswered: bool,
     /// The znodes whose ACLs those commitments were to change.
     earlier_acls: BTreeSet<ZnodePath>,
     /// The digest of the plan that would undo the current plan.
@@ -491,6 +496,10 @@ impl Operation {
             self.plan = None;
         }
 
+        if let Some(plan) = &mut self.plan {
+            let earlier = std::mem::take(&mut self.attempt.earlier_parts);
+            earlier.complete(plan, &mut self.receipt, &self.context.batch_limits);
+        }
         self.report_unsaved();
         let findings = self
             .receipt

@@ -130,6 +130,7 @@ impl Operation {
             return self.read_earlier(revision, Next::Plan(live));
         }
 
+        self.record_unanswered(&plan);
         plan.secret = self.secret_paths();
         plan.uncompared = self
             .files

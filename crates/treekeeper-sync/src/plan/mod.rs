@@ -143,6 +143,20 @@ impl Change {
         }
     }
 
+    /// Puts changes into the order of a plan, and keeps the first of two changes of the same kind for one znode.
+    pub(crate) fn sort(changes: &mut Vec<Change>) {
+        let rank = |change: &Change| match change {
+            Change::Create { .. } => 0,
+            Change::Set { .. } => 1,
+            Change::Delete { .. } => 2,
+        };
+        changes.sort_by(|one, other| match (one, other) {
+            (Change::Delete { .. }, Change::Delete { .. }) => other.path().cmp(one.path()),
+            _ => (rank(one), one.path()).cmp(&(rank(other), other.path())),
+        });
+        changes.dedup_by(|one, other| one.path() == other.path());
+    }
+
     /// Returns the action: `create`, `change` or `delete`.
     pub fn action(&self) -> &'static str {
         match self {

@@ -5,6 +5,7 @@ use std::hash::{BuildHasher, RandomState};
 use std::time::Duration;
 
 use serde_json::Value;
+use treekeeper_testkit::repository::text_of;
 use treekeeper_testkit::waiting::{side_by_side, wait};
 
 use crate::support::fixture::{Fixture, talk};
@@ -507,4 +508,36 @@ fn an_interrupted_sync_is_the_first_step_of_a_rollback() {
 
     fixture.direct().run(&["rollback", "1"]).expect(0);
     expect_whole(&fixture, &before(), &complete);
+}
+
+#[test]
+fn the_result_covers_the_batches_before_a_reconnect() {
+    let results = [Fate::Forward, Fate::Before, Fate::After].map(|fate| {
+        let (fixture, _) = fixture(&format!(
+            "{SMALL}[[after_sync]]\npaths = ['/big/**']\nrun = ['sh', '-c', 'cat > ~/paths']"
+        ));
+        fixture.proxy().script(4, fate);
+        let reply: Value =
+            serde_json::from_str(&fixture.sync(&[&GRANT[..], &["--json"]].concat()).expect(0).stdout)
+                .unwrap();
+        let changes = reply["plan"]["changes"].as_array().unwrap().len();
+        (changes, text_of(&fixture.treekeeper.home().join("paths")))
+    });
+
+    let (changes, paths) = &results[0];
+    assert!(*changes > 100 && paths.lines().count() == *changes);
+    assert_eq!(results[1], results[0]);
+    assert_eq!(results[2], results[0]);
+}
+
+#[test]
+fn an_edit_whose_reply_is_lost_reports_its_change() {
+    let fixture = Fixture::for_faults();
+    fixture.deploy("/app\n");
+    fixture.proxy().script(0, Fate::After);
+    assert!(
+        fixture
+            .said(&["set", "/app", "n=1"])
+            .contains("0 created, 1 changed")
+    );
 }

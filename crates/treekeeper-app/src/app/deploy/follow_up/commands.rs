@@ -67,7 +67,7 @@ pub(super) async fn run_required(
         .filter(|it| it.globs() == globs)
     {
         let mut paths: Vec<&ZnodePath> = plan.iter().flat_map(|plan| hook.written(plan)).collect();
-        // Batches of an earlier plan of the same operation are only in the record.
+        // The paths of another operation are only in the record.
         let planned: BTreeSet<&ZnodePath> = paths.iter().copied().collect();
         let is_missing = |path: &&ZnodePath| {
             !planned

@@ -65,8 +65,16 @@ fn perform(
             revision,
             path,
             rules,
+            was_deployed,
             ..
-        } => git()?.read_desired_at(path.clone(), revision, rules, &Arc::default())?,
+        } => {
+            let rules = if *was_deployed {
+                Arc::new(rules.without_write_limits())
+            } else {
+                Arc::clone(rules)
+            };
+            git()?.read_desired_at(path.clone(), revision, &rules, &Arc::default())?
+        }
         Request::Observe(scope) => {
             let live = snapshot
                 .observe(&scope.subtrees, &scope.nodes)

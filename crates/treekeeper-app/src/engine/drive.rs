@@ -234,8 +234,24 @@ impl Driver<'_> {
                 revision,
                 path,
                 rules,
+                was_deployed,
                 prefetch,
-            } => self.read_files(revision, path, rules, prefetch).await?,
+            } => {
+                // The configured rules come first, because cached commits were read with them.
+                let read = self.read_files(
+                    revision.clone(),
+                    path.clone(),
+                    Arc::clone(&rules),
+                    prefetch.clone(),
+                );
+                match read.await? {
+                    Answer::Invalid(_) if was_deployed => {
+                        self.read_files(revision, path, Arc::new(rules.without_write_limits()), prefetch)
+                            .await?
+                    }
+                    answer => answer,
+                }
+            }
             Request::Prepare { hosts, state } => {
                 zk::prepare(session, hosts.as_ref(), state.as_deref()).await?;
                 Answer::Done
@@ -261,8 +277,8 @@ impl Driver<'_> {
                 let state = state.as_deref();
                 Answer::ServerChecked(zk::check_on_server(session, hosts, state, &commitment).await?)
             }
-            Request::CheckAccess(plan) => {
-                check_largest_write(session, &plan).await?;
+            Request::CheckAccess(plan, bytes) => {
+                check_largest_write(session, bytes).await?;
                 Answer::Denied(zk::denied(session, &plan).await?)
             }
             // A barrier is a write that follows all requests in flight, so the read after it shows whether an
@@ -481,7 +497,7 @@ impl Driver<'_> {
                     .map_or(Amount::Unknown, |desired| Amount::Known(desired.tree.len())),
             ),
             Request::ReadAcls(paths) => ("reading ACLs", Amount::Known(paths.len())),
-            Request::CheckAccess(_) => ("reading ACLs", Amount::Uncounted),
+            Request::CheckAccess(..) => ("reading ACLs", Amount::Uncounted),
             Request::CheckOnServer { .. } => ("checking on the server", Amount::Uncounted),
             Request::Commit(commitment) => {
                 ("applying changes", Amount::Known(commitment.plan().changes.len()))

@@ -1,28 +1,35 @@
 //! Finds out whether the servers drop a plan's requests, which is how they refuse those above `jute.maxbuffer`.
 
 use treekeeper_core::code::Code;
+use treekeeper_core::exchange::Client;
+use treekeeper_core::model::cluster::STATE_PATH;
 use treekeeper_core::operation::{Failure, Receipt};
-use treekeeper_core::plan::{Change, JUTE_MAXBUFFER, Plan};
 
 use crate::zk::{self, PROBE_OVERHEAD_BYTES, Session};
 
-/// The room for the fence and the state in a batch.
-const FENCE_BYTES: usize = 8_192;
+/// Smaller requests are not tested: no server with a lower limit could store treekeeper's own records.
+const TESTED_BYTES_MIN: usize = 16_384;
 
-/// Tests a raised `jute_maxbuffer` before the first batch, so that a wrong setting leaves no plan half applied.
-pub(super) async fn check_largest_write(session: &Session, plan: &Plan) -> Result<(), Failure> {
-    let largest = plan
-        .changes
-        .iter()
-        .filter_map(Change::data)
-        .map(<[u8]>::len)
-        .max()
-        .unwrap_or(0);
-    let bytes = (largest + FENCE_BYTES).min(session.jute_maxbuffer - PROBE_OVERHEAD_BYTES);
-    if bytes > JUTE_MAXBUFFER && !zk::accepts_request_size(session, bytes).await? {
-        return Err(too_large(bytes));
+/// How often a request must break the connection before its size is blamed, since an election does that too.
+const TRIES_MAX: usize = 3;
+
+/// Tests the servers' limit before the first batch, so that a wrong `jute_maxbuffer` leaves no plan half applied.
+pub(super) async fn check_largest_write(session: &Session, bytes: usize) -> Result<(), Failure> {
+    let bytes = bytes.min(session.jute_maxbuffer - PROBE_OVERHEAD_BYTES);
+    if bytes < TESTED_BYTES_MIN {
+        return Ok(());
     }
-    Ok(())
+
+    for _ in 0..TRIES_MAX {
+        if zk::accepts_request_size(session, bytes).await? {
+            return Ok(());
+        }
+        // This read waits for the next connection.
+        if !session.is_over() {
+            session.stat(STATE_PATH).await?;
+        }
+    }
+    Err(too_large(bytes))
 }
 
 /// Returns the cause of repeated connection losses, if it is the size of the plan's transactions.

@@ -524,7 +524,13 @@ impl RepositorySource {
         if !is_known && self.mirror()?.resolve(Some(revision.as_str())).is_err() {
             return Ok(None);
         }
-        Ok(match self.read_desired(revision, rules, &Progress::default())? {
+
+        // Nothing is written from this tree.
+        let mut answer = self.read_desired(revision, rules, &Progress::default())?;
+        if matches!(answer, Answer::Invalid(_)) {
+            answer = self.read_uncached(revision, &rules.without_write_limits())?;
+        }
+        Ok(match answer {
             Answer::Desired { desired, .. } => Some(*desired),
             _ => None,
         })

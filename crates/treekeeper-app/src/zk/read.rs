@@ -10,6 +10,7 @@ use treekeeper_core::exchange::{
 };
 use treekeeper_core::model::{DesiredNode, LiveNode, LiveTree, SharedBytes, Tree, ZnodePath};
 use treekeeper_core::operation::{OpFault, Scope};
+use treekeeper_core::plan::JUTE_MAXBUFFER;
 use treekeeper_zookeeper::{Client, Error, ErrorCode, MultiRead, Read, Reading};
 
 use super::answer::{found, stat_of};
@@ -111,6 +112,7 @@ fn reader(session: &Session, tree: LiveTree, scope: &Scope, method: ReadMethod) 
     let limits = ReadLimits {
         chroot_bytes: session.chroot_bytes(),
         znode_bytes_max: session.jute_maxbuffer,
+        is_limit_assumed: session.jute_maxbuffer == JUTE_MAXBUFFER,
         ..ReadLimits::default()
     };
     TreeReader::new(tree, scope, method, limits)

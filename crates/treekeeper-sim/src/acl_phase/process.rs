@@ -175,7 +175,7 @@ impl<'a> Process<'a> {
                 outside: Tree::new(LiveNode::unread()),
             })),
             Request::ReadAcls(paths) => Answer::Acls(paths.iter().map(|path| self.acl(path)).collect()),
-            Request::CheckAccess(_) => Answer::Denied(Vec::new()),
+            Request::CheckAccess(..) => Answer::Denied(Vec::new()),
             Request::Commit(commitment) => Answer::Commit(self.commit(&commitment)),
             Request::Barrier => Answer::BarrierAnswered {
                 held: self.run(&mut Barrier::new(&self.candidates, TIMEOUT))?,

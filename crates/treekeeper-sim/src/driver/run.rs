@@ -243,7 +243,7 @@ impl Driver<'_> {
                 Answer::ServerChecked(session.run(&mut check).await?)
             }
             // Every simulated ACL admits every client.
-            Request::CheckAccess(_) => Answer::Denied(Vec::new()),
+            Request::CheckAccess(..) => Answer::Denied(Vec::new()),
             Request::Barrier => {
                 world.count("barriers");
                 let held = self.barrier(request_timeout).await?;

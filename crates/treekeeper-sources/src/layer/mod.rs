@@ -87,6 +87,26 @@ pub struct Rules {
     pub ownership: crate::model::Ownership,
 }
 
+impl Rules {
+    /// Returns the rules for a commit that was deployed, perhaps by a machine that knows of a higher `jute.maxbuffer`.
+    pub fn without_write_limits(&self) -> Rules {
+        /// More than the highest `jute_maxbuffer`.
+        const BYTES_MAX: usize = 64 << 20;
+
+        let mut rules = self.clone();
+        for limit in [
+            &mut rules.parse_limits.line_bytes,
+            &mut rules.parse_limits.node_data_bytes,
+            &mut rules.parse_limits.child_names_bytes,
+            &mut rules.layer_limits.node_data_bytes,
+            &mut rules.layer_limits.child_names_bytes,
+        ] {
+            *limit = BYTES_MAX.max(*limit);
+        }
+        rules
+    }
+}
+
 /// A desired tree to be placed below a znode of the live tree.
 #[derive(Clone, Debug)]
 pub struct Graft {

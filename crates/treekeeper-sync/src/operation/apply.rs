@@ -89,11 +89,15 @@ impl Operation {
         // Probes are temporary znodes that test whether the server accepts each new ACL.
         acls.extend(acl_phase::probes(&plan));
         let commitment = Arc::new(commitment.with_acls(acls));
+        let largest_request = self.largest_request(&commitment);
         // Without a commitment, the backup is sent first, and this function then runs again.
         self.attempt.commitment = if writes_ahead { None } else { Some(commitment) };
 
         if several && !self.attempt.is_permitted {
-            return self.request(OperationStep::CheckingAccess, Request::CheckAccess(plan));
+            return self.request(
+                OperationStep::CheckingAccess,
+                Request::CheckAccess(plan, largest_request),
+            );
         }
         self.access_checked(Vec::new())
     }
@@ -275,7 +279,7 @@ impl Operation {
                 let action = Denial::of(Right::Write, &place).to_string();
                 self.fail_denied(&action)
             } else {
-                self.request(OperationStep::ListingDenials, Request::CheckAccess(plan))
+                self.request(OperationStep::ListingDenials, Request::CheckAccess(plan, 0))
             };
         }
 

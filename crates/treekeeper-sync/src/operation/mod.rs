@@ -107,10 +107,12 @@ pub enum Request {
     /// Read the tree files at the commit.
     ReadFiles {
         revision: Revision,
-        /// The rules that turn the files into a tree, for a shell that evaluates them as they arrive.
         /// The directory of the files, if it is not the configured one.
         path: Option<String>,
+        /// The rules that turn the files into a tree, for a shell that evaluates them as they arrive.
         rules: Arc<Rules>,
+        /// Whether the commit is or was deployed, so that this machine's write limits do not make it invalid.
+        was_deployed: bool,
         /// The znodes that will most likely be read next and may be prefetched; empty if the lock is taken first.
         prefetch: Scope,
     },
@@ -151,8 +153,8 @@ pub enum Request {
         state: Option<Vec<u8>>,
         commitment: Arc<Commitment>,
     },
-    /// List the changes of the plan that an ACL denies.
-    CheckAccess(Arc<Plan>),
+    /// List the changes of the plan that an ACL denies, and test that the servers take a request of this many bytes.
+    CheckAccess(Arc<Plan>, usize),
     /// Wait for the transactions in flight, write a barrier on the same session, and read the cluster.
     Barrier,
     /// On a new session: wait until the lock's candidates are gone, and read the cluster.

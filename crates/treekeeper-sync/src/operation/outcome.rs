@@ -114,7 +114,7 @@ impl Request {
             Request::ReadStore(_) => "read the backups",
             Request::Commit(_) => "commit",
             Request::CheckOnServer { .. } => "check on the server",
-            Request::CheckAccess(_) => "check access",
+            Request::CheckAccess(..) => "check access",
             Request::Barrier => "barrier",
             Request::Reopen => "reopen",
             Request::Release => "release",

@@ -124,7 +124,16 @@ impl Operation {
         match &self.plan {
             Some(plan) if needs_acls => {
                 let plan = plan.clone();
-                self.request(OperationStep::CheckingDenials, Request::CheckAccess(plan))
+                self.request(
+                    OperationStep::CheckingDenials,
+                    Request::CheckAccess(
+                        plan,
+                        self.check
+                            .commitment
+                            .as_ref()
+                            .map_or(0, |sent| self.largest_request(sent)),
+                    ),
+                )
             }
             _ => self.end_checked(),
         }

@@ -78,7 +78,16 @@ impl Operation {
         if let Some(path) = &path {
             rules.layers = Layers::of_path(path);
         }
+        let was_deployed = revision != self.target().revision
+            || [self.cluster.current(), self.cluster.deployed()].contains(&Some(revision.clone()))
+            || self
+                .options
+                .admission
+                .history
+                .iter()
+                .any(|entry| entry.commit == revision.as_str());
         Request::ReadFiles {
+            was_deployed,
             revision,
             path,
             rules: Arc::new(rules),

@@ -167,7 +167,7 @@ impl World {
                 self.commitments.push(commitment);
                 Answer::ServerChecked(ServerCheckAnswer::Accepted)
             }
-            Request::CheckAccess(_) => Answer::Denied(self.denied.clone()),
+            Request::CheckAccess(..) => Answer::Denied(self.denied.clone()),
             Request::Barrier => Answer::BarrierAnswered {
                 held: true,
                 cluster: self.read(),
@@ -242,7 +242,7 @@ fn name(request: &Request) -> &'static str {
         Request::ReadStore(_) => "store",
         Request::Commit(_) => "commit",
         Request::CheckOnServer { .. } => "check",
-        Request::CheckAccess(_) => "access",
+        Request::CheckAccess(..) => "access",
         Request::Barrier => "barrier",
         Request::Reopen => "reopen",
         Request::Release => "release",

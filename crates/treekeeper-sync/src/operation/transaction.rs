@@ -44,6 +44,21 @@ impl Operation {
         Ok(commitment?.with_rewrites(&self.configsets.effect.rewrites))
     }
 
+    /// Returns the bytes of a commitment's largest transaction.
+    pub(super) fn largest_request(&self, commitment: &Commitment) -> usize {
+        let wire = &self.context.batch_limits.wire;
+        let bytes = |transaction: &Transaction| {
+            let own = transaction
+                .head
+                .iter()
+                .chain(&transaction.tail)
+                .map(|op| self.bytes_on_wire(op));
+            let changes = commitment.plan().changes[transaction.changes.clone()].iter();
+            own.chain(changes.map(|change| wire.change(change))).sum()
+        };
+        commitment.transactions().iter().map(bytes).max().unwrap_or(0)
+    }
+
     /// Deletes the candidates in reverse order, so that the lock is free when the last transaction is applied.
     pub(super) fn release(&self) -> Vec<Op> {
         self.candidates

@@ -173,7 +173,7 @@ async fn first_commitment(session: &Session, desired: &DesiredTree) -> Arc<Commi
                 Answer::Lock(LockAnswer::Held { candidates, since_ms })
             }
             Step::Observe(_) => Answer::Observed(Box::new(Tree::new(LiveNode::unread()))),
-            Step::CheckAccess(_) => Answer::Denied(Vec::new()),
+            Step::CheckAccess(..) => Answer::Denied(Vec::new()),
             Step::Commit(commitment) => return commitment,
             other => panic!("a first sync does not {}", other.name()),
         };

@@ -70,3 +70,27 @@ fn large_znodes_that_are_small_in_git() {
 fn large_znodes_that_git_does_not_know() {
     survives(false);
 }
+
+#[test]
+fn a_raised_limit_that_this_machine_does_not_know() {
+    let properties = [
+        "-Xmx512m",
+        "-Djute.maxbuffer=10000000",
+        "-Dzookeeper.commitLogCount=5",
+        "-Dzookeeper.maxResponseCacheSize=0",
+    ];
+    let mut server = ZooKeeper::start_with(&[], &properties.map(str::to_owned));
+    let fixture = Fixture::builder().on(&server.chroot()).build();
+    for path in ["/app", "/app/models"] {
+        fixture.session().create(path, b"");
+    }
+    (0..100).for_each(|number| fixture.session().create(&format!("/app/file{number}"), b"small"));
+    (0..16).for_each(|number| {
+        fixture
+            .session()
+            .create(&format!("/app/models/{number}"), &vec![b'x'; 8_000_000])
+    });
+
+    fixture.run("tree /app").expect(0);
+    assert!(server.is_running() && !server.log().contains("OutOfMemoryError"));
+}

@@ -39,6 +39,7 @@ pub fn blame(
     rules: &Rules,
 ) -> Result<BlameReport, Problem> {
     let path = &input.path;
+    let rules = &rules.without_write_limits();
     let mut repository = source.with_quick_fetch();
     let (revision, _) = repository.fetch(&KnownCommits::default())?;
     let (files, desired, mounts) = parsed(rules, &mut repository, &revision)?;

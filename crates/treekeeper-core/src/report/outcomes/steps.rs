@@ -41,7 +41,7 @@ pub fn step(request: &Request) -> String {
         Request::CheckOnServer { .. } => {
             "checking the plan on the server, with transactions that cannot commit".to_owned()
         }
-        Request::CheckAccess(_) => "reading the ACLs of the znodes that the plan changes".to_owned(),
+        Request::CheckAccess(..) => "reading the ACLs of the znodes that the plan changes".to_owned(),
         Request::Barrier => "the reply was lost: checking whether the transaction was applied".to_owned(),
         Request::Reopen => {
             "the session was lost: opening a new one, and waiting until the old one can no longer \

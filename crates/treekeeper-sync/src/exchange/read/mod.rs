@@ -51,6 +51,8 @@ pub struct ReadLimits {
     /// The server's `jute.maxbuffer`, which no znode exceeds.
     #[default(JUTE_MAXBUFFER)]
     pub znode_bytes_max: usize,
+    /// Whether that limit is only assumed, so that it bounds just the znodes that a commit defines.
+    pub is_limit_assumed: bool,
 }
 
 /// Bytes of a read in a request, without its path.
@@ -89,6 +91,8 @@ pub struct TreeReader {
     pending: VecDeque<Pending>,
     /// Lists that were taken out of a multi-read.
     lists: Vec<Pending>,
+    /// Reads of data that nothing bounds, whose stats must come first.
+    unbounded: VecDeque<Pending>,
     /// Reads of data whose sizes are known.
     sized: VecDeque<Pending>,
     /// Znodes with unknown children; requested last, since expected children may still be coming. Depth first:
@@ -114,6 +118,7 @@ impl TreeReader {
             pending: VecDeque::new(),
             parents: Vec::new(),
             guesses: Guesses::default(),
+            unbounded: VecDeque::new(),
             sized: VecDeque::new(),
             in_flight_bytes: 0,
             goes_past_denials: false,
@@ -160,21 +165,24 @@ impl TreeReader {
     /// Correct `expected` children save requests. When nothing is in flight and there is no next request,
     /// everything has been read.
     pub fn next(&mut self, in_flight: usize, expected: &Expected) -> Option<Batch> {
-        let batch = if self.method == ReadMethod::Batched && self.window.is_usable() && self.sized.is_empty()
-        {
-            self.fill_counted(in_flight, expected)?
-        } else {
+        let mut batch = Batch::new();
+        let is_counted =
+            self.method == ReadMethod::Batched && self.window.is_usable() && self.sized.is_empty();
+        if is_counted {
+            batch = self.fill_counted(in_flight, expected)?;
+        }
+        if batch.is_empty() {
             let has_room = self.in_flight_bytes + BATCH_BYTES_MAX <= IN_FLIGHT_BYTES_MAX;
             if in_flight > 0 && !(has_room && in_flight < self.limits.batches_in_flight_max) {
                 return None;
             }
             self.pending.extend(self.lists.drain(..));
-            if self.sized.is_empty() {
+            batch = if self.sized.is_empty() {
                 self.fill_unsized(in_flight, expected)
             } else {
                 self.fill_sized()
-            }
-        };
+            };
+        }
         self.in_flight_bytes += batch.reply_bytes;
         (!batch.is_empty()).then_some(batch)
     }
@@ -189,6 +197,7 @@ impl TreeReader {
         debug_assert!(
             self.pending.is_empty()
                 && self.sized.is_empty()
+                && self.unbounded.is_empty()
                 && self.lists.is_empty()
                 && self.parents.is_empty(),
             "nothing is left to be read"
@@ -235,6 +244,13 @@ impl TreeReader {
         }
     }
 
+    /// Returns whether the stated limit or a commit bounds the data of a read.
+    fn is_bounded(&self, pending: &Pending) -> bool {
+        let expected = pending.expected.as_ref();
+        !self.limits.is_limit_assumed
+            || expected.is_some_and(|node| node.data().len() <= self.limits.znode_bytes_max)
+    }
+
     /// Returns half a window of reads, so that the server has work while a reply is decoded, or else a batch of lists.
     fn fill_counted(&mut self, in_flight: usize, expected: &Expected) -> Option<Batch> {
         let ReadLimits {
@@ -256,10 +272,13 @@ impl TreeReader {
         let mut batch = Batch::new();
         let mut parent = Parent::default();
         while batch.len() < znodes
+            && self.unbounded.len() < batch_reads_max
             && let Some(pending) = self.next_read(expected)
         {
             if pending.what == ReadKind::Children {
                 self.lists.push(pending);
+            } else if !self.is_bounded(&pending) {
+                self.unbounded.push_back(pending);
             } else if let Err(pending) = self.add(&mut batch, pending, 0, &mut parent) {
                 self.pending.push_front(pending);
                 break;
@@ -286,9 +305,11 @@ impl TreeReader {
     fn fill_unsized(&mut self, in_flight: usize, expected: &Expected) -> Batch {
         let mut batch = Batch::new();
         let mut parent = Parent::default();
+        let mut unbounded = 0;
         while batch.len() < self.limits.batch_reads_max
-            && let Some(pending) = self.next_read(expected)
+            && let Some(pending) = self.unbounded.pop_front().or_else(|| self.next_read(expected))
         {
+            unbounded += usize::from(pending.what != ReadKind::Children && !self.is_bounded(&pending));
             let bytes = match pending.what {
                 ReadKind::Children => pending.bytes.unwrap_or(self.limits.znode_bytes_max),
                 ReadKind::Data { .. } | ReadKind::Guess(_) => ANSWER_BYTES,
@@ -299,6 +320,7 @@ impl TreeReader {
             }
         }
         batch.wants_sizes = in_flight > 0
+            || unbounded > 1
             || self.window.has_oversized_znode
             || batch.len() * self.limits.znode_bytes_max > IN_FLIGHT_BYTES_MAX;
         if !batch.wants_sizes {

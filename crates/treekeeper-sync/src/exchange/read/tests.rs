@@ -263,3 +263,44 @@ fn data_that_are_as_expected_are_kept_once_and_others_as_they_were_read() {
         desired.content(desired.walk().next().unwrap()).data.as_ptr()
     );
 }
+
+#[test]
+fn without_a_stated_limit_only_the_znodes_of_a_commit_are_read_without_their_sizes() {
+    let names = |prefix: &str| Vec::from_iter((0..40).map(|number| format!("/a/{prefix}{number}")));
+    let paths = [vec!["/a".to_owned()], names("known"), names("other")].concat();
+    let paths: Vec<&str> = paths.iter().map(String::as_str).collect();
+    let server = Server::of(&paths);
+    let expected = expected(&paths[..41]);
+    let scope = Scope::new(vec![ZnodePath::parse("/a").unwrap()], Vec::new());
+    let limits = ReadLimits {
+        is_limit_assumed: true,
+        ..ReadLimits::default()
+    };
+
+    let mut reader = TreeReader::new(Tree::new(LiveNode::unread()), &scope, ReadMethod::Batched, limits);
+    let mut sized = Vec::new();
+    while let Some(batch) = reader.next(0, &expected) {
+        let answers = batch.reads().map(|(what, path)| {
+            if batch.wants_sizes && what != ReadKind::Children {
+                sized.push(path.to_owned());
+                return Answer::Size(0);
+            }
+            Answer::Found(server.answer((what, path)))
+        });
+        let answers = answers.collect();
+        reader.take(batch, answers).unwrap();
+    }
+
+    assert!(
+        sized.len() == 40 && sized.iter().all(|path| path.contains("other")),
+        "{sized:?}"
+    );
+    assert_eq!(
+        reader
+            .finish()
+            .contents()
+            .filter(|node| !node.is_unread())
+            .count(),
+        paths.len()
+    );
+}

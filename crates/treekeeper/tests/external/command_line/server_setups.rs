@@ -235,3 +235,72 @@ fn a_quota_that_the_server_enforces() {
     hint: raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it
     "#);
 }
+
+/// Returns a server with this `jute.maxbuffer`, and a fixture on it.
+fn with_request_limit(bytes: usize) -> (ZooKeeper, Fixture) {
+    let server = ZooKeeper::start_with(&[], &[format!("-Djute.maxbuffer={bytes}")]);
+    let fixture = Fixture::builder().on(&server.chroot()).build();
+    (server, fixture)
+}
+
+const KEEPING_MOUNT: (&str, &str) = (
+    "treekeeper.toml",
+    "on_drift = 'keep'\n[[mount]]\nat = '/app'\nfrom = 'app'\nlayout = 'files'\n",
+);
+
+#[test]
+fn a_limit_below_the_default_is_found_before_the_first_batch() {
+    let (_server, fixture) = with_request_limit(200_000);
+    let line = "a, b\n";
+    fixture.commit(
+        "first",
+        &[
+            KEEPING_MOUNT,
+            ("app/a", &line.repeat(30_000)),
+            ("app/z", &line.repeat(80_000)),
+        ],
+    );
+
+    assert!(fixture.run("sync").expect(1).stderr.contains("TK1135"));
+    assert!(!fixture.session().exists("/app"));
+}
+
+#[test]
+fn a_machine_without_the_raised_limit_reads_deployed_commits() {
+    let (_server, fixture) = with_request_limit(4_000_000);
+    let model = "a, b\n".repeat(300_000);
+    let commit = |value| {
+        fixture.commit(
+            value,
+            &[
+                KEEPING_MOUNT,
+                ("app/model", &model),
+                ("app/mode", "git"),
+                ("app/value", value),
+            ],
+        )
+    };
+    fixture.configure("limits.jute_maxbuffer = 4000000");
+    for value in ["first", "second"] {
+        commit(value);
+        fixture.run("sync").expect(0);
+    }
+    fixture.session().set("/app/mode", b"hotfix");
+
+    fixture.configure("");
+    for command in [
+        "diff",
+        "history show 2",
+        "blame /app/value",
+        "rollback 1",
+        "unpin",
+    ] {
+        fixture.run(command).expect(0);
+    }
+    assert_eq!(fixture.session().text("/app/value"), "first");
+    assert_eq!(fixture.session().text("/app/mode"), "hotfix");
+
+    // A new commit is still subject to this machine's limit.
+    commit("third");
+    assert!(fixture.run("sync").stderr.contains("jute_maxbuffer"));
+}

@@ -4,6 +4,7 @@
 //! The text is not parsed, because it may be malformed, truncated or a mix of formats. An unclosed value ends with its
 //! line and its continuation lines, so a mask never covers the rest of a file.
 
+mod content;
 mod options;
 mod places;
 mod tags;
@@ -53,6 +54,8 @@ pub fn find(text: &str, extra: &SecretNames, found: &mut Vec<Range<usize>>) {
         value: None,
         tag: 0,
         closing_tags: None,
+        section_bytes: 0,
+        named_before_comment: None,
         unclosed: Cell::new(0),
         line: (0, 0),
         is_section_secret: false,
@@ -119,6 +122,10 @@ struct Scan<'a> {
     tag: usize,
     /// The offsets of all closing tags by name, computed on first use.
     closing_tags: Option<BTreeMap<&'a str, Vec<usize>>>,
+    /// The bytes that were searched for the ends of XML comments and CDATA sections.
+    section_bytes: usize,
+    /// The end of the current XML comment, and the name that was waiting for its value before it.
+    named_before_comment: Option<(usize, &'a str)>,
     /// How many quotes and brackets were never closed.
     unclosed: Cell<usize>,
     /// The start of a line, and the offset up to which no other line starts; cached because a line may be the whole
@@ -145,10 +152,15 @@ impl<'a> Scan<'a> {
 
     /// Adds a value that its name or context calls a secret, and returns its end; `None` if it is harmless.
     fn add(&mut self, name: &str, value: Range<usize>) -> Option<usize> {
-        let is_secret = is_configured(name, self.extra) || !self.is_harmless(name, &self.text[value.clone()]);
-        let end = is_secret.then_some(value.end)?;
+        let end = self
+            .is_secret(name, &self.text[value.clone()])
+            .then_some(value.end)?;
         self.found.push(value);
         Some(end)
+    }
+
+    fn is_secret(&self, name: &str, value: &str) -> bool {
+        is_configured(name, self.extra) || !self.is_harmless(name, value)
     }
 
     /// Returns whether a scalar is harmless, or every entry of a block of YAML or an object of JSON.

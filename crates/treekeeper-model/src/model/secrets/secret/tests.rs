@@ -488,3 +488,37 @@ fn a_key_is_found_before_any_number_of_backslashes() {
         assert!(!masked(&text).contains("hunter2"), "{count}");
     }
 }
+
+#[test]
+fn xml_markup_does_not_hide_a_secret() {
+    let elements = [
+        "<password>@</password>",
+        "<str name=\"httpBasicAuthPassword\">@</str>",
+        "<name>db.password</name><value>@</value>",
+        "<name><![CDATA[db.password]]></name><value>@</value>",
+        "<name><!-- required -->db.password</name><value>@</value>",
+        "<name>db.password</name><!-- <value>Zq7w</value> --><value>@</value>",
+        "<name>db.password</name><!-- id: 7 --><value>@</value>",
+        "<property name=\"password\"><!-- rotated --><value>@</value></property>",
+    ];
+    let values = [
+        "<![CDATA[Zq7wLp2x]]>",
+        "\r\n  <![CDATA[Zq7w</password></str><Lp2x&]]>\r\n",
+        "<!-- rotated -->Zq7wLp2x",
+        "Zq7w<!-- a > b -->Lp2x",
+        "<!-- rotated -->\n<![CDATA[Zq7w]]><![CDATA[Lp2x]]>",
+    ];
+    for element in elements {
+        for value in values {
+            let text = format!("<a>{}<host>db-1</host></a>", element.replace('@', value));
+            let masked = SecretNames::default().mask(&text);
+            assert!(
+                !masked.contains("Zq7w") && !masked.contains("Lp2x") && masked.contains("db-1"),
+                "{masked}"
+            );
+        }
+    }
+
+    let reference = "<str name=\"password\"><!-- set at startup --><![CDATA[${db.password}]]></str>";
+    assert_eq!(SecretNames::default().mask(reference), reference);
+}

@@ -2,12 +2,14 @@
 
 use std::collections::BTreeMap;
 
+use super::content::COMMENT;
 use super::{KEY_BYTES_MAX, NAMES, Scan, VALUES, is_credential};
 
 impl<'a> Scan<'a> {
     /// Scans an XML element, and returns the offset at which to continue.
     pub(super) fn element(&mut self, place: usize) -> usize {
         self.tag = place;
+        self.keep_name_across_comment(place);
         let name = tag_name(&self.text[place + 1..]);
         let name_end = place + 1 + name.len();
         if !name.starts_with(char::is_alphabetic) {
@@ -21,36 +23,60 @@ impl<'a> Scan<'a> {
         };
 
         let start = end + 1;
-        let content = start..start + self.text[start..].find('<').unwrap_or(self.text.len() - start);
+        let content = self.content(start);
         if self.looks_secret(name) {
-            let close = self.closing_tag(name, start);
+            let close = self.closing_tag(name, content.end);
             // In prose, `<token>` is a placeholder unless it is closed before the next tag of that name.
             let is_own = |close: usize| !self.text[start..close].contains(&self.text[place..name_end]);
             if self.is_placeholder(place, name_end, end) && !close.is_some_and(is_own) {
                 return name_end;
+            }
+            if close == Some(content.end) && self.text[start..content.end].contains('<') {
+                let mut content = content;
+                // Any comment in such an element counts as a part of the secret.
+                content.pieces.append(&mut content.comments);
+                return self.add_content(name, content).unwrap_or(name_end);
             }
             let close = close.unwrap_or_else(|| self.end_of_unclosed(start));
             return self.add(name, start..close).unwrap_or(name_end);
         }
 
         let local = name.rsplit(':').next().unwrap_or(name).to_ascii_lowercase();
-        let text = self.text[content.clone()].trim();
-        if is_credential(name, text, self.extra) {
-            self.found.push(content.clone());
+        if is_credential(name, self.joined(&content).trim(), self.extra) {
+            self.found.extend(content.pieces);
             return content.end;
         }
 
         // One element can name the secret that the next holds: `<name>password</name><value>x</value>`.
-        if NAMES.contains(&local.as_str()) && !text.is_empty() {
-            self.named = self.looks_secret(text).then_some((content.start, text));
-            return content.end;
+        if NAMES.contains(&local.as_str()) && !content.pieces.is_empty() {
+            let text = self.text;
+            let mut names = content.pieces.iter().map(|piece| text[piece.clone()].trim());
+            self.named = names
+                .find(|name| self.looks_secret(name))
+                .map(|name| (start, name));
+            return text[start..]
+                .find('<')
+                .map_or(text.len(), |length| start + length);
         }
         if VALUES.contains(&local.as_str())
             && let Some((_, named)) = self.named.take()
         {
-            return self.add(named, content).unwrap_or(name_end);
+            return self.add_content(named, content).unwrap_or(name_end);
         }
         name_end
+    }
+
+    /// Lets a name wait for its value beyond a comment, even if that comment has a name or a value of its own.
+    fn keep_name_across_comment(&mut self, place: usize) {
+        if let Some(named) = self.named_before_comment.take_if(|(end, _)| *end <= place) {
+            self.named = Some(named);
+        }
+        if let Some((_, name)) = self.named
+            && self.text[place..].starts_with(COMMENT)
+            && let Some((_, end)) = self.section_at(place)
+        {
+            self.named_before_comment = Some((end, name));
+        }
     }
 
     /// Returns where the first closing tag of this name is, from `start` on.
@@ -96,16 +122,15 @@ impl<'a> Scan<'a> {
             return place + 1;
         }
 
-        let end = self.text[place + 1..].find('<');
-        let end = end.map_or_else(|| self.end_of_unclosed(place + 1), |length| place + 1 + length);
-        if self.text[place + 1..end].trim().is_empty() {
-            if self.text[end..].starts_with("</") {
+        let content = self.content(place + 1);
+        if content.pieces.is_empty() {
+            if self.text[content.end..].starts_with("</") {
                 self.named = None;
             }
-            return end;
+            return place + 1;
         }
         self.named = None;
-        self.add(name, place + 1..end).unwrap_or(place + 1)
+        self.add_content(name, content).unwrap_or(place + 1)
     }
 }
 

@@ -3,7 +3,7 @@
 //! The HEAD of a clone with a work tree is whatever its user is working on, so the cluster's branch replaces it. That
 //! branch is noted beside the mirror for fetches that do not wait for a cluster.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Instant;
 
 use treekeeper_core::gate::{BranchChoice, TargetBranch};
@@ -45,15 +45,14 @@ impl Mirror {
         let reference = full_branch(&checked_branch(followed)?);
 
         // The usual case needs no process.
-        let head = std::fs::read_to_string(clone.join(".git/HEAD"));
+        let head = std::fs::read_to_string(clone.join("HEAD"));
         if head.is_ok_and(|head| head.trim_end().strip_prefix("ref: ") == Some(&reference)) {
             return Ok(None);
         }
 
         // Git prints nothing for a detached HEAD, and fails if the followed branch is gone.
-        let directory = clone.to_string_lossy();
         let print = |arguments: &[&str]| {
-            let (_, output) = self.run(None, [&["-C", &directory], arguments].concat(), Input::Empty)?;
+            let (_, output) = self.run(Some(&clone), arguments, Input::Empty)?;
             Ok::<_, GitError>(String::from_utf8_lossy(&output).trim_end().to_owned())
         };
         let name = print(&["branch", "--show-current"])?;
@@ -79,12 +78,17 @@ impl Mirror {
         )))
     }
 
-    /// Returns the repository's directory, if it is a clone with a work tree.
-    fn local_clone(&self) -> Option<&Path> {
+    /// Returns the repository's `.git`, if it is a clone with a work tree.
+    fn local_clone(&self) -> Option<PathBuf> {
         let url = &self.options.url;
         let directory = Path::new(url.argument().trim_start_matches("file://"));
         let is_here = url.transport() == Transport::Local || url.argument().starts_with("file://");
-        (is_here && (directory.ends_with(".git") || directory.join(".git").exists())).then_some(directory)
+        let git = if directory.ends_with(".git") {
+            directory.to_owned()
+        } else {
+            directory.join(".git")
+        };
+        (is_here && git.exists()).then_some(git)
     }
 
     /// Returns the branch that [`Mirror::prefer_branch`] has noted.

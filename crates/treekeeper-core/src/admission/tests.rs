@@ -168,7 +168,14 @@ fn asked(row: &str, evidence: &Evidence) -> (SyncRequest, Trigger) {
     };
     let mut request = SyncRequest {
         mode,
-        revision: named.map(|digit| commit(digit).to_string()),
+        // HEAD is the commit `2`, whose own id would override its failure.
+        revision: named.map(|digit| {
+            if row.contains("--revision") {
+                "HEAD".to_owned()
+            } else {
+                commit(digit).to_string()
+            }
+        }),
         ..SyncRequest::default()
     };
     request.grants.force = row.contains("--force");

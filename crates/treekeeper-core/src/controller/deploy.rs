@@ -45,6 +45,9 @@ pub async fn sync<S: Service>(
 
     // 2. The operation checks all gates, takes the lock, plans, and writes the tree with a record of the owed steps.
     let mut receipt = Box::pin(service.drive(task, run)).await;
+    if let Some((former, branch)) = &receipt.branch_change {
+        receipt.warnings.push(remedies::new_branch(former, branch));
+    }
 
     // 3. The owed reloads and commands run. Outside a stage, `--force` gives a failed commit a new verdict.
     if clearance.grants.force && rules.stage.is_none() && rules.watch.is_some() {

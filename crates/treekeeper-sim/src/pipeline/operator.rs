@@ -193,10 +193,10 @@ async fn submit(fleet: &Rc<Fleet>, cluster: usize, action: Action) -> Option<()>
 /// A bug's: removes what clusters store about each other.
 pub(super) async fn forget_copies(fleet: &Rc<Fleet>) {
     for cluster in 0..fleet.clusters.len() {
-        change_ledger(fleet, cluster, |ledger| {
+        let forget = change_ledger(fleet, cluster, |ledger| {
             (ledger.rejections, ledger.turns) = Default::default()
-        })
-        .await;
+        });
+        fleet.clusters[cluster].scene.world.crashable(forget).await;
     }
 }
 

@@ -114,7 +114,13 @@ impl Executor {
         if future.as_mut().poll(&mut context).is_ready() {
             self.tasks[task.0] = None;
             self.world.with(|inner| inner.tasks[task.0].is_over = true);
+            return;
         }
+        // Such a task would never be woken again, while the others keep the run going.
+        self.world.with(|inner| {
+            let life = &inner.tasks[task.0];
+            assert!(!life.is_crashed, "{} crashed outside of `crashable`", life.name);
+        });
     }
 }
 

@@ -49,3 +49,18 @@ fn every_bug_on_purpose_is_found() {
     println!("bugs caught: {} of {}", all.len() - missed.len(), all.len());
     assert!(missed.is_empty(), "not found in {SEEDS_MAX} seeds: {missed:?}");
 }
+
+/// This bug writes to the clusters itself, so a fault can strike the task that ends the run.
+#[test]
+fn a_run_ends_when_a_fault_strikes_the_planted_bug() {
+    let options = Options {
+        bug: Some(Bug::FailureForgotten),
+        has_stages: true,
+        ..Options::default()
+    };
+    for seed in 60..100 {
+        for found in programme::play(seed..seed + 1, &options, false).violations {
+            assert!(found.invariant.starts_with('P'), "seed {seed}: {}", found.what);
+        }
+    }
+}

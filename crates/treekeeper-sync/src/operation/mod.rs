@@ -490,7 +490,7 @@ impl Operation {
 
     /// Completes the receipt and ends the operation.
     fn finish(&mut self) -> Request {
-        self.warn_of_new_branch();
+        self.note_new_branch();
 
         // Recording a new branch for the deployed commit is a write, but not a deployment.
         if self.commit.only_changes_branch && matches!(self.receipt.outcome, Outcome::Applied) {

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use super::{Backup, CheckOutcome, Failure, LockHeld, Op, Request, Restricted, Stale};
 use crate::action::SyncBody;
-use crate::gate::Blocker;
+use crate::gate::{Blocker, TargetBranch};
 use crate::model::RootScope;
 use crate::model::cluster::ClusterState;
 use crate::model::{ClusterVersion, Revision, Zxid, printable};
@@ -169,6 +169,8 @@ pub struct Receipt {
     pub subject: Option<String>,
     /// The commit's branch, unless the commit was named.
     pub branch: Option<String>,
+    /// The branch that the cluster has followed before this sync, and its new one, if they differ.
+    pub branch_change: Option<(String, TargetBranch)>,
     /// The note about commits on a checked-out branch that the cluster does not follow; safe to print.
     pub unfollowed: Option<String>,
     /// The commit's tree files, and its mounted files and directories.

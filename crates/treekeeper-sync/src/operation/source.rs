@@ -6,7 +6,6 @@ use super::{Operation, Outcome, Request, Scope};
 use crate::gate::Blocker;
 use crate::model::cluster::{ClusterState, Meaning};
 use crate::model::{Intent, Layers, Revision, history};
-use crate::remedies;
 
 impl Operation {
     /// Returns whether the commit is from another branch than the cluster has recorded.
@@ -22,14 +21,11 @@ impl Operation {
             .is_some_and(|(recorded, ours)| *recorded != ours.name)
     }
 
-    /// Tells the operator if the sync has recorded another branch, which its first transaction does.
-    pub(super) fn warn_of_new_branch(&mut self) {
+    /// Notes in the receipt that the sync has recorded another branch, which its first transaction does.
+    pub(super) fn note_new_branch(&mut self) {
         let has_written = matches!(self.receipt.outcome, Outcome::Applied) || self.attempt.progress.is_some();
-        if has_written
-            && let Some(former) = &self.commit.former_branch
-            && let Some(branch) = &self.target().branch
-        {
-            self.receipt.warnings.push(remedies::new_branch(former, branch));
+        if has_written && let Some(former) = self.commit.former_branch.take() {
+            self.receipt.branch_change = self.target().branch.clone().map(|branch| (former, branch));
         }
     }
 

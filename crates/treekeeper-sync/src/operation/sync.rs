@@ -177,7 +177,10 @@ impl Operation {
         let is_requested = match self.options.policy.intent {
             Intent::Deploy => !self.options.overwrite.is_empty(),
             Intent::Repair => true,
-            Intent::Rollback => !state.is_some_and(|state| is_pinned_at(state, revision)),
+            Intent::Rollback => {
+                !state.is_some_and(|state| is_pinned_at(state, revision))
+                    || !self.options.removable_configsets.is_empty()
+            }
         };
         // With another hosts znode, too, an equal commit does not mean an equal deployment.
         let is_elsewhere = self.is_other_meaning() || self.cluster.other_hosts.is_some();

@@ -76,44 +76,6 @@ fn held_at(fixture: &Fixture, batch: usize) -> Running {
     running
 }
 
-#[test]
-fn twenty_thousand_znodes_commit_behind_a_marker() {
-    let fixture = Fixture::for_faults();
-    let old = fixture.deploy("/big\n");
-    let many = leaves(100, 199, 1);
-    let commit = fixture.commit_tree(&text(&many));
-    fixture.proxy().hold(0);
-    fixture.proxy().hold(9);
-    let running = fixture.start_sync(&[]);
-    fixture.proxy().at(0, || {
-        assert_eq!(
-            (fixture.version(), fixture.phase()),
-            (Value::from(old), "clean 0/0".to_owned())
-        )
-    });
-    fixture.proxy().wait_held(9);
-    wait("eight batches", || fixture.phase().starts_with("applying 8/"));
-    assert_eq!(fixture.version(), false);
-    let steps = steps(&fixture);
-    fixture.proxy().hold(steps + 1);
-    fixture.proxy().release(9, Fate::Forward);
-    // All batches are in the tree, and still no reader sees the new version.
-    fixture.proxy().wait_held(steps + 1);
-    wait("all batches", || {
-        fixture.phase() == format!("applying {steps}/{steps}")
-    });
-    assert_eq!(fixture.version(), false);
-    fixture.proxy().release(steps + 1, Fate::Forward);
-    let output = running.finish().expect(0);
-    let reported = format!(
-        "20000 created, 0 changed, 0 deleted in {} transactions",
-        steps + 2
-    );
-    assert!(output.stderr.contains(&reported), "{}", output.stderr);
-    assert_eq!(fixture.proxy().counted(), steps + 2);
-    expect_whole(&fixture, &many, &commit);
-}
-
 /// Kills a sync while its k-th multi is held, which then meets its fate, and lets a plain sync repair it.
 fn killed_at(multi: usize, fate: Fate) -> (Fixture, [String; 2]) {
     let (fixture, commits) = fixture(SHORT);
@@ -540,4 +502,43 @@ fn an_edit_whose_reply_is_lost_reports_its_change() {
             .said(&["set", "/app", "n=1"])
             .contains("0 created, 1 changed")
     );
+}
+
+#[test]
+fn twenty_thousand_znodes_commit_behind_a_marker() {
+    let fixture = Fixture::for_faults();
+    let old = fixture.deploy("/big\n");
+    let many = leaves(100, 199, 1);
+    let commit = fixture.commit_tree(&text(&many));
+    // The first request tests the size of a batch.
+    fixture.proxy().hold(1);
+    fixture.proxy().hold(10);
+    let running = fixture.start_sync(&[]);
+    fixture.proxy().at(1, || {
+        assert_eq!(
+            (fixture.version(), fixture.phase()),
+            (Value::from(old), "clean 0/0".to_owned())
+        )
+    });
+    fixture.proxy().wait_held(10);
+    wait("eight batches", || fixture.phase().starts_with("applying 8/"));
+    assert_eq!(fixture.version(), false);
+    let steps = steps(&fixture);
+    fixture.proxy().hold(steps + 2);
+    fixture.proxy().release(10, Fate::Forward);
+    // All batches are in the tree, and still no reader sees the new version.
+    fixture.proxy().wait_held(steps + 2);
+    wait("all batches", || {
+        fixture.phase() == format!("applying {steps}/{steps}")
+    });
+    assert_eq!(fixture.version(), false);
+    fixture.proxy().release(steps + 2, Fate::Forward);
+    let output = running.finish().expect(0);
+    let reported = format!(
+        "20000 created, 0 changed, 0 deleted in {} transactions",
+        steps + 2
+    );
+    assert!(output.stderr.contains(&reported), "{}", output.stderr);
+    assert_eq!(fixture.proxy().counted(), steps + 3);
+    expect_whole(&fixture, &many, &commit);
 }

@@ -451,8 +451,8 @@ mod tests {
         };
         let report = HistoryReport::of(&[strange], None);
         insta::assert_snapshot!(report.text(&Commits::new()).unwrap(), @"
-        no  commit  when  kind  changes  took  by
-        (number 7 cannot be read: its schema is 9, but this release reads 1)
+        (#7 cannot be read: its schema is 9, but this release reads 1)
+        To roll back, name a commit by its id: `treekeeper rollback COMMIT`
         ");
         insta::assert_snapshot!(serde_json::to_value(&report).unwrap(), @r#"{"deployments":[{"number":7,"unreadable":"its schema is 9, but this release reads 1"}]}"#);
         assert_eq!(HistoryReport::of(&[], None).text(&Commits::new()), None);

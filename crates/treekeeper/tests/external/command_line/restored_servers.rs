@@ -53,7 +53,7 @@ impl BackedUp {
 
     /// Lets a replica see the cluster, and ends it.
     fn visit(&self, name: &str) {
-        self.replica(name).messages_until_ended("TERM");
+        self.replica(name).messages_until_ended("-TERM");
     }
 
     fn holds(&self) -> Vec<String> {

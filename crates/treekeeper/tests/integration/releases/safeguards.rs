@@ -119,11 +119,13 @@ fn the_audit_log_is_listed_and_continued() {
     for release in Release::with_safeguards() {
         let cluster = Cluster::restore(&release, "backups.json");
         cluster.json(0, &["pause", "--reason", "upgrade"]);
+        let mut entries = cluster.json(0, &["audit"])["entries"].take();
+        // Since 0.5.0, the repair has an entry too.
+        if Release::with_branches().any(|later| later.version == release.version) {
+            assert_eq!(entries.as_array_mut().unwrap().pop().unwrap()["action"], "sync");
+        }
         assert_eq!(
-            columns(
-                &cluster.json(0, &["audit"])["entries"],
-                &["action", "reason", "state"]
-            ),
+            columns(&entries, &["action", "reason", "state"]),
             json!([
                 ["pause", "upgrade", "succeeded"],
                 ["resume", null, "succeeded"],

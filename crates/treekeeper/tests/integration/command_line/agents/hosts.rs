@@ -73,7 +73,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     version   <second>
     deployed  <second short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
     fixture.said(&["hosts", "drain", "web-1", "--end"]);
@@ -85,7 +85,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     version   <second>
     deployed  <second short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  missing since TIME
     "#);

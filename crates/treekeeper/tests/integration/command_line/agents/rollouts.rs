@@ -55,7 +55,7 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     version   <second>
     deployed  <second short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     rollout   waiting for the canary web-1, then 1 other host
     host      web-1  <first short>  behind

@@ -35,7 +35,7 @@ fn a_stop_is_ended_by_resume() {
     version   stopped
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
     assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
@@ -49,7 +49,7 @@ fn a_stop_is_ended_by_resume() {
     version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
 }
@@ -90,7 +90,7 @@ fn a_stop_raised_by_an_agent_is_resumed_to_the_deployed_commit() {
     version   stopped
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
     assert_snapshot!(fixture.said(&["stop"]), @r"
@@ -137,7 +137,7 @@ fn resume_to_a_named_version() {
     deployed  <first short> "Edit" by MACHINE at TIME
               the version has since been changed manually
     drift     unknown: HEX is not a branch, tag or commit of the repository
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     problem   the tree cannot be compared: HEX is not a branch, tag or commit of the repository
     "#);
@@ -173,7 +173,7 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
     applying  HEX, 3 of 9 batches applied
               started by MACHINE at TIME
     drift     unknown: a sync is incomplete
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
     assert_snapshot!(fixture.said(&["resume"]), @"
@@ -191,7 +191,7 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
     applying  HEX, 3 of 9 batches applied
               started by MACHINE at TIME
     drift     unknown: a sync is incomplete
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
     assert_snapshot!(fixture.said(&["sync"]), @r#"
@@ -247,7 +247,7 @@ fn a_pause_ends_with_the_next_sync() {
     version   paused
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
     fixture.said(&["pause"]);

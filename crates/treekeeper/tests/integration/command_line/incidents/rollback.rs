@@ -24,13 +24,11 @@ fn history(fixture: &Fixture) -> Value {
 /// Returns the table without what differs from run to run.
 fn table(fixture: &Fixture) -> String {
     let words = |line: &str| {
-        let columns: Vec<&str> = line.split_whitespace().collect();
-        let took = columns
-            .iter()
-            .position(|word| ["by", "MACHINE"].contains(word))
-            .expect("an author")
-            - 1;
-        [&columns[..took], &columns[took + 1..]].concat().join(" ")
+        let mut columns: Vec<&str> = line.split_whitespace().collect();
+        if let Some(author) = columns.iter().position(|word| *word == "MACHINE") {
+            columns.remove(author - 1);
+        }
+        columns.join(" ")
     };
     let printed = fixture.printed(&["history"]);
     printed.lines().map(words).collect::<Vec<_>>().join("\n")
@@ -237,7 +235,7 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     deployed  <first short> "Edit" by MACHINE at TIME
     pinned    at <first short> by MACHINE since TIME; `treekeeper unpin` lifts it
     drift     none
-    branch    1 commit ahead, at <second short> "Edit" (fetched 0s ago; --fetch refreshes)
+    branch    main, 1 commit ahead, at <second short> "Edit" (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
     assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @r#"3 <first short> TIME rollback +1 ~1 -1 MACHINE "Edit""#);

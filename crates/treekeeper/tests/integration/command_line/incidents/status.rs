@@ -25,7 +25,7 @@ fn status_shows_hosts_and_what_ails_them() {
     version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  <first short>
     "#);
@@ -50,7 +50,7 @@ fn status_shows_hosts_and_what_ails_them() {
     version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE  since TIME  session 0xSESSION  0
     host      web-1  <first short>
     host      web-2  old  behind  error: no space\u{1b}[31m
@@ -66,6 +66,7 @@ fn status_shows_hosts_and_what_ails_them() {
       },
       "behind": 0,
       "blockers": [],
+      "branch": "main",
       "codes": [],
       "commit": "<first>",
       "condition": "converging",

@@ -28,7 +28,7 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     deployed  <first short> "Edit" by MACHINE at TIME
     note      an earlier stop, by MACHINE since TIME: fire; a version has been set since
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
@@ -93,7 +93,7 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     version   stopped
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
-    branch    1 commit ahead, at <next short> "Edit" (fetched 0s ago; --fetch refreshes)
+    branch    main, 1 commit ahead, at <next short> "Edit" (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web-1  012345678901  error: disk\u{1b}[31m full
     host      web-2  fine
@@ -216,7 +216,7 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
     version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     paused    automatic syncs until TIME by MACHINE: a drill; `treekeeper resume --sync` lifts it
     paused    self-healing of /a until TIME by MACHINE; `treekeeper resume --heal /a` lifts it
     lock      free

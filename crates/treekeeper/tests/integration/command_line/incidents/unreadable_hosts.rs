@@ -213,7 +213,7 @@ fn a_denied_roster_or_log_hides_only_its_own_facts() {
         for command in [&["history"][..], &["history", "show", "1"]] {
             let history = fixture.treekeeper.stdout(command);
             assert_eq!(
-                history.contains("reloads are not listed"),
+                history.contains("are not listed"),
                 name == "follow-up-failures",
                 "{history}"
             );

@@ -165,7 +165,7 @@ fn the_whole_story() {
        version   stopped
        deployed  741c0bc6c378 "No workers" by MACHINE at TIME
        drift     none
-       branch    up to date (fetched 0s ago; --fetch refreshes)
+       branch    main, up to date (fetched 0s ago; --fetch refreshes)
        lock      free
        host      web-1  a8bcc9df25be  error: /bin/sh exited with code 1
        host      web-2  a8bcc9df25be

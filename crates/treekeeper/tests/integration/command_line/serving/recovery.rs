@@ -27,7 +27,10 @@ fn a_daemon_remembers_a_pin_across_its_restart() {
     daemon.messages_until_ended("-TERM");
 
     fixture.clusters["a"].session.set("/treekeeper/state", &copy);
-    fixture.serve(&[]).0.line_with("TK1006");
+    let _daemon = fixture.serve(&[]);
+    wait("the pin", || {
+        fixture.json("a", "/treekeeper/state")["pinned"]["commit"] == good
+    });
 
     assert_eq!(fixture.version_of("a"), good);
 }
@@ -51,7 +54,9 @@ fn a_pin_that_a_restore_has_lost_is_written_again() {
     assert_eq!(fixture.json("a", "/treekeeper/state")["pinned"]["commit"], good);
     assert_eq!(fixture.version_of("a"), good);
 
-    fixture.run("unpin").expect(0);
+    for command in ["unpin", "resume --sync", "resume --heal"] {
+        fixture.run(command).expect(0);
+    }
     let fix = fixture.push(4);
     wait("the fix", || fixture.version_of("a") == fix && !is_reported());
 }

@@ -234,7 +234,7 @@ fn commits_beside_the_followed_branch_are_named_until_it_changes() {
         wait("another poll", || state(&address)["observed"]["git"] != polled);
     }
     assert!(get(&address, "/").1.contains("<span>branch gitops</span>"));
-    assert!(!daemon.messages_until_ended("TERM").contains(NOTE));
+    assert!(!daemon.messages_until_ended("-TERM").contains(NOTE));
 
     assert_snapshot!(fixture.said(&["sync", "--quiet", "--branch", "main"]), @"warning: the cluster now follows branch main instead of gitops; to return, sync with `--branch gitops`, and add `--allow-rewind` if it lacks this commit");
     assert_eq!(fixture.said(&["sync", "--quiet"]), "");

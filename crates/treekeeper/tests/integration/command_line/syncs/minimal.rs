@@ -248,7 +248,7 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     deployed  <second short> "Edit" by MACHINE at TIME
     orphans   /b /d
     drift     none
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
     fixture.commit("third", &[("a.zk", "/a\n"), ("d.zk", "/d\n")]);

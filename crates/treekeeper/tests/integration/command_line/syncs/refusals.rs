@@ -370,7 +370,7 @@ fn a_state_of_another_release() {
     health    unknown: the cluster's state cannot be read
     version   <first>
     drift     unknown: cannot read /treekeeper/state: its schema is 99, but this release reads 1
-    branch    up to date (fetched 0s ago; --fetch refreshes)
+    branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      free
     problem   the tree cannot be compared: cannot read /treekeeper/state: its schema is 99, but this release reads 1
     ");

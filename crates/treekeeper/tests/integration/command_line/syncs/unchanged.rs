@@ -60,7 +60,7 @@ fn a_unchanged_tree_does_not_move_the_version() {
     deployed  <first short> "Edit" by MACHINE at TIME
     seen      <readme short>, which has the same tree
     drift     none
-    branch    1 commit ahead, with the same tree (fetched 0s ago; --fetch refreshes)
+    branch    main, 1 commit ahead, with the same tree (fetched 0s ago; --fetch refreshes)
     lock      free
     host      web  older  behind
     "#);

@@ -117,7 +117,12 @@ fn only_the_flag_that_names_the_configset_removes_it() {
     assert!(!solr.fixture.session().exists("/configs/shop"));
 
     solr.sync(&[CONFIG, SCHEMA]);
-    run(&["rollback", "1"]).expect(3);
+    assert!(
+        run(&["rollback", "1", "--dry-run"])
+            .expect(0)
+            .stderr
+            .contains("keeps /configs/shop")
+    );
     run(&["rollback", "1", "--remove-configset", "shop"]).expect(0);
     assert!(!solr.fixture.session().exists("/configs/shop"));
 }

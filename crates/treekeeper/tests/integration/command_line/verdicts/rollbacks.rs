@@ -248,7 +248,6 @@ fn a_rollback_keeps_a_newer_configset_that_is_in_use() {
     assert_eq!(shop.loaded(), "<old/>");
     assert!(shop.fixture.session().exists("/configs/logs/solrconfig.xml"));
 
-    shop.run("unpin").expect(0);
     shop.run(&format!("rollback {older} --remove-configset logs"))
         .expect(0);
     assert!(!shop.fixture.session().exists("/configs/logs"));
@@ -261,6 +260,8 @@ fn a_commit_id_needs_no_git_host() {
         fixture.configure_clusters(&format!("git.retries = 0\n{stage}"));
         let commit = fixture.push(1);
         fixture.run("sync --wait").expect(0);
+        let next = fixture.push(2);
+        fixture.run("status --fetch").expect(0);
         fs::rename(fixture.repository.path(), fixture.treekeeper.home().join("away")).unwrap();
 
         for id in [&commit, &commit[..12]] {
@@ -272,7 +273,7 @@ fn a_commit_id_needs_no_git_host() {
             fixture.run(&format!("sync --repair --revision {name}")).expect(1);
         }
         if !stage.is_empty() {
-            fixture.run(&format!("reject {commit:.12}")).expect(0);
+            fixture.run(&format!("reject {next:.12}")).expect(0);
         }
         fixture.run("stop").expect(0);
         fixture.run("sync").expect(5);

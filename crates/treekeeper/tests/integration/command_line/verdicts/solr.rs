@@ -96,7 +96,7 @@ fn an_explicit_on_failure_wins_and_no_later_commit_passes_with_the_refused_files
     assert!(shop.said("status", 0).contains("solr.SerchHandler"));
     let readme = shop.commit("readme", BAD);
     shop.run("sync").expect(3);
-    shop.run(&format!("sync --revision {readme}")).expect(9);
+    shop.run(&format!("sync --force --revision {readme}")).expect(9);
     assert_eq!(shop.verdict(&readme), "failed");
 
     let shop = Shop::new("[health]\non_failure = 'stop'\n");

@@ -396,7 +396,7 @@ fn entries_that_may_not_be_read() {
         set_acl(&fixture, path, &closed);
     }
     let history = fixture.treekeeper.run(&["history"]).expect(0).stdout;
-    assert_snapshot!(history.lines().nth_back(1).expect("a table"), @"To roll back, name a commit by its id: `treekeeper rollback COMMIT`");
+    assert_snapshot!(history.lines().nth_back(1).expect("a table"), @"(#2 cannot be read: permission denied)");
     let status = fixture.treekeeper.run(&["status"]).expect(0).stdout;
     let denied = status.lines().filter(|line| line.starts_with("denied"));
     assert_snapshot!(denied.collect::<Vec<_>>().join("\n"), @"

@@ -78,9 +78,11 @@ fn one_deployment_shows_what_its_commit_changed() {
 fn the_history_shows_every_deployment_newest_first() {
     let fixture = fixture();
     assert_snapshot!(table(&fixture), @r#"
-    no commit when kind changes by
-    2 <second short> TIME sync +1 ~1 -1 MACHINE "Edit"
-    1 <first short> TIME sync +2 ~0 -0 MACHINE "Edit"
+    #2 <second short> "Edit"
+    TIME sync +1 ~1 -1 MACHINE
+    #1 <first short> "Edit"
+    TIME sync +2 ~0 -0 MACHINE
+    To roll back, name a commit by its id: `treekeeper rollback COMMIT`
     "#);
     let reported = history(&fixture);
     let mut newest = reported["deployments"][0].clone();
@@ -134,7 +136,7 @@ fn what_deploys_nothing_is_not_in_the_history() {
     fixture.treekeeper.run(&["set", "/a", "n=7"]).expect(0);
     assert_eq!(entries(&fixture).len(), 2);
     fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
-    assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @r#"4 <second short> TIME repair +0 ~1 -0, 1 saved MACHINE "Edit""#);
+    assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @"TIME repair +0 ~1 -0, 1 saved MACHINE");
 }
 
 #[test]
@@ -238,7 +240,7 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     branch    main, 1 commit ahead, at <second short> "Edit" (fetched 0s ago; --fetch refreshes)
     lock      free
     "#);
-    assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @r#"3 <first short> TIME rollback +1 ~1 -1 MACHINE "Edit""#);
+    assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @"TIME rollback +1 ~1 -1 MACHINE");
     // The command that the last deployment suggested for undoing it is what was run.
     let reported = history(&fixture);
     let undo = |place: usize| reported["deployments"][place]["inverse"].clone();

@@ -7,6 +7,7 @@ use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::repository::Repository;
 use treekeeper_testkit::waiting::wait;
 
+use crate::support::fixture::Fixture;
 use crate::support::other_client::OtherClient;
 use crate::support::treekeeper::Treekeeper;
 

@@ -161,6 +161,11 @@ impl RepositorySource {
         })
     }
 
+    /// Returns the tip of the branch at the last fetch.
+    pub fn last_fetched_tip(&self) -> Option<Revision> {
+        Mirror::open(quick(self.options.clone())).ok()?.last_fetched_tip()
+    }
+
     /// Fetches the commit that an operation is to deploy, from the branch that its cluster follows.
     pub(super) fn fetch_target(&mut self, known: &KnownCommits) -> Result<Answer, Failure> {
         let recorded = known.branch.as_deref();

@@ -88,6 +88,7 @@ pub(super) fn add_gates(
         (_, Some(_)) => withhold_rejected(&ledger, gates),
         // Without stages, an operator can deploy a failed commit by forcing the sync or naming its id.
         (_, None) if grants.force || request.intent == Intent::Rollback => return Ok(()),
+        (Trigger::PullRequest, None) => withhold_failed(&ledger, gates),
         (_, None) => {
             withhold_failed(&ledger, gates);
             gates.named_failure = gates

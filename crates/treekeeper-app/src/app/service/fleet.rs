@@ -23,7 +23,7 @@ use treekeeper_core::report::status::ClusterStatus;
 use super::answer::{Answer, StatusAnswer};
 use super::observe::Fetch;
 use super::query::{Preview, Purpose, Query, SyncPreview};
-use super::{ClusterService, FleetFacts, FleetGates, Run};
+use super::{ClusterService, FleetFacts, FleetGates, Run, blocking};
 use crate::app::config::Overrides;
 use crate::app::operate::hosts::host_rules;
 use crate::app::problem::Problem;
@@ -231,7 +231,14 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
     };
     let (branches, members) = tokio::join!(fetching, members(fleet, |_| true, cancel));
     let branch_of = |repository: &Repository| branches[&repository.origin()].clone().unwrap_or_default();
-    let facts = Arc::new(with_trees(fleet, branch_of(&repositories[0]), members?).await?);
+    let mut branch = branch_of(&repositories[0]);
+    if branch.tip().is_none() {
+        branch = last_fetched(&repositories[0], cancel)
+            .await
+            .map(Arc::new)
+            .unwrap_or(branch);
+    }
+    let facts = Arc::new(with_trees(fleet, branch, members?).await?);
 
     let observe = async |((member, settings), repository): ((&Member, &Settings), &Repository)| {
         // Do not wait a second time for a cluster that was just unreachable.
@@ -266,6 +273,13 @@ pub async fn report(fleet: &FleetSettings, cancel: &CancellationToken) -> Result
             .collect(),
         ..report
     })
+}
+
+/// Returns the branch as the mirror has it, by which the stages are judged while git cannot be reached.
+async fn last_fetched(repository: &Repository, cancel: &CancellationToken) -> Option<Branch> {
+    let source = repository.source(None);
+    let tip = blocking(move || Ok(source.last_fetched_tip())).await.ok()??;
+    engine::branch_at(repository.source(None), tip, cancel).await.ok()
 }
 
 /// Returns how far a commit, tag or branch has come in each stage.

@@ -75,6 +75,7 @@ impl MaskedPlan {
                         .iter()
                         .cloned()
                         .chain(manual_reloads(receipt))
+                        .chain(receipt.unfollowed.clone())
                         .map(Line::Warning),
                 );
                 lines.extend(summary::notes(receipt));

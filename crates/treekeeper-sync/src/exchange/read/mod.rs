@@ -101,6 +101,8 @@ pub struct TreeReader {
     guesses: Guesses,
     /// The expected bytes of the replies that have not come.
     in_flight_bytes: usize,
+    /// Whether a window was sent as a multi-read.
+    has_read_together: bool,
     /// Whether znodes that may not be read stay in the tree unread, instead of ending the reading.
     goes_past_denials: bool,
     ignored: Ownership,
@@ -121,6 +123,7 @@ impl TreeReader {
             unbounded: VecDeque::new(),
             sized: VecDeque::new(),
             in_flight_bytes: 0,
+            has_read_together: false,
             goes_past_denials: false,
             ignored: scope.ignored.clone(),
         };
@@ -285,7 +288,9 @@ impl TreeReader {
             }
         }
         if !batch.is_empty() {
-            batch.is_one_request = batch.len() > SINGLE_READS_MAX;
+            // A server caches its replies to single reads, which doubles the memory that large znodes take there.
+            self.has_read_together |= batch.len() > SINGLE_READS_MAX;
+            batch.is_one_request = self.has_read_together;
             batch.reply_bytes = batch.len() * znode_bytes_max;
             return Some(batch);
         }

@@ -52,6 +52,7 @@ pub fn find(text: &str, extra: &SecretNames, found: &mut Vec<Range<usize>>) {
         found,
         named: None,
         value: None,
+        unnamed_content: None,
         tag: 0,
         closing_tags: None,
         section_bytes: 0,
@@ -118,6 +119,8 @@ struct Scan<'a> {
     named: Option<(usize, &'a str)>,
     /// The last value that has no name yet: `{"value": "x", "name": "DB_PASSWORD"}`.
     value: Option<Range<usize>>,
+    /// The same for an XML element: `<value>x</value><name>password</name>`.
+    unnamed_content: Option<content::Content>,
     /// Where the last tag begins.
     tag: usize,
     /// The offsets of all closing tags by name, computed on first use.

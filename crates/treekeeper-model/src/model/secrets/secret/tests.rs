@@ -493,6 +493,10 @@ fn a_key_is_found_before_any_number_of_backslashes() {
 fn xml_markup_does_not_hide_a_secret() {
     let elements = [
         "<password>@</password>",
+        "<param-name>password</param-name><param-value>@</param-value>",
+        "<env-entry-name>db/password</env-entry-name><env-entry-value>@</env-entry-value>",
+        "<arr name=\"passwords\"><str>a</str><str>@</str></arr>",
+        "<property><value>@</value><name>db.password</name></property>",
         "<str name=\"httpBasicAuthPassword\">@</str>",
         "<name>db.password</name><value>@</value>",
         "<name><![CDATA[db.password]]></name><value>@</value>",

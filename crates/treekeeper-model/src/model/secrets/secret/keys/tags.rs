@@ -41,7 +41,12 @@ impl<'a> Scan<'a> {
             return self.add(name, start..close).unwrap_or(name_end);
         }
 
-        let local = name.rsplit(':').next().unwrap_or(name).to_ascii_lowercase();
+        // Servlet containers have `param-name` and `env-entry-value`.
+        let local = name
+            .rsplit([':', '-'])
+            .next()
+            .unwrap_or(name)
+            .to_ascii_lowercase();
         if is_credential(name, self.joined(&content).trim(), self.extra) {
             self.found.extend(content.pieces);
             return content.end;
@@ -54,14 +59,29 @@ impl<'a> Scan<'a> {
             self.named = names
                 .find(|name| self.looks_secret(name))
                 .map(|name| (start, name));
+            // The value can also come directly before its name.
+            if let (Some((_, named)), Some(value)) = (self.named, self.unnamed_content.take())
+                && text
+                    .get(value.end..place)
+                    .is_some_and(|between| between.matches('<').count() == 1)
+            {
+                self.named = None;
+                self.add_content(named, value);
+            }
             return text[start..]
                 .find('<')
                 .map_or(text.len(), |length| start + length);
         }
-        if VALUES.contains(&local.as_str())
-            && let Some((_, named)) = self.named.take()
-        {
-            return self.add_content(named, content).unwrap_or(name_end);
+        if VALUES.contains(&local.as_str()) {
+            if let Some((_, named)) = self.named.take() {
+                return self.add_content(named, content).unwrap_or(name_end);
+            }
+            // Only the first child of an element can be waiting for its name.
+            let before = self.text[..place].trim_end();
+            let is_first = before
+                .rfind('<')
+                .is_some_and(|tag| !before[tag..].starts_with("</"));
+            self.unnamed_content = is_first.then_some(content);
         }
         name_end
     }
@@ -126,6 +146,12 @@ impl<'a> Scan<'a> {
         if content.pieces.is_empty() {
             if self.text[content.end..].starts_with("</") {
                 self.named = None;
+            } else if self.text[self.tag..].starts_with("<arr ")
+                && let Some(close) = self.closing_tag("arr", place)
+            {
+                // The items of Solr's arrays have no names of their own.
+                self.named = None;
+                return self.add(name, content.end..close).unwrap_or(place + 1);
             }
             return place + 1;
         }

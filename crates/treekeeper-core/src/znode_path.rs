@@ -28,22 +28,6 @@ pub fn live_path(text: &str) -> Result<ZnodePath, Problem> {
     ZnodePath::parse_live(&collapsed(text)?).map_err(|error| wrong(text, &error))
 }
 
-/// Returns the path of a managed root: a top-level znode, such as `/kafka`, or a mount, such as `/configs/shop`.
-///
-/// # Errors
-/// Fails if the path is invalid or is the root.
-pub fn managed_root(text: &str) -> Result<ZnodePath, Problem> {
-    let path = znode_path(text)?;
-    if !path.is_root() {
-        Ok(path)
-    } else {
-        Err(Problem::usage(format!(
-            "{} is neither a top-level znode, such as /kafka, nor a mount",
-            quoted(text)
-        )))
-    }
-}
-
 /// Checks a path that may contain `.` and `..`.
 ///
 /// # Errors

@@ -5,7 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use memkeeper::database::CreateMode;
-use treekeeper_core::model::{Bump, SyncGrants};
+use treekeeper_core::action::Overrides;
+use treekeeper_core::model::Bump;
 
 use crate::actors::{self, Ask, Plain, Scene, Setting};
 use crate::checker::{Limits, Who};
@@ -95,12 +96,12 @@ async fn roll_out(scene: &Rc<Scene>, names: &[String]) {
         .repository
         .push(world.draw(|random| generate::next(random, &tip)));
     let ask = Ask {
-        grants: SyncGrants {
+        overrides: Overrides {
             force: true,
             adopt: true,
-            rewind: true,
+            allow_rewind: true,
             allow_delete: Some(1_000),
-            ..SyncGrants::default()
+            ..Overrides::default()
         },
         ..Ask::default()
     };

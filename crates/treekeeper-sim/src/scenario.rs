@@ -5,11 +5,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use crate::checker::DataRules;
+use treekeeper_core::action::Overrides;
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::gate::HostRules;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{Bump, OnDrift, SyncGrants};
+use treekeeper_core::model::{Bump, OnDrift};
 use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
 
 use crate::actors::{self, Ask, ClusterSettings, Daemons, Fleet, Scene, Setting};
@@ -346,14 +347,14 @@ async fn aftermath(scene: &Rc<Scene>) {
         scene.repository.push(fixed);
     }
     let revision = scene.repository.tip().revision.clone();
-    let grants = SyncGrants {
+    let overrides = Overrides {
         adopt: true,
-        rewind: true,
+        allow_rewind: true,
         allow_delete: Some(1_000),
-        ..SyncGrants::default()
+        ..Overrides::default()
     };
     let ask = Ask {
-        grants,
+        overrides: overrides.clone(),
         ..Ask::default()
     };
     let (plain, number) = actors::clean(scene, &ask).await;
@@ -372,11 +373,11 @@ async fn aftermath(scene: &Rc<Scene>) {
         checker.judge_success(number, repaired.ending, &[Ending::Applied], &repaired.text);
         checker.judge_end(&revision, true);
     });
-    let grants = SyncGrants {
+    let overrides = Overrides {
         adopt: false,
-        ..grants
+        ..overrides
     };
-    let (again, number) = actors::clean(scene, &Ask { grants, ..ask }).await;
+    let (again, number) = actors::clean(scene, &Ask { overrides, ..ask }).await;
     world.with_checker(|checker| {
         checker.judge_success(number, again.ending, &[Ending::Applied], &again.text);
         checker.judge_idle(number);

@@ -11,11 +11,12 @@ mod hosts;
 
 use jiff::Timestamp;
 
+use crate::action::Overrides;
 use crate::model::cluster::{
     ClusterReading, ClusterState, FailingHost, Host, LockStyle, Meaning, StateNode, StopNote,
 };
 use crate::model::protect::{Glob, ProtectedBy, Protection};
-use crate::model::{ClusterVersion, DataVersion, Intent, Observed, Revision, SyncGrants, whole_seconds};
+use crate::model::{ClusterVersion, DataVersion, Intent, Observed, Revision, whole_seconds};
 
 pub use admission::{Admission, Withheld, replaced_before_heal};
 pub use blocker::Blocker;
@@ -38,12 +39,12 @@ pub enum Relation {
 }
 
 /// The intent, grants and lock style of a sync, which the gates check against.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Debug, Default)]
 pub struct Policy {
     /// The purpose of the sync.
     pub intent: Intent,
     /// The gates that the sync may override.
-    pub grants: SyncGrants,
+    pub overrides: Overrides,
     pub lock: LockStyle,
 }
 
@@ -65,7 +66,7 @@ pub struct Target {
 pub fn stopped(reading: &ClusterReading, policy: &Policy, seen: Option<DataVersion>) -> Option<Blocker> {
     let node = reading.hosts_node.as_ref()?;
     let stopped = node.version == Ok(ClusterVersion::Stop);
-    let lifted = policy.grants.force && seen == Some(node.data_version);
+    let lifted = policy.overrides.force && seen == Some(node.data_version);
     (stopped && !lifted).then(|| Blocker::Stopped {
         note: reading.stop_note().map(StopNote::reported),
         since: node.modified_ms.and_then(time),
@@ -91,10 +92,10 @@ pub fn blockers(
     let mut blockers = unconverged(reading, &target.revision, policy, rules, now);
 
     let recorded = reading.state.state().and_then(|state| state.repository.as_ref());
-    let is_taken_over = policy.grants.adopt && recorded.is_some_and(|root| *root != target.repository);
+    let is_taken_over = policy.overrides.adopt && recorded.is_some_and(|root| *root != target.repository);
     // Another repository has no history in common: `--adopt` says that this is meant.
     if let Some((relation, deployed)) = &target.relation
-        && !policy.grants.rewind
+        && !policy.overrides.allow_rewind
         && !is_taken_over
         && !matches!(relation, Relation::Same | Relation::Forward)
     {
@@ -110,7 +111,7 @@ pub fn blockers(
     if let Observed::Known(StateNode::Present(state, _)) = &reading.state {
         if let Some(recorded) = &state.repository
             && !is_of(recorded, target)
-            && !policy.grants.adopt
+            && !policy.overrides.adopt
         {
             // Another repository has no history in common, so a history blocker would hide the cause.
             blockers.retain(|blocker| !matches!(blocker, Blocker::History { .. }));
@@ -131,7 +132,7 @@ pub fn blockers(
             blockers.push(blocker);
         }
 
-        if !policy.grants.adopt {
+        if !policy.overrides.adopt {
             blockers.extend(other_meaning(reading, target));
         }
         blockers.extend(other_lock(reading, policy));
@@ -177,7 +178,7 @@ pub fn other_meaning(reading: &ClusterReading, target: &Target) -> Option<Blocke
 /// Returns a blocker if the configured lock would not exclude the previous syncers.
 pub fn other_lock(reading: &ClusterReading, policy: &Policy) -> Option<Blocker> {
     let state = reading.state.state()?;
-    let differs = state.lock != policy.lock && state.generation > 0 && !policy.grants.adopt;
+    let differs = state.lock != policy.lock && state.generation > 0 && !policy.overrides.adopt;
     differs.then_some(Blocker::OtherLock {
         recorded: state.lock,
         ours: policy.lock,
@@ -243,7 +244,7 @@ fn unconverged(
         return Vec::new();
     };
     let is_held = matches!(expected, ClusterVersion::Paused | ClusterVersion::Stop);
-    if policy.grants.force || is_held || expected.is(target) {
+    if policy.overrides.force || is_held || expected.is(target) {
         return Vec::new();
     }
 

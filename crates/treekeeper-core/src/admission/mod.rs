@@ -3,7 +3,6 @@
 //! [`decide`] reads and writes nothing; `controller::admit` collects its evidence and performs its writes. The gates
 //! that need the commit's files or the lock are in `gate`, and the operation checks the gates of this module with them.
 
-mod options;
 mod request;
 mod rules;
 mod target;
@@ -15,18 +14,18 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
+use crate::action::Overrides;
 use crate::gate::{Admission, Withheld};
 use crate::model::cluster::ClusterReading;
 use crate::model::fleet_stop::FleetStop;
 use crate::model::remedy::LiftBlocker;
-use crate::model::{ClusterVersion, Intent, Revision, SyncGrants};
+use crate::model::{ClusterVersion, Intent, Revision};
 use crate::observation::Records;
 use crate::operation::{HeldDrift, Mode};
 use crate::promotion::{Facts, Member, SyncTarget, Wait};
 use crate::report::problem::Problem;
 
-pub use options::sync_request;
-pub use request::{SyncRequest, Trigger};
+pub use request::{SyncRequest, Trigger, sync_request};
 pub use rules::ServiceRules;
 pub use target::{FleetRead, check_reviewed, fleet_read, needs_resolving, waits_for_git};
 
@@ -99,7 +98,7 @@ pub struct Clearance {
     /// The blockers, which the operation checks again under the lock.
     pub gates: Admission,
     pub held: HeldDrift,
-    pub grants: SyncGrants,
+    pub overrides: Overrides,
 }
 
 /// Decides on a sync, a rollback or a plan.
@@ -126,7 +125,7 @@ pub fn stopped(request: &SyncRequest, evidence: &Evidence, cluster: &ClusterRead
     if request.mode != Mode::Apply {
         clearance.gates.stored_stop = evidence.stop_due().map(FleetStop::reported);
     }
-    let is_lifted = request.grants.force && evidence.written.stop != Some(StopResult::Applied);
+    let is_lifted = request.overrides.force && evidence.written.stop != Some(StopResult::Applied);
     let is_stopped = cluster.version() == Ok(ClusterVersion::Stop) && !is_lifted;
     if !is_stopped && clearance.gates.stored_stop.is_none() {
         return None;
@@ -134,7 +133,7 @@ pub fn stopped(request: &SyncRequest, evidence: &Evidence, cluster: &ClusterRead
 
     // No other gate was evaluated, so a resume at this moment must not let the sync pass.
     let why = "the cluster was stopped when this sync began".to_owned();
-    clearance.grants.force = false;
+    clearance.overrides.force = false;
     clearance.gates.unrepairable = Some(why.clone());
     clearance.gates.closed = Some((why, LiftBlocker::Promotion(None)));
     Some(clearance)
@@ -176,7 +175,7 @@ fn clear(
 
     // The stage chooses the commit, and limits how many clusters take it at once.
     let mut target = target::choose(request, trigger, evidence)?;
-    if request.grants.force
+    if request.overrides.force
         && evidence
             .fleet()
             .is_some_and(|(_, member)| member.is_stopped_by_failure())
@@ -211,7 +210,7 @@ fn clear(
 
     // A forced sync must not override a stop that the operator has not seen yet.
     if written.stop == Some(StopResult::Applied) {
-        clearance.grants.force = false;
+        clearance.overrides.force = false;
     }
     // A status reports a stored stop by itself, and a preview does not apply it.
     if request.mode != Mode::Apply && trigger.chosen().is_none() {
@@ -235,7 +234,7 @@ fn clear(
                     Some(SyncTarget { commit, wait }) => wait.is_none().then_some(commit),
                     None => request.revision.as_deref().and_then(Revision::parse),
                 },
-                may_lift_stop: clearance.grants.force || request.intent == Intent::Rollback,
+                may_lift_stop: clearance.overrides.force || request.intent == Intent::Rollback,
             });
         }
     }
@@ -315,7 +314,7 @@ impl Clearance {
             is_fetched: request.is_fetched,
             gates: Admission::default(),
             held: HeldDrift::default(),
-            grants: request.grants,
+            overrides: request.overrides.clone(),
         }
     }
 }

@@ -4,38 +4,26 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::action::Overrides;
 use crate::model::backup::OriginalZnode;
-use crate::model::{Intent, OnDrift, Revision, SyncGrants, ZnodePath};
+use crate::model::{Intent, OnDrift, Revision};
 use crate::operation::Mode;
 use crate::plan::saved::SavedPlan;
 use crate::promotion::SyncTarget;
+use crate::report::problem::Problem;
 
 /// The parameters and permissions of one sync.
 #[derive(Clone, Debug, Default)]
 pub struct SyncRequest {
     pub mode: Mode,
     pub intent: Intent,
-    pub grants: SyncGrants,
-    /// Top-level znodes, besides the configured ones, whose first sync may delete znodes that no file defines.
-    pub take_over: Vec<ZnodePath>,
-    /// Names of configsets that may be deleted although Solr uses them.
-    pub removable_configsets: Vec<String>,
-    /// Names of configsets whose schema may change although that breaks an index.
-    pub reindexed_configsets: Vec<String>,
+    pub overrides: Overrides,
     /// A commit, tag or branch instead of the branch's tip.
     pub revision: Option<String>,
     /// Runs the server check on a plan that is not applied.
     pub check: bool,
-    /// The drift policy, overriding the configured one.
-    pub on_drift: Option<OnDrift>,
-    /// Znodes that the commit overwrites under every drift policy.
-    pub overwrite: Vec<ZnodePath>,
-    /// Overwrites without a backup.
-    pub no_backup: bool,
     /// Whether `revision` is a commit id that is read from the mirror if it is there.
     pub is_fetched: bool,
-    /// Deploys although the cluster belongs to a stage that the configuration lacks.
-    pub outside_stages: bool,
     /// The minimum time to wait for the lock, regardless of the configuration.
     pub lock_wait_min: Duration,
     /// The commit whose plan was reviewed. Any other commit is refused.
@@ -99,4 +87,28 @@ impl Trigger {
     pub fn is_served(&self) -> bool {
         self.is_poll() || *self == Trigger::DaemonRequest
     }
+}
+
+/// Returns the request of a sync, or of a rollback, with these options.
+///
+/// # Errors
+/// Fails if the options contradict each other.
+pub fn sync_request(
+    intent: Intent,
+    revision: Option<String>,
+    overrides: &Overrides,
+) -> Result<SyncRequest, Problem> {
+    if overrides.repair
+        && overrides
+            .on_drift
+            .is_some_and(|requested| requested != OnDrift::Overwrite)
+    {
+        return Err(Problem::repair_must_overwrite());
+    }
+    Ok(SyncRequest {
+        intent: if overrides.repair { Intent::Repair } else { intent },
+        overrides: overrides.clone(),
+        revision,
+        ..SyncRequest::default()
+    })
 }

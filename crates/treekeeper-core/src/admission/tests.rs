@@ -178,7 +178,7 @@ fn asked(row: &str, evidence: &Evidence) -> (SyncRequest, Trigger) {
         }),
         ..SyncRequest::default()
     };
-    request.grants.force = row.contains("--force");
+    request.overrides.force = row.contains("--force");
     if row.contains("rollback") {
         request.intent = Intent::Rollback;
     }
@@ -276,7 +276,7 @@ fn force_does_not_lift_a_stop_that_has_just_arrived() {
             decide(&request, &trigger, &evidence)
                 .clearance
                 .unwrap()
-                .grants
+                .overrides
                 .force,
             is_forced
         );

@@ -26,7 +26,7 @@ pub(super) fn check_recorded_stage(
         Ok(Some(ledger)) => ledger,
         Ok(None) => return Ok(None),
         // An unreadable ledger must not block a rollback, or a sync that explicitly bypasses the stages.
-        Err(_) if request.intent == Intent::Rollback || request.outside_stages => return Ok(None),
+        Err(_) if request.intent == Intent::Rollback || request.overrides.outside_stages => return Ok(None),
         Err(fault) if fault.is_denied() => {
             let why = format!("the cluster may belong to a stage: {fault}");
             // `closed` refuses every new commit, with a reason and a remedy.
@@ -41,14 +41,14 @@ pub(super) fn check_recorded_stage(
 
     // The configuration of the daemon that serves the cluster decides whether it has a stage.
     let is_own_daemon = trigger.is_served() && rules.section.as_ref() == Some(&stage.cluster);
-    if is_own_daemon || (request.outside_stages && request.grants.adopt) {
+    if is_own_daemon || (request.overrides.outside_stages && request.overrides.adopt) {
         let writes = request.mode == Mode::Apply || matches!(trigger, Trigger::LeaderPoll(_));
         return Ok(writes.then_some(Write::LeaveStage));
     }
 
     if request.intent == Intent::Rollback {
         restrict_rollback_targets(ledger, gates);
-    } else if !request.outside_stages {
+    } else if !request.overrides.outside_stages {
         let stage = printable(&stage.name);
         let why = format!("the cluster belongs to stage {stage}, which this configuration does not give it");
         gates.closed = Some((why, LiftBlocker::OutsideStages));
@@ -61,7 +61,7 @@ pub(super) fn add_gates(
     request: &SyncRequest,
     trigger: &Trigger,
     evidence: &Evidence,
-    Clearance { gates, grants, .. }: &mut Clearance,
+    Clearance { gates, overrides, .. }: &mut Clearance,
 ) -> Result<(), Problem> {
     let ledger = match evidence.records.ledger.known() {
         Ok(ledger) => ledger.clone().unwrap_or_default(),
@@ -72,7 +72,7 @@ pub(super) fn add_gates(
 
     // If the deployed commit has failed or was not loaded, this is the last commit that Solr has loaded.
     gates.last_loaded = ledger.loaded_before_incident().cloned();
-    if !grants.force {
+    if !overrides.force {
         // A repair must not write files again that an application has refused.
         gates.unrepairable = ledger.why_unrepairable();
     }
@@ -87,7 +87,7 @@ pub(super) fn add_gates(
         (_, Some(_)) if request.intent == Intent::Rollback => restrict_rollback_targets(&ledger, gates),
         (_, Some(_)) => withhold_rejected(&ledger, gates),
         // Without stages, an operator can deploy a failed commit by forcing the sync or naming its id.
-        (_, None) if grants.force || request.intent == Intent::Rollback => return Ok(()),
+        (_, None) if overrides.force || request.intent == Intent::Rollback => return Ok(()),
         (Trigger::PullRequest, None) => withhold_failed(&ledger, gates),
         (_, None) => {
             withhold_failed(&ledger, gates);

@@ -50,7 +50,7 @@ pub async fn sync<S: Service>(
     }
 
     // 3. The owed reloads and commands run. Outside a stage, `--force` gives a failed commit a new verdict.
-    if clearance.grants.force && rules.stage.is_none() && rules.watch.is_some() {
+    if clearance.overrides.force && rules.stage.is_none() && rules.watch.is_some() {
         finish_forced(service, &mut receipt, run).await;
     } else {
         let backlog = if trigger.is_poll() {

@@ -15,7 +15,7 @@ pub use commit::acl_rules;
 pub use commit::desired::{DesiredNode, DesiredTree, Mounted, Part, RootScope};
 pub use commit::tree_digest::TreeDigest;
 pub use options::choices::{Bump, OnDrift, Overlay};
-pub use options::intent::{Intent, SyncGrants};
+pub use options::intent::Intent;
 pub use options::layers::Layers;
 pub use records::observed::{Observed, RecordFault};
 pub use records::{

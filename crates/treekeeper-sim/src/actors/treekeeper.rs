@@ -5,11 +5,12 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
+use treekeeper_core::action::Overrides;
 use treekeeper_core::gate::{Admission, Blocker, Policy};
 use treekeeper_core::layer::Rules;
 use treekeeper_core::layer::{LayerLimits, merge_at};
 use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::{Bump, Intent, Overlay, RootScope, SyncGrants, Text, Value, ZnodePath};
+use treekeeper_core::model::{Bump, Intent, Overlay, RootScope, Text, Value, ZnodePath};
 use treekeeper_core::model::{OnDrift, Ownership, OwnershipRule, RuleSource, Share};
 use treekeeper_core::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mode, Operation, SyncOptions};
 use treekeeper_core::plan::{DriftFingerprint, Trim};
@@ -37,7 +38,7 @@ pub struct Ask {
     pub on_drift: OnDrift,
     /// `rollback` to this commit.
     pub rollback: Option<String>,
-    pub grants: SyncGrants,
+    pub overrides: Overrides,
     /// `--lock-wait`.
     pub lock_wait: Micros,
     /// Whether faults may hit.
@@ -147,10 +148,10 @@ fn drawn(scene: &Rc<Scene>, granted: Ask) -> Ask {
         repair,
         on_drift,
         asks_server: world.below(2) == 0,
-        grants: SyncGrants {
-            force: granted.grants.force || world.below(12) == 0,
+        overrides: Overrides {
+            force: granted.overrides.force || world.below(12) == 0,
             prune_roots: world.below(8) == 0,
-            ..granted.grants
+            ..granted.overrides
         },
         lock_wait,
         is_faulty: true,
@@ -163,7 +164,14 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
     // At random, a shown plan is saved and applied in place of the next sync.
     let keeps = driven.ending == checker::Ending::Planned && scene.world.below(2) == 0;
     let saved = keeps
-        .then(|| save(scene, &driven.receipt, asked.grants.prune_roots, asked.on_drift))
+        .then(|| {
+            save(
+                scene,
+                &driven.receipt,
+                asked.overrides.prune_roots,
+                asked.on_drift,
+            )
+        })
         .flatten();
     let mut ask = Ask {
         saved,
@@ -175,15 +183,15 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             Blocker::Stopped { .. }
             | Blocker::NotConverged { .. }
             | Blocker::UnreadHosts { .. }
-            | Blocker::Absent(_) => ask.grants.force = true,
-            Blocker::History { .. } => ask.grants.rewind = true,
-            Blocker::TooManyDeletes(over) => allow(&mut ask.grants, over.allowance),
-            Blocker::NotTakenOver(unnamed) => allow(&mut ask.grants, unnamed.allowance()),
+            | Blocker::Absent(_) => ask.overrides.force = true,
+            Blocker::History { .. } => ask.overrides.allow_rewind = true,
+            Blocker::TooManyDeletes(over) => allow(&mut ask.overrides, over.allowance),
+            Blocker::NotTakenOver(unnamed) => allow(&mut ask.overrides, unnamed.allowance()),
             Blocker::OtherRepository { .. }
             | Blocker::OtherMeaning { .. }
             | Blocker::OtherLock { .. }
             | Blocker::OtherHosts { .. } => {
-                ask.grants.adopt = true;
+                ask.overrides.adopt = true;
             }
             // Protection can't be lifted by a grant, and a pin is up to the operator.
             Blocker::Pinned { .. }
@@ -205,8 +213,8 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
 }
 
 /// Allows this many deletions, or more if they are allowed already.
-fn allow(grants: &mut SyncGrants, deletions: usize) {
-    grants.allow_delete = grants.allow_delete.max(Some(deletions));
+fn allow(overrides: &mut Overrides, deletions: usize) {
+    overrides.allow_delete = overrides.allow_delete.max(Some(deletions));
 }
 
 /// Returns a sync that has not begun, and registers it with the checker.
@@ -228,14 +236,14 @@ pub fn sync(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask) -> (Operation, checke
     let is_undoing = ask.admission.undoes.is_some();
     let permit = Permit {
         is_edit: false,
-        force: ask.grants.force || is_undoing,
-        any_history: ask.grants.rewind || ask.rollback.is_some(),
-        adopt: ask.grants.adopt,
+        force: ask.overrides.force || is_undoing,
+        any_history: ask.overrides.allow_rewind || ask.rollback.is_some(),
+        adopt: ask.overrides.adopt,
         is_rollback: ask.rollback.is_some() && !is_undoing,
         bumps_by_tree: scene.bump() == Bump::Tree,
-        prune_roots: ask.grants.prune_roots || is_undoing,
+        prune_roots: ask.overrides.prune_roots || is_undoing,
         deletes_max: scene.setting.deletes_max,
-        allow_delete: ask.grants.allow_delete.unwrap_or(0),
+        allow_delete: ask.overrides.allow_delete.unwrap_or(0),
         locks: locks(lock),
         is_dry: mode != Mode::Apply,
         only: None,
@@ -275,9 +283,13 @@ fn options(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask, mode: Mode) -> SyncOpt
                 None if ask.repair => Intent::Repair,
                 None => Intent::Deploy,
             },
-            grants: SyncGrants {
-                adopt: ask.grants.adopt || scene.setting.bug == Some(Bug::TakesOverUnasked),
-                ..ask.grants
+            overrides: Overrides {
+                adopt: ask.overrides.adopt || scene.setting.bug == Some(Bug::TakesOverUnasked),
+                take_over: match scene.setting.bug {
+                    Some(Bug::TakeOverForgotten) => crate::generate::roots(),
+                    _ => Vec::new(),
+                },
+                ..ask.overrides.clone()
             },
             lock,
         },
@@ -298,10 +310,6 @@ fn options(scene: &Rc<Scene>, lock: LockStyle, ask: &Ask, mode: Mode) -> SyncOpt
         {
             Some(meaning) => meaning.path.clone(),
             None => directory(scene),
-        },
-        take_over: match scene.setting.bug {
-            Some(Bug::TakeOverForgotten) => crate::generate::roots(),
-            _ => Vec::new(),
         },
         on_drift: match scene.setting.bug {
             Some(Bug::DriftOverwritten) => OnDrift::Overwrite,
@@ -419,9 +427,9 @@ pub fn begin_edit(
     let options = EditOptions {
         dry_run: is_dry,
         policy: Policy {
-            grants: SyncGrants {
+            overrides: Overrides {
                 allow_delete: Some(100),
-                ..SyncGrants::default()
+                ..Overrides::default()
             },
             lock,
             ..Policy::default()

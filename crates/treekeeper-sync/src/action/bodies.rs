@@ -163,6 +163,20 @@ enum Paused {
 }
 
 impl RollbackBody {
+    /// Returns the rollback to a target, with those options that a rollback takes.
+    pub fn new(target: String, overrides: Overrides) -> RollbackBody {
+        RollbackBody {
+            target,
+            commit: None,
+            force: overrides.force,
+            remove_configset: overrides.remove_configset,
+            prune_roots: overrides.prune_roots,
+            allow_delete: overrides.allow_delete,
+            on_drift: overrides.on_drift,
+            lock_wait_ms: overrides.lock_wait_ms,
+        }
+    }
+
     /// Returns the rollback's options as those of a sync.
     pub fn overrides(&self) -> Overrides {
         Overrides {

@@ -23,8 +23,8 @@ pub use bodies::{
     CommitBody, DrainBody, GrantBody, HealBody, HostBody, LockBody, PauseBody, RestoreBody, ResumeBody,
     RollbackBody, SyncBody,
 };
-pub use overrides::Overrides;
-pub use path_text::PathText;
+pub use overrides::{AfterInterruption, Declaration, Deployer, Override, OverrideKind, Overrides};
+pub use path_text::{PathText, root as managed_root};
 
 /// The maximum number of characters in a reason that the API accepts.
 const REASON_MAX: usize = 1_000;

@@ -63,3 +63,26 @@ pub(super) fn list<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<ZnodePath>,
         .map(|text| parse(text).map_err(D::Error::custom))
         .collect()
 }
+
+/// Parses the path of a managed root: a top-level znode, such as `/kafka`, or a mount, such as `/configs/shop`.
+///
+/// # Errors
+/// Fails if the path is invalid or is the root.
+pub fn root(text: &str) -> Result<ZnodePath, String> {
+    let path = parse(text)?;
+    if path.is_root() {
+        return Err(format!(
+            "{} is neither a top-level znode, such as /kafka, nor a mount",
+            quoted(text)
+        ));
+    }
+    Ok(path)
+}
+
+pub(super) fn roots<'de, D: Deserializer<'de>>(from: D) -> Result<Vec<ZnodePath>, D::Error> {
+    let texts = Vec::<String>::deserialize(from)?;
+    texts
+        .iter()
+        .map(|text| root(text).map_err(D::Error::custom))
+        .collect()
+}

@@ -166,7 +166,7 @@ impl Operation {
         let recorded = self.cluster.state.state().map_or(&[][..], |it| &it.identities);
         let is_dropped = |label: &&String| !own.iter().any(|it| it.label() == **label);
         let dropped: Vec<String> = recorded.iter().filter(is_dropped).cloned().collect();
-        if !dropped.is_empty() && self.has_acl_rules() && !self.options.policy.grants.adopt {
+        if !dropped.is_empty() && self.has_acl_rules() && !self.options.policy.overrides.adopt {
             if self.options.is_comparison {
                 // Drift must not depend on the identity that checks for it.
                 own = recorded.iter().map(|label| Identity::of_label(label)).collect();

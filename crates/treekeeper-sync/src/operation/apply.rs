@@ -129,7 +129,7 @@ impl Operation {
 
     /// Returns the blockers for deletions that are not protected but need an explicit grant.
     fn losses(&self, plan: &Plan) -> Vec<Blocker> {
-        let granted = self.options.policy.grants.allow_delete;
+        let granted = self.options.policy.overrides.allow_delete;
         let over = plan.over_budget(&self.context.delete_budget, granted);
         let unmanaged = self
             .not_taken_over(plan)
@@ -145,7 +145,7 @@ impl Operation {
         }
         let state = self.cluster.state.state();
         let managed = state.iter().flat_map(|state| state.roots.union(&state.orphans));
-        let taken_over = self.options.take_over.iter();
+        let taken_over = self.options.policy.overrides.take_over.iter();
         let taken_over = taken_over.filter_map(|root| root.prefixes().next_back());
         TakeoverLosses::of(plan, &managed.map(String::as_str).chain(taken_over).collect())
     }

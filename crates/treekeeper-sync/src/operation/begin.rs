@@ -15,9 +15,9 @@ impl Operation {
     pub fn sync(mut options: SyncOptions, context: Context) -> Operation {
         let policy = &mut options.policy;
         // A rollback goes to its commit regardless of the history.
-        policy.grants.rewind |= policy.intent == Intent::Rollback;
+        policy.overrides.allow_rewind |= policy.intent == Intent::Rollback;
         // An automatic rollback waits for no host; `begin` decides whether it lifts a stop.
-        policy.grants.force |= options.admission.undoes.is_some();
+        policy.overrides.force |= options.admission.undoes.is_some();
         options.rules.layers = Layers::of_path(&options.path);
         Operation::new(Goal::Sync, options, context)
     }
@@ -26,7 +26,7 @@ impl Operation {
     pub fn edit(edit: EditOptions, context: Context) -> Operation {
         let options = SyncOptions {
             mode: if edit.dry_run { Mode::DryRun } else { Mode::Apply },
-            policy: edit.policy,
+            policy: edit.policy.clone(),
             ..SyncOptions::default()
         };
         Operation::new(Goal::Edit(edit), options, context)
@@ -36,9 +36,8 @@ impl Operation {
     fn new(goal: Goal, options: SyncOptions, context: Context) -> Operation {
         Operation {
             goal,
-            // Grants are the operator's overrides, such as `--force`. They are copied because the options
-            // later also receive the grants that an interrupted sync stored.
-            given_grants: options.policy.grants,
+            // The options later also receive the overrides that an interrupted sync stored.
+            given_overrides: options.policy.overrides.clone(),
             options,
             context,
             step: OperationStep::Starting,

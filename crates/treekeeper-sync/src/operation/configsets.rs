@@ -47,7 +47,7 @@ impl Operation {
             .filter(|path| {
                 layout::is_api_file(desired, path)
                     && !was_defined(path)
-                    && !self.options.overwrite.contains(path)
+                    && !self.options.policy.overrides.overwrite.contains(path)
             })
             .cloned()
             .collect();
@@ -105,12 +105,12 @@ impl Operation {
         let automatic = self.context.follow_ups.reloads_solr && self.is_followed_up();
         let rules = CheckRules {
             generation: self.cluster.state.state().map_or(0, |state| state.generation),
-            removable: &self.options.removable_configsets,
+            removable: &self.options.policy.overrides.remove_configset,
             automatic,
             goes_back: self.options.policy.intent == Intent::Rollback || self.restored().is_some(),
             // The same commit, read with the same settings, only reverts drift.
             is_repair: target.is_some() && target == self.cluster.current() && !self.is_other_meaning(),
-            reindexed: &self.reindexed_configsets(),
+            reindexed: &self.options.policy.overrides.allow_reindex,
             last_loaded: admission
                 .last_loaded
                 .as_ref()
@@ -229,16 +229,5 @@ impl Operation {
         self.configsets.effect.note_baseline(&baseline);
         self.receipt.note_once(baseline.notes);
         self.approve(&self.plan.clone().unwrap_or_default())
-    }
-
-    /// Returns the configsets whose indexes may break, with those that an interrupted sync of this commit was allowed.
-    pub(super) fn reindexed_configsets(&self) -> Vec<String> {
-        let names = self
-            .options
-            .reindexed_configsets
-            .iter()
-            .cloned()
-            .chain(self.kept_grants().allow_reindex);
-        Vec::from_iter(BTreeSet::from_iter(names))
     }
 }

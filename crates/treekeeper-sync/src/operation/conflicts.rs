@@ -36,7 +36,7 @@ impl Operation {
                 [] => commits.new.tree.find(path).is_none(),
                 _ => !commits.change(path),
             };
-            (is_untouched || extra.contains(path)) && !self.options.overwrite.contains(path)
+            (is_untouched || extra.contains(path)) && !self.options.policy.overrides.overwrite.contains(path)
         });
 
         // A live value that one of the skipped commits contains is not a conflict.
@@ -63,10 +63,15 @@ impl Operation {
 
     /// Returns whether `--overwrite` names the znode of a change, or a znode that needs it as a parent.
     pub(super) fn may_overwrite(&self, change: &Change) -> bool {
-        self.options.overwrite.iter().any(|named| match change {
-            Change::Create { path, .. } => named.is_within(path),
-            Change::Set { path, .. } | Change::Delete { path, .. } => named == path,
-        })
+        self.options
+            .policy
+            .overrides
+            .overwrite
+            .iter()
+            .any(|named| match change {
+                Change::Create { path, .. } => named.is_within(path),
+                Change::Set { path, .. } | Change::Delete { path, .. } => named == path,
+            })
     }
 
     /// Returns the deployed and the new commit, if the new one descends from the deployed one.

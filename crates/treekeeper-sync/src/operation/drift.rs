@@ -14,8 +14,10 @@ impl Operation {
             mode = mode.max(self.repository_on_drift());
         }
         // At the deployed commit only `--overwrite` makes a sync compare the tree, and it must not repair the rest.
-        let only_overwrites =
-            || !options.overwrite.is_empty() && self.cluster.deployed() == Some(self.deployed_revision());
+        let only_overwrites = || {
+            !options.policy.overrides.overwrite.is_empty()
+                && self.cluster.deployed() == Some(self.deployed_revision())
+        };
         match options.policy.intent {
             Intent::Rollback if mode.keeps() => OnDrift::Keep,
             Intent::Deploy if !mode.keeps() && only_overwrites() => OnDrift::Keep,
@@ -72,7 +74,7 @@ impl Operation {
         } else if !earlier.is_empty() && (keeps || !options.held.paths.is_empty()) {
             let is_held = |path: &ZnodePath| keeps || options.held.contains(path);
             plan.keep_drift(|path| {
-                is_held(path) && !commits.change(path) && !options.overwrite.contains(path)
+                is_held(path) && !commits.change(path) && !options.policy.overrides.overwrite.contains(path)
             });
         }
         // The removed changes no longer count against the delete budget.
@@ -137,7 +139,7 @@ impl Operation {
         if self.attempt.progress.is_some() {
             return;
         }
-        for path in &self.options.overwrite {
+        for path in &self.options.policy.overrides.overwrite {
             if !plan.changes.iter().any(|change| change.path() == path) {
                 let path = printable(path.as_str());
                 self.receipt.warn_once(format!(

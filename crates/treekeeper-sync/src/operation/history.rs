@@ -241,9 +241,9 @@ impl Operation {
             Kind::Edit
         } else if policy.intent == Intent::Rollback {
             Kind::Rollback
-        } else if policy.grants.force {
+        } else if policy.overrides.force {
             Kind::Forced
-        } else if !self.options.overwrite.is_empty() && is_same() {
+        } else if !self.options.policy.overrides.overwrite.is_empty() && is_same() {
             Kind::Repair
         } else if policy.intent != Intent::Repair || !is_same() {
             Kind::Sync

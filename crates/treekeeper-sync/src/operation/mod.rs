@@ -58,11 +58,12 @@ use std::time::Duration;
 
 pub use jiff::Timestamp;
 
+use crate::action::Overrides;
 use crate::gate::Target;
 use crate::layer::Rules;
 use crate::model::cluster::ClusterReading;
 use crate::model::protect::Glob;
-use crate::model::{DataVersion, DesiredTree, Intent, Redaction, Revision, SyncGrants, ZnodePath};
+use crate::model::{DataVersion, DesiredTree, Intent, Redaction, Revision, ZnodePath};
 use crate::plan::{Counts, DiffCache, Plan, TreeDigest};
 
 pub use acl_phase::ACL_GROUP_MAX;
@@ -328,7 +329,7 @@ pub struct Operation {
     context: Context,
     /// The grants given to this run, which hold for any commit. The options may hold more grants, which an earlier run
     /// stored in the cluster for one commit.
-    given_grants: SyncGrants,
+    given_overrides: Overrides,
     step: OperationStep,
     clock: Clock,
     output: EventLog,

@@ -31,17 +31,9 @@ pub struct SyncOptions {
     pub on_drift: OnDrift,
     /// Whether `on_drift` is only a default, which the repository can make stricter.
     pub is_on_drift_default: bool,
-    /// Znodes at which the commit wins, regardless of `on_drift`.
-    pub overwrite: Vec<ZnodePath>,
     pub held: HeldDrift,
     /// Whether the plan only lists drift, so that no backup of it is announced.
     pub is_comparison: bool,
-    /// Top-level znodes in which undefined znodes may be deleted, although no sync has managed them so far.
-    pub take_over: Vec<ZnodePath>,
-    /// Names of configsets that may lose an essential file although a Solr collection uses them.
-    pub removable_configsets: Vec<String>,
-    /// Names of configsets whose schema may change although that breaks an index.
-    pub reindexed_configsets: Vec<String>,
     /// Top-level znodes that tree files may define although running systems are known to write there.
     pub allowed_roots: Vec<ZnodePath>,
     /// The directory of the tree files in the repository.

@@ -246,7 +246,7 @@ impl Operation {
                 // Orphans are roots that only earlier commits define. `--prune-roots` deletes them all, and
                 // an automatic rollback deletes those that the failed syncs created.
                 let undone = self.undone_roots(live);
-                let prune = if self.options.policy.grants.prune_roots {
+                let prune = if self.options.policy.overrides.prune_roots {
                     self.possible_orphans()
                 } else {
                     undone.clone()

@@ -6,12 +6,13 @@
 use std::sync::Arc;
 
 use super::{CommitChoice, Context, Failure, OpFault, Operation, Outcome, Request, Stale, SyncOptions};
+use crate::action::Overrides;
 use crate::code::Code;
 use crate::gate::Policy;
 use crate::layer::Rules;
 use crate::model::cluster::ClusterReading;
 use crate::model::remedy::FileRemedy;
-use crate::model::{Intent, LiveTree, SyncGrants, ZnodePath, printable};
+use crate::model::{Intent, LiveTree, ZnodePath, printable};
 use crate::plan::Plan;
 use crate::plan::saved::{Remaining, SavedPlan, StaleItem};
 
@@ -30,9 +31,9 @@ impl Operation {
             policy: Policy {
                 // An equal version is planned too: the plan may be about drift.
                 intent: Intent::Repair,
-                grants: SyncGrants {
+                overrides: Overrides {
                     prune_roots: saved.options.prune_roots,
-                    ..options.policy.grants
+                    ..options.policy.overrides
                 },
                 ..options.policy
             },

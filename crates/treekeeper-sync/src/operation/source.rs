@@ -115,7 +115,7 @@ impl Operation {
         let policy = &self.options.policy;
         let is_known = policy.intent == Intent::Rollback
             || self.cluster.current().as_ref() == Some(&self.target().revision);
-        if !self.files.names.is_empty() || (is_known && !policy.grants.prune_roots) {
+        if !self.files.names.is_empty() || (is_known && !policy.overrides.prune_roots) {
             return None;
         }
 

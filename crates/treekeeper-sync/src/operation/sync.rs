@@ -14,12 +14,10 @@ use super::{
 };
 use crate::gate::{self, Blocker, Relation, Target, TargetBranch};
 use crate::layer;
-use crate::model::cluster::{
-    ClusterReading, ClusterState, INITIAL_VERSION, KeptGrants, LockStyle, ROOTS_PATH,
-};
+use crate::model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, LockStyle, ROOTS_PATH};
 use crate::model::remedy::Inspect;
 use crate::model::{
-    Bump, ClusterVersion, DesiredTree, Intent, Properties, Revision, SyncGrants, Text, Value, encode, utc,
+    Bump, ClusterVersion, DesiredTree, Intent, Properties, Revision, Text, Value, encode, utc,
 };
 use crate::plan::{Plan, TreeDigest};
 use crate::treefile::SourceFile;
@@ -155,7 +153,7 @@ impl Operation {
 
     /// Returns whether `--adopt` has something to take over.
     fn adopts(&self) -> bool {
-        if !self.options.policy.grants.adopt {
+        if !self.options.policy.overrides.adopt {
             return false;
         }
         let Some(state) = self.cluster.state.state() else {
@@ -175,11 +173,11 @@ impl Operation {
         let revision = &self.target().revision;
         let state = self.cluster.state.state();
         let is_requested = match self.options.policy.intent {
-            Intent::Deploy => !self.options.overwrite.is_empty(),
+            Intent::Deploy => !self.options.policy.overrides.overwrite.is_empty(),
             Intent::Repair => true,
             Intent::Rollback => {
                 !state.is_some_and(|state| is_pinned_at(state, revision))
-                    || !self.options.removable_configsets.is_empty()
+                    || !self.options.policy.overrides.remove_configset.is_empty()
             }
         };
         // With another hosts znode, too, an equal commit does not mean an equal deployment.
@@ -368,24 +366,13 @@ impl Operation {
     ///
     /// Checked again for each commit that the sync turns to: grants are for one commit only.
     fn grant_again(&mut self) {
-        let kept = self.kept_grants();
-        self.options.policy.grants = SyncGrants {
-            force: self.given_grants.force,
-            adopt: self.given_grants.adopt || kept.adopt,
-            rewind: self.given_grants.rewind || kept.allow_rewind,
-            prune_roots: self.given_grants.prune_roots || kept.prune_roots,
-            allow_delete: self.given_grants.allow_delete.max(kept.allow_delete),
-        };
-    }
-
-    /// Returns the grants of an interrupted sync of this commit.
-    pub(super) fn kept_grants(&self) -> KeptGrants {
         let revision = self.commit.target.as_ref().map(|target| &target.revision);
         let reading = &self.cluster.state;
-        let state = reading
+        let interrupted = reading
             .state()
             .filter(|state| reading.is_applying() && state.grants.commit.as_ref() == revision);
-        state.map(|state| state.grants.clone()).unwrap_or_default()
+        let kept = interrupted.map(|state| state.grants.clone()).unwrap_or_default();
+        self.options.policy.overrides = self.given_overrides.union(&kept.into());
     }
 
     /// Requests the creation of the znodes that a real sync needs and that may be absent.
@@ -423,7 +410,7 @@ impl Operation {
             // A sync that changes the lock style must also exclude clients that still use the previous style.
             let policy = &self.options.policy;
             let state = self.cluster.state.state();
-            let changes = policy.grants.adopt && state.is_some_and(|state| state.lock != policy.lock);
+            let changes = policy.overrides.adopt && state.is_some_and(|state| state.lock != policy.lock);
             return self.request(
                 OperationStep::Locking,
                 Request::AcquireLock(wait, changes.then_some(LockStyle::Both)),

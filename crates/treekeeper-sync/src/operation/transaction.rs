@@ -410,15 +410,7 @@ impl Operation {
         state.roots = newer;
 
         // The sync that finishes an interrupted one must not need the operator's flags again.
-        let grants = self.options.policy.grants;
-        state.grants = KeptGrants {
-            commit: Some(revision.clone()),
-            allow_delete: grants.allow_delete,
-            allow_rewind: grants.rewind,
-            adopt: grants.adopt,
-            prune_roots: grants.prune_roots,
-            allow_reindex: self.reindexed_configsets(),
-        };
+        state.grants = self.options.policy.overrides.kept_for(&revision);
 
         // The new commit's protections apply at once; protections that it removes last until it is completely applied.
         state.protected.extend(self.protected_from_now_on());

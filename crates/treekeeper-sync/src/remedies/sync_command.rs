@@ -6,7 +6,7 @@ use super::command::Command;
 use crate::action::Overrides;
 use crate::gate::Blocker;
 use crate::model::remedy::LiftBlocker;
-use crate::model::{OnDrift, Revision, ZnodePath, printable, shell_word};
+use crate::model::{OnDrift, Revision, printable, shell_word};
 use crate::operation::Receipt;
 
 /// The most conflicts that a command lists.
@@ -140,13 +140,13 @@ impl SyncCommand {
                 "allow the deletions once"
             }
             LiftBlocker::FirstSync(roots) if is_sync => {
-                add(&mut overrides.take_over, roots.iter().map(ZnodePath::as_str));
+                overrides.take_over.extend(roots.iter().cloned());
                 "delete the data that is not in git"
             }
             LiftBlocker::Conflict(paths) | LiftBlocker::FirstConflict(paths)
                 if is_sync && paths.len() <= CONFLICTS_NAMED_MAX =>
             {
-                add(&mut overrides.overwrite, paths.iter().map(ZnodePath::as_str));
+                overrides.overwrite.extend(paths.iter().cloned());
                 "let git win (with a backup)"
             }
             // The drift policy has already determined a saved plan's operations, so `apply` cannot change it.
@@ -201,48 +201,18 @@ impl fmt::Display for SyncCommand {
             )?,
             Command::Sync | Command::Plan | Command::Edit | Command::Serve => {
                 formatter.write_str("treekeeper sync")?;
-                if overrides.repair {
-                    formatter.write_str(" --repair")?;
-                }
                 if let Some(revision) = revision {
                     write!(formatter, " --revision {revision}")?;
                 }
             }
         }
 
-        for (flag, is_set) in [
-            ("--force", overrides.force),
-            ("--allow-rewind", overrides.allow_rewind),
-            ("--adopt", overrides.adopt),
-            ("--prune-roots", overrides.prune_roots),
-            ("--outside-stages", overrides.outside_stages),
-            ("--no-backup", overrides.no_backup),
-            ("--drop-reload", overrides.drop_reload),
-        ] {
-            if is_set {
-                write!(formatter, " {flag}")?;
+        for option in overrides.list() {
+            write!(formatter, " --{}", option.declaration().flag)?;
+            if let Some(value) = option.value() {
+                write!(formatter, " {}", word(&value))?;
             }
         }
-        for (flag, values) in [
-            ("--take-over", &overrides.take_over),
-            ("--overwrite", &overrides.overwrite),
-            ("--allow-reindex", &overrides.allow_reindex),
-            ("--remove-configset", &overrides.remove_configset),
-        ] {
-            for value in values {
-                write!(formatter, " {flag} {}", word(value))?;
-            }
-        }
-        if let Some(count) = overrides.allow_delete {
-            write!(formatter, " --allow-delete {count}")?;
-        }
-        if let Some(policy) = overrides.on_drift {
-            write!(formatter, " --on-drift {}", policy.into_str())?;
-        }
-        match overrides.lock_wait_ms {
-            Some(wait_ms) if wait_ms % 1_000 == 0 => write!(formatter, " --lock-wait {}s", wait_ms / 1_000),
-            Some(wait_ms) => write!(formatter, " --lock-wait {wait_ms}ms"),
-            None => Ok(()),
-        }
+        Ok(())
     }
 }

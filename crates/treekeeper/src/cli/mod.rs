@@ -28,6 +28,7 @@ mod letters;
 mod log;
 mod log_format;
 mod output;
+mod overrides;
 mod process_limits;
 mod progress_line;
 mod reaper;

@@ -3,6 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_core::action::{Overrides, managed_root};
 use treekeeper_core::admission::{Clearance, SyncRequest};
 use treekeeper_core::code::Code;
 use treekeeper_core::gate::{HostRules, Policy};
@@ -13,12 +14,11 @@ use treekeeper_core::model::backup::BACKUP_BYTES_MAX;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{
-    Bump, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, SyncGrants, ZnodePath, printable,
+    Bump, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, ZnodePath, printable,
 };
 use treekeeper_core::operation::{BackupRules, CommitChoice, Context, FollowUpRules, Hook, SyncOptions};
 use treekeeper_core::plan::{BatchLimits, DeleteBudget, WireSizes};
 use treekeeper_core::reconciler::Drift;
-use treekeeper_core::znode_path::managed_root;
 
 use super::access::acl_policy;
 use super::hooks;
@@ -37,12 +37,11 @@ pub struct SyncPolicy {
     /// Which commits change the version in `/hosts`.
     pub bump: Bump,
     delete_budget: DeleteBudget,
-    take_over: Vec<ZnodePath>,
     allowed_roots: Vec<ZnodePath>,
     protect: Vec<Glob>,
     batch_limits: BatchLimits,
-    /// The grants that the configuration gives to every sync.
-    grants: SyncGrants,
+    /// The overrides that the configuration gives to every sync.
+    overrides: Overrides,
     repair: bool,
     pub hosts: HostRules,
     on_drift: Option<OnDrift>,
@@ -93,17 +92,17 @@ impl SyncPolicy {
                 znodes_max: config.delete.znodes_max,
                 percent_max: config.delete.percent_max,
             },
-            take_over: roots("take_over in [delete]", &config.delete.take_over)?,
             allowed_roots: roots("allow in [roots]", &config.roots.allow)?,
             protect: engine::globs(&config.delete.protect).map_err(|message| {
                 Problem::error(format!("the machine configuration: {}", printable(&message)))
                     .with_code(Code::CONFIGURATION)
             })?,
             batch_limits: batch_limits(&config.limits, wire),
-            grants: SyncGrants {
-                rewind: config.git.history == HistoryKey::Any,
+            overrides: Overrides {
+                take_over: roots("take_over in [delete]", &config.delete.take_over)?,
+                allow_rewind: config.git.history == HistoryKey::Any,
                 prune_roots: config.delete.prune_roots,
-                ..SyncGrants::default()
+                ..Overrides::default()
             },
             repair: config.repair,
             hosts: host_rules(&config.hosts)?,
@@ -156,16 +155,12 @@ impl SyncPolicy {
         } else {
             self.on_drift
         };
-        request.on_drift.or(configured)
+        request.overrides.on_drift.or(configured)
     }
 
-    /// Returns the requested grants together with the configured ones.
-    pub fn grants(&self, requested: SyncGrants) -> SyncGrants {
-        SyncGrants {
-            rewind: requested.rewind || self.grants.rewind,
-            prune_roots: requested.prune_roots || self.grants.prune_roots,
-            ..requested
-        }
+    /// Returns the requested overrides together with the configured ones.
+    pub fn with_configured(&self, requested: &Overrides) -> Overrides {
+        self.overrides.union(requested)
     }
 
     /// Returns the identity and limits of one operation by `actor`.
@@ -188,16 +183,14 @@ impl SyncPolicy {
 
     /// Returns the options of a sync, from a request and this policy. The repository's settings are added later.
     pub fn options(&self, request: &SyncRequest, clearance: &Clearance) -> SyncOptions {
-        // The clearance is the result of admission: the commit, its blockers and the granted overrides.
-        let grants = self.grants(clearance.grants);
         SyncOptions {
             mode: request.mode,
             policy: Policy {
                 intent: match request.intent {
-                    Intent::Deploy if self.repairs(request.on_drift) => Intent::Repair,
+                    Intent::Deploy if self.repairs(request.overrides.on_drift) => Intent::Repair,
                     intent => intent,
                 },
-                grants,
+                overrides: self.with_configured(&clearance.overrides),
                 lock: self.lock,
             },
             wanted: match clearance.revision {
@@ -209,12 +202,8 @@ impl SyncPolicy {
             reverts: None,
             on_drift: self.on_drift(request, OnDrift::default()),
             is_on_drift_default: self.chosen_on_drift(request).is_none(),
-            overwrite: request.overwrite.clone(),
             held: clearance.held.clone(),
             is_comparison: false,
-            take_over: [self.take_over.as_slice(), &request.take_over].concat(),
-            reindexed_configsets: request.reindexed_configsets.clone(),
-            removable_configsets: request.removable_configsets.clone(),
             allowed_roots: self.allowed_roots.clone(),
             // The caller fills in these three from the repository and this machine's record of earlier syncs.
             path: String::new(),
@@ -228,9 +217,9 @@ impl SyncPolicy {
     /// Returns the policy of an edit, which may delete `allow_delete` znodes in any case.
     pub fn of_edit(&self, allow_delete: Option<usize>) -> Policy {
         Policy {
-            grants: SyncGrants {
+            overrides: Overrides {
                 allow_delete,
-                ..SyncGrants::default()
+                ..Overrides::default()
             },
             lock: self.lock,
             ..Policy::default()

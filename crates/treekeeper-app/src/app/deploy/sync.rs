@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use treekeeper_core::action::{Override, Overrides};
 use treekeeper_core::admission::{Clearance, SyncRequest};
 use treekeeper_core::model::{Bump, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_core::operation::{Mode, Operation, SyncOptions};
@@ -89,7 +90,7 @@ fn again(
     let request = SyncRequest {
         mode,
         revision: Some(deployed.source.as_str().to_owned()),
-        on_drift: Some(OnDrift::Overwrite),
+        overrides: Overrides::from_iter([Override::OnDrift(OnDrift::Overwrite)]),
         ..SyncRequest::default()
     };
     let mut options = options(syncer, repository, &request, &Clearance::ungated(&request));
@@ -134,7 +135,7 @@ fn apply(
     options.is_on_drift_default = false;
     // A mode that keeps drift has shaped the saved operations, so it cannot be replaced. The other modes plan
     // the whole tree, so the request or a configured `refuse` can override them.
-    options.on_drift = match (saved.options.on_drift, request.on_drift) {
+    options.on_drift = match (saved.options.on_drift, request.overrides.on_drift) {
         (saved, _) if saved.keeps() => saved,
         (_, Some(requested)) => requested,
         (_, None) if options.on_drift == OnDrift::Refuse => OnDrift::Refuse,
@@ -168,7 +169,7 @@ fn operation(
     clearance: &Clearance,
 ) -> Operation {
     let mut context = syncer.context();
-    context.backup.is_declined = request.no_backup;
+    context.backup.is_declined = request.overrides.no_backup;
     context.lock_wait = context.lock_wait.max(request.lock_wait_min);
     Operation::sync(options(syncer, repository, request, clearance), context)
 }

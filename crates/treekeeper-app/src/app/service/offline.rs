@@ -75,7 +75,7 @@ impl ClusterService {
             on_drift: syncer
                 .policy
                 .on_drift(&request, plan.unmasked().repository_on_drift),
-            prune_roots: syncer.policy.grants(request.grants).prune_roots,
+            prune_roots: syncer.policy.with_configured(&request.overrides).prune_roots,
         };
         if plan.is_made() {
             plan_file::write(file, plan.unmasked(), syncer, options, Timestamp::now())?;

@@ -142,7 +142,7 @@ impl Service {
                     .filter(|_| request.intent == Intent::Rollback),
                 named: clearance.revision.clone().or(self.failed.take()),
                 follows: clearance.revision.is_none(),
-                grants: clearance.grants,
+                overrides: clearance.overrides.clone(),
                 on_drift: self.fleet.clusters[self.cluster].on_drift,
                 admission: clearance.gates.clone(),
                 held: clearance.held.paths.clone(),

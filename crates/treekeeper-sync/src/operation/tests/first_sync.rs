@@ -27,12 +27,13 @@ fn what_no_file_names_is_not_deleted_by_the_first_sync() {
 
 #[test]
 fn an_operator_takes_it_over_by_name_or_by_number() {
-    let by_name =
-        |name: &'static str| world().sync_with(move |options, _| options.take_over = vec![path(name)]);
+    let by_name = |name: &'static str| {
+        world().sync_with(move |options, _| options.policy.overrides.take_over = vec![path(name)])
+    };
     assert!(by_name("/a").ends_with("applied"));
     assert!(by_name("/b").contains("refused"));
     let by_number =
-        |number| world().sync_with(move |options, _| options.policy.grants.allow_delete = Some(number));
+        |number| world().sync_with(move |options, _| options.policy.overrides.allow_delete = Some(number));
     assert!(by_number(1).ends_with("applied"));
     assert!(by_number(0).contains("refused"));
 }

@@ -66,7 +66,7 @@ fn all_stop_inside_the_lock() {
 
 #[test]
 fn force_lifts_the_stop_that_it_read() {
-    insta::assert_snapshot!(first(at("null")).sync_with(|options, _| options.policy.grants.force = true), @"
+    insta::assert_snapshot!(first(at("null")).sync_with(|options, _| options.policy.overrides.force = true), @"
     read fetch relate files read lock read observe files commit
     applied
     CRITICAL ALL STOP, cluster version is None
@@ -75,7 +75,7 @@ fn force_lifts_the_stop_that_it_read() {
 
 #[test]
 fn force_does_not_lift_a_later_stop() {
-    insta::assert_snapshot!(inside(at("null")).sync_with(|options, _| options.policy.grants.force = true), @"
+    insta::assert_snapshot!(inside(at("null")).sync_with(|options, _| options.policy.overrides.force = true), @"
     read fetch relate files read lock read release
     refused: the cluster is stopped, by a host or by hand
     CRITICAL ALL STOP, cluster version is None
@@ -83,7 +83,7 @@ fn force_does_not_lift_a_later_stop() {
     let mut later = at("null");
     later.hosts_node = Some(HostsNode::new(b"{\"version\":null}", DataVersion(4)));
     let world = first(at("null")).reading(at("null")).reading(later);
-    insta::assert_snapshot!(world.sync_with(|options, _| options.policy.grants.force = true), @"
+    insta::assert_snapshot!(world.sync_with(|options, _| options.policy.overrides.force = true), @"
     read fetch relate files read lock read release
     refused: the cluster is stopped, by a host or by hand
     CRITICAL ALL STOP, cluster version is None
@@ -95,7 +95,7 @@ fn force_does_not_lift_a_later_stop() {
 fn hosts_that_cannot_be_judged_fail_even_forced() {
     for data in ["[]", "{}", "{\"version\":true}"] {
         let reading = cluster(data, clean());
-        let reported = first(reading.clone()).sync_with(|options, _| options.policy.grants.force = true);
+        let reported = first(reading.clone()).sync_with(|options, _| options.policy.overrides.force = true);
         assert!(reported.starts_with("read\nfailed: "), "{reported}");
         let reported = inside(reading).sync();
         assert!(
@@ -171,7 +171,7 @@ fn a_lagging_host_refuses_before_anything_is_prepared_and_inside_the_lock() {
     refused: host web has not converged (older -> OLD)
     ERROR Version mismatch detected, can't resync since host web has not converged (older -> OLD)
     ");
-    insta::assert_snapshot!(first(lagging()).sync_with(|options, _| options.policy.grants.force = true), @"
+    insta::assert_snapshot!(first(lagging()).sync_with(|options, _| options.policy.overrides.force = true), @"
     read fetch relate files read lock read observe files commit
     applied
     ");
@@ -209,7 +209,7 @@ fn an_older_commit_is_fetched_once_more_and_refused() {
     read fetch relate fetch relate files read
     refused: NEW is older than the deployed commit OLD
     ");
-    insta::assert_snapshot!(world().sync_with(|options, _| options.policy.grants.rewind = true), @"
+    insta::assert_snapshot!(world().sync_with(|options, _| options.policy.overrides.allow_rewind = true), @"
     read fetch relate fetch relate files read lock read observe files commit
     applied
     ");
@@ -244,7 +244,7 @@ fn adopt_lifts_repository_and_lock_style() {
         state.repository = Some(revision(OLD));
         state.lock = LockStyle::Kazoo;
     });
-    insta::assert_snapshot!(first(reading).sync_with(|options, _| options.policy.grants.adopt = true), @"
+    insta::assert_snapshot!(first(reading).sync_with(|options, _| options.policy.overrides.adopt = true), @"
     read fetch relate files read lock read observe files commit
     applied
     ");

@@ -133,7 +133,7 @@ fn the_kind_of_a_deployment() {
         "repair"
     );
     assert_eq!(
-        kind(at_old(), |options| options.policy.grants.force = true),
+        kind(at_old(), |options| options.policy.overrides.force = true),
         "forced"
     );
     assert_eq!(

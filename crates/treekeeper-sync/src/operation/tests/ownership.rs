@@ -56,7 +56,7 @@ fn another_meaning_is_adopted_and_recorded_also_at_the_same_commit() {
     let mut world = production(NEW);
     world.play(|options, _| {
         options.path = "staging".to_owned();
-        options.policy.grants.adopt = true;
+        options.policy.overrides.adopt = true;
     });
     insta::assert_snapshot!(world.reported(), @"
     read fetch files read lock read observe commit

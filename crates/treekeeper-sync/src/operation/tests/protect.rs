@@ -40,7 +40,7 @@ fn remembered(world: &World) -> Vec<Vec<String>> {
 fn what_is_protected_is_never_deleted_whoever_protects_it() {
     let by_configuration = world().sync_with(|options, context| {
         context.protect = globs(&["/a/keep/**"]);
-        options.policy.grants.allow_delete = Some(100);
+        options.policy.overrides.allow_delete = Some(100);
     });
     insta::assert_snapshot!(by_configuration, @"
     read fetch relate files read lock read observe files release

@@ -155,7 +155,7 @@ fn the_gates_are_those_of_a_sync() {
     refused: the cluster is stopped, by a host or by hand
     CRITICAL ALL STOP, cluster version is None
     ");
-    insta::assert_snapshot!(apply_with(stopped(), stopped(), |options, _| options.policy.grants.force = true), @"
+    insta::assert_snapshot!(apply_with(stopped(), stopped(), |options, _| options.policy.overrides.force = true), @"
     read fetch relate files read lock read observe files commit
     applied
     CRITICAL ALL STOP, cluster version is None
@@ -176,7 +176,7 @@ fn the_gates_are_those_of_a_sync() {
     ");
     let granted = |options: &mut SyncOptions, context: &mut Context| {
         none(options, context);
-        options.policy.grants.allow_delete = Some(1);
+        options.policy.overrides.allow_delete = Some(1);
     };
     insta::assert_snapshot!(apply_with(deletes(), deletes(), granted), @"
     read fetch relate files read lock read observe files commit

@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::time::Duration;
 
 use clap::Args;
-use treekeeper_core::action::Overrides;
+use treekeeper_core::action::Deployer;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::Scope;
 
@@ -12,10 +13,10 @@ use crate::app::Problem;
 use crate::app::deploy::plan_file;
 use crate::cli::action::Reason;
 use crate::cli::client::call;
-use crate::cli::flags::{LockWait, OnDriftArgs};
 use crate::cli::global::Global;
 use crate::cli::hints;
 use crate::cli::output::{JsonReceipt, print_performed};
+use crate::cli::overrides::{OverrideArgs, TakesOverrides};
 
 const EXAMPLES: &str = "Examples:
   # Save a plan for review
@@ -35,52 +36,28 @@ const EXAMPLES: &str = "Examples:
 pub struct ApplyArgs {
     /// Plan file written by `plan --out`
     file: PathBuf,
-    /// Override ALL STOP and unconverged hosts; never overrides the lock, the delete limit, the history check or a
-    /// stale plan
-    #[arg(short, long)]
-    force: bool,
     #[command(flatten)]
-    on_drift: OnDriftArgs,
-    #[command(flatten)]
-    lock_wait: LockWait,
-    /// Allow this plan to delete up to N znodes
-    #[arg(long, value_name = "N")]
-    allow_delete: Option<usize>,
-    /// Allow a commit that does not descend from the deployed one
-    #[arg(long)]
-    allow_rewind: bool,
-    /// Take over a tree that was managed with another repository, --path, --overlay or lock style
-    #[arg(long)]
-    adopt: bool,
-    /// Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection uses it; repeatable
-    #[arg(long, value_name = "NAME")]
-    remove_configset: Vec<String>,
-    /// Deploy a schema that breaks the indexes of this Solr configset, which you then rebuild; repeatable
-    #[arg(long, value_name = "CONFIGSET")]
-    allow_reindex: Vec<String>,
+    flags: OverrideArgs<ApplyArgs>,
     #[command(flatten)]
     why: Reason,
 }
 
+impl TakesOverrides for ApplyArgs {
+    const COMMAND: Deployer = Deployer::Apply;
+}
+
 /// Applies the plan and returns the exit code: 7 if it is stale.
 pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
-    let overrides = Overrides {
-        force: options.force,
-        adopt: options.adopt,
-        allow_reindex: options.allow_reindex.clone(),
-        remove_configset: options.remove_configset.clone(),
-        allow_rewind: options.allow_rewind,
-        allow_delete: options.allow_delete,
-        on_drift: options.on_drift.asked,
-        ..Overrides::default()
-    };
+    let overrides = &options.flags.overrides;
     hints::add(|reader| reader.set_plan_file(options.file.display().to_string()));
     hints::add(|reader| reader.add(Scope::Command("apply"), "--reason", options.why.reason.as_ref()));
-    let service = global.service()?.waiting(options.lock_wait.duration());
+    let service = global
+        .service()?
+        .waiting(overrides.lock_wait_ms.map(Duration::from_millis));
     let saved = Arc::new(plan_file::read(&options.file)?);
     let reason = options.why.reason.as_deref();
     let performed = call(global, async |updates, cancel| {
-        service.apply(saved, &overrides, reason, updates, cancel).await
+        service.apply(saved, overrides, reason, updates, cancel).await
     })?;
     print_performed(global, &performed, JsonReceipt::Print)
 }

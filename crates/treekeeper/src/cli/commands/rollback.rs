@@ -1,16 +1,16 @@
 //! `rollback`: goes back to an earlier commit and pins the cluster there.
 
 use clap::Args;
-use treekeeper_core::action::{Action, RollbackBody};
+use treekeeper_core::action::{Action, Deployer, RollbackBody};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::Scope;
 
 use crate::app::Problem;
 use crate::app::service::{Preview, Query};
 use crate::cli::action::ActionArgs;
-use crate::cli::flags::{LockWait, OnDriftArgs};
 use crate::cli::global::Global;
 use crate::cli::hints;
+use crate::cli::overrides::{OverrideArgs, TakesOverrides};
 use crate::cli::server::ServerArgs;
 use crate::cli::several::FleetSelectionArgs;
 
@@ -40,28 +40,18 @@ pub struct RollbackArgs {
     /// Show the plan without applying it
     #[arg(short, long)]
     dry_run: bool,
-    /// Override ALL STOP and unconverged hosts
-    #[arg(short, long)]
-    force: bool,
     #[command(flatten)]
-    on_drift: OnDriftArgs,
-    #[command(flatten)]
-    lock_wait: LockWait,
-    /// Allow the plan to delete up to N znodes
-    #[arg(long, value_name = "N")]
-    allow_delete: Option<usize>,
-    /// Delete top-level znodes that later commits defined and this one does not
-    #[arg(long)]
-    prune_roots: bool,
-    /// Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection uses it; repeatable
-    #[arg(long, value_name = "NAME")]
-    remove_configset: Vec<String>,
+    flags: OverrideArgs<RollbackArgs>,
     #[command(flatten)]
     clusters: FleetSelectionArgs,
     #[command(flatten)]
     action: ActionArgs,
     #[command(flatten)]
     server: ServerArgs,
+}
+
+impl TakesOverrides for RollbackArgs {
+    const COMMAND: Deployer = Deployer::Rollback;
 }
 
 /// Goes back to a commit and pins the cluster there.
@@ -75,17 +65,7 @@ pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
         )
     });
 
-    let rollback = RollbackBody {
-        target: options.target.clone(),
-        // This field would restrict the rollback to a commit that was reviewed beforehand.
-        commit: None,
-        force: options.force,
-        prune_roots: options.prune_roots,
-        remove_configset: options.remove_configset.clone(),
-        allow_delete: options.allow_delete,
-        on_drift: options.on_drift.asked,
-        lock_wait_ms: options.lock_wait.milliseconds(),
-    };
+    let rollback = RollbackBody::new(options.target.clone(), options.flags.overrides.clone());
 
     if options.dry_run {
         let preview = Preview::Rollback {

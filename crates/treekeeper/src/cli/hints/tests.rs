@@ -5,9 +5,6 @@ use std::path::Path;
 
 use clap::Parser;
 use clap::error::ErrorKind;
-use treekeeper_core::action::Overrides;
-use treekeeper_core::model::OnDrift;
-use treekeeper_core::report::remedies::{Command, SyncCommand};
 
 use super::*;
 use crate::cli::arguments::Arguments;
@@ -78,32 +75,4 @@ fn the_commands_in_messages_parse() {
         .collect();
     assert!(faults.is_empty(), "{}", faults.concat());
     assert!(fault("treekeeper rollback 1 --adopt").is_some());
-}
-
-#[test]
-fn every_override_is_a_flag_of_sync() {
-    let paths = || vec!["/a".to_owned(), "/b".to_owned()];
-    let overrides = Overrides {
-        force: true,
-        no_backup: true,
-        allow_delete: Some(3),
-        take_over: paths(),
-        allow_rewind: true,
-        adopt: true,
-        remove_configset: paths(),
-        allow_reindex: paths(),
-        prune_roots: true,
-        repair: true,
-        on_drift: Some(OnDrift::Overwrite),
-        overwrite: paths(),
-        drop_reload: true,
-        outside_stages: true,
-        lock_wait_ms: Some(1_500),
-    };
-    let command = SyncCommand {
-        command: Command::Sync,
-        revision: Some("v1".to_owned()),
-        overrides,
-    };
-    assert_eq!(fault(&command.to_string()), None);
 }

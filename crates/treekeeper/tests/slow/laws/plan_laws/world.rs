@@ -12,11 +12,12 @@ use tokio_util::sync::CancellationToken;
 use treekeeper::engine::{self, ConnectionOptions, Job, RepositorySource, updates};
 use treekeeper::git::ReadLimits;
 use treekeeper::zk::SessionOptions;
+use treekeeper_core::action::Overrides;
 use treekeeper_core::gate::{HostRules, Policy};
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{Intent, OnDrift, Overlay, Ownership, SyncGrants};
+use treekeeper_core::model::{Intent, OnDrift, Overlay, Ownership};
 use treekeeper_core::operation::{BackupRules, CommitChoice, Context, Mode, Operation, Receipt, SyncOptions};
 use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::plan::{BatchLimits, DeleteBudget};
@@ -461,9 +462,9 @@ fn options(case: &Case, mode: Mode) -> SyncOptions {
         mode,
         policy: Policy {
             intent: Intent::Repair,
-            grants: SyncGrants {
+            overrides: Overrides {
                 prune_roots: case.prune_roots,
-                ..SyncGrants::default()
+                ..Overrides::default()
             },
             lock: LockStyle::Zktools,
         },

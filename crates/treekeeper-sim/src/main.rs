@@ -31,6 +31,9 @@ struct Arguments {
     /// Makes every seed one about promotion.
     #[arg(long)]
     stages: bool,
+    /// Makes every seed one about an operator who follows the next steps.
+    #[arg(long)]
+    on_call: bool,
     /// Runs with this deliberate bug, which must show.
     #[arg(long, value_enum)]
     bug: Option<Bug>,
@@ -41,6 +44,7 @@ fn main() -> std::process::ExitCode {
     let options = Options {
         bug: arguments.bug,
         is_printed: arguments.trace,
+        is_on_call: arguments.on_call,
         has_stages: arguments.stages || arguments.bug.is_some_and(Bug::needs_stages),
     };
     let (first, seeds) = match arguments.seed {

@@ -35,6 +35,8 @@ pub struct Options {
     pub is_printed: bool,
     /// Whether every seed is about promotion.
     pub has_stages: bool,
+    /// Whether every seed is about an operator who follows the next steps.
+    pub is_on_call: bool,
 }
 
 /// Runs a seed and returns what was counted, or what is wrong.
@@ -65,7 +67,10 @@ pub fn run(seed: u64, options: &Options) -> Result<Counts, Box<Violation>> {
 
 fn play(seed: u64, options: &Options, tracing: Tracing) -> Result<Counts, Box<Violation>> {
     let mut random = Random::new(seed);
-    let world = if options.has_stages || seed % STAGES_EVERY == 4 {
+    let world = if options.is_on_call {
+        let (setting, _) = setting(&mut random, options);
+        pipeline::play_on_call(random, setting, tracing)
+    } else if options.has_stages || seed % STAGES_EVERY == 4 {
         let setting = setting(&mut random, options);
         pipeline::play(random, setting, tracing)
     } else {

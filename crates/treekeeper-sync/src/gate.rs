@@ -12,6 +12,7 @@ mod hosts;
 use jiff::Timestamp;
 
 use crate::action::Overrides;
+use crate::code::Code;
 use crate::model::cluster::{
     ClusterReading, ClusterState, FailingHost, Host, LockStyle, Meaning, StateNode, StopNote,
 };
@@ -99,10 +100,20 @@ pub fn blockers(
         && !is_taken_over
         && !matches!(relation, Relation::Same | Relation::Forward)
     {
-        blockers.push(Blocker::History {
-            relation: *relation,
-            deployed: deployed.clone(),
-            target: target.revision.clone(),
+        let recorded = reading.state.state().and_then(|state| state.branch.as_ref());
+        let is_followed = target
+            .branch
+            .as_ref()
+            .is_some_and(|branch| recorded == Some(&branch.name));
+        let deployed = deployed.clone();
+        let target = target.revision.clone();
+        blockers.push(match *relation {
+            Relation::Diverged if is_followed => Blocker::Rewritten { deployed, target },
+            relation => Blocker::History {
+                relation,
+                deployed,
+                target,
+            },
         });
     }
 
@@ -114,7 +125,7 @@ pub fn blockers(
             && !policy.overrides.adopt
         {
             // Another repository has no history in common, so a history blocker would hide the cause.
-            blockers.retain(|blocker| !matches!(blocker, Blocker::History { .. }));
+            blockers.retain(|blocker| blocker.code() != Code::HISTORY);
             blockers.push(Blocker::OtherRepository {
                 recorded: recorded.clone(),
                 ours: target.repository.clone(),
@@ -128,7 +139,7 @@ pub fn blockers(
             && let Some(blocker) = other_branch(state, target)
         {
             // The history of another branch was not rewritten.
-            blockers.retain(|blocker| !matches!(blocker, Blocker::History { .. }));
+            blockers.retain(|blocker| blocker.code() != Code::HISTORY);
             blockers.push(blocker);
         }
 

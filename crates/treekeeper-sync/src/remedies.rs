@@ -1,17 +1,18 @@
 //! The only table of hints: the next step for each problem, worded for the command that encountered it.
 
 mod command;
+mod command_line;
 mod fixes;
-mod safe_steps;
+pub mod safe_steps;
 mod sync_command;
 
 pub use self::command::Command;
 use self::fixes::{fixing, of_file};
-use self::safe_steps::safe_step;
-pub use self::sync_command::{Override, SyncCommand};
+use self::safe_steps::safe_steps;
+pub use self::sync_command::{SyncCommand, consequence, overrides_of};
 use crate::gate::{BranchChoice, TargetBranch};
 use crate::model::remedy::{CandidateRemedy, Inspect, Remedy, Retry};
-use crate::model::{Revision, printable, shell_word};
+use crate::model::{Phrase, Revision, phrase, printable, shell_word};
 use crate::plan::saved::SavedFault;
 
 /// The hint beside an orphan in a plan, which names the flag that deletes it.
@@ -20,9 +21,11 @@ pub const ORPHANS_GO_BY: &str = "--prune-roots deletes it";
 /// The hint where a plan omits lines, which names the flag that shows values in full.
 pub const REST_SHOWN_BY: &str = "--full shows all";
 /// Joins the hints for several next steps; `None` if there are no steps.
-pub fn sentences(remedies: &[Remedy], command: Command) -> Option<String> {
-    let hints: Vec<String> = remedies.iter().map(|remedy| sentence(remedy, command)).collect();
-    (!hints.is_empty()).then(|| hints.join("; "))
+pub fn sentences(remedies: &[Remedy], command: Command) -> Option<Phrase> {
+    remedies
+        .iter()
+        .map(|remedy| sentence(remedy, command))
+        .reduce(|all, next| all.words("; ").then(&next))
 }
 
 /// Returns why the file is not a plan that can be applied.
@@ -36,15 +39,15 @@ pub fn saved_fault(fault: &SavedFault) -> String {
 }
 
 /// Returns the sentence for a next step.
-pub fn sentence(remedy: &Remedy, command: Command) -> String {
+pub fn sentence(remedy: &Remedy, command: Command) -> Phrase {
     match remedy {
         Remedy::Custom(words) => words.clone(),
-        Remedy::LiftBlocker(lift) => safe_step(lift, command),
-        Remedy::Retry(again) => repeating(again, command).to_owned(),
+        Remedy::LiftBlocker(lift) => safe_steps(lift, command)[0].phrase(),
+        Remedy::Retry(again) => repeating(again, command).into(),
         Remedy::Inspect(inspect) => inspecting(inspect),
         Remedy::CandidateRemedy(step) => of_candidate(step, command),
-        Remedy::File(step) => of_file(step).to_owned(),
-        Remedy::Fix(fix) => fixing(fix).to_owned(),
+        Remedy::File(step) => of_file(step).into(),
+        Remedy::Fix(fix) => fixing(fix).into(),
     }
 }
 
@@ -87,7 +90,7 @@ fn repeating(again: &Retry, command: Command) -> &'static str {
 }
 
 /// Returns the hint that names a read-only command with which to investigate a problem.
-fn inspecting(inspect: &Inspect) -> String {
+fn inspecting(inspect: &Inspect) -> Phrase {
     match inspect {
         Inspect::LockHolder => "`treekeeper lock show` shows who holds it",
         Inspect::Cluster => "`treekeeper status` shows the current state",
@@ -101,7 +104,7 @@ fn inspecting(inspect: &Inspect) -> String {
             "nothing is left to do; `treekeeper plan` shows what the newest commit would change"
         }
         Inspect::Plan => "`treekeeper plan` shows what a sync would do",
-        Inspect::Files(commit) => return format!("list them with `treekeeper plan --revision {commit}`"),
+        Inspect::Files(commit) => return phrase!("list them with `treekeeper plan --revision {}`", commit),
         Inspect::WholeDrift => "`treekeeper diff` without a path shows the drift of all managed znodes",
         Inspect::History => {
             "`treekeeper history` lists them; to use an older commit, run `treekeeper rollback \
@@ -109,17 +112,14 @@ fn inspecting(inspect: &Inspect) -> String {
         }
         Inspect::Tree => "`treekeeper tree` can still show it",
         Inspect::Properties(path) => {
-            return format!(
-                "list its properties with `treekeeper blame {}`",
-                shell_word(&printable(path))
-            );
+            return phrase!("list its properties with `treekeeper blame {}`", path);
         }
     }
-    .to_owned()
+    .into()
 }
 
 /// Returns the hint about a lock candidate: the znode by which a client holds or awaits the cluster lock.
-fn of_candidate(step: &CandidateRemedy, command: Command) -> String {
+fn of_candidate(step: &CandidateRemedy, command: Command) -> Phrase {
     match step {
         CandidateRemedy::Await if command == Command::Serve => {
             "the holder is still working; `serve` retries automatically"
@@ -128,10 +128,10 @@ fn of_candidate(step: &CandidateRemedy, command: Command) -> String {
             return of_candidate(&CandidateRemedy::Break(path.clone()), command);
         }
         CandidateRemedy::AwaitOrBreak(path) => {
-            let path = printable(path);
-            return format!(
+            return phrase!(
                 "`treekeeper lock show` shows the queue; add `--lock-wait 5min` to wait, or run \
-                 `treekeeper lock break {path}` if the holder is stuck"
+                 `treekeeper lock break {}` if the holder is stuck",
+                path
             );
         }
         CandidateRemedy::Await => {
@@ -139,10 +139,10 @@ fn of_candidate(step: &CandidateRemedy, command: Command) -> String {
              to wait"
         }
         CandidateRemedy::Break(path) => {
-            let path = printable(path);
-            return format!(
+            return phrase!(
                 "`treekeeper lock show` shows the queue; if the lock is no longer needed, run \
-                 `treekeeper lock break {path}`"
+                 `treekeeper lock break {}`",
+                path
             );
         }
         CandidateRemedy::List => "`treekeeper lock show` lists them",
@@ -157,18 +157,18 @@ fn of_candidate(step: &CandidateRemedy, command: Command) -> String {
             return format!(
                 "inspect them with `zkCli.sh ls {path}`, then remove them with `zkCli.sh \
                  deleteall {path}`"
-            );
+            )
+            .into();
         }
     }
-    .to_owned()
+    .into()
 }
 
 /// Describes a rollback that changes nothing, given the last commit that changed a znode and the one before it.
 pub fn idle_rollback(target: &Revision, last_change: Option<(&str, &str)>) -> String {
     let mut warning = format!("a rollback to {target:.12} changes no znode");
     if let Some((changed, before)) = last_change {
-        warning +=
-            &format!("; `treekeeper rollback {before:.12}` undoes the last change, which {changed:.12} made");
+        warning += &format!("; `rollback {before:.12}` undoes the last change, which {changed:.12} made");
     }
     printable(&warning).into_owned()
 }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::Rules;
+use treekeeper_core::model::phrase;
 use treekeeper_core::operation::{Answer, Event, Failure, Receipt, Request, Timestamp};
 use treekeeper_core::plan::{Change, Plan};
 use treekeeper_core::snapshot::Snapshot;
@@ -85,8 +86,9 @@ fn perform(
                          contain it"
                     ))
                     .with_code(Code::SNAPSHOT_LACKS)
-                    .with_hint(format!(
-                        "create a snapshot that does: `treekeeper export --snapshot FILE {shown}`"
+                    .with_hint(phrase!(
+                        "create a snapshot that does: `treekeeper export --snapshot FILE {}`",
+                        lacking.as_str()
                     ))
                 })?;
             Answer::Observed(Box::new(live))

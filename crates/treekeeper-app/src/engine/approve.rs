@@ -5,7 +5,6 @@ use treekeeper_core::model::printable;
 use treekeeper_core::operation::{Answer, ApprovalRequest};
 use treekeeper_core::plan::Secrets;
 use treekeeper_core::report::plan::{PlanView, write_json};
-use treekeeper_core::report::remedies::Command;
 
 use crate::program::{Output, Program, ProgramError};
 
@@ -18,7 +17,6 @@ pub(super) async fn approve(approval: &ApprovalRequest) -> Answer {
         is_drift: false,
         snapshot: None,
         directory: None,
-        command: Command::Plan,
         items_max: None,
     };
     let mut json = String::new();

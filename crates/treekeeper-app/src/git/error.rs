@@ -335,12 +335,12 @@ impl GitError {
                 format!("choose another directory with --tree-directory, or move {path} elsewhere")
             }
             GitError::MirrorBusy { path, .. } => {
-                format!("find the process with: fuser {}.lock", shown(path))
+                format!("find the process with `fuser {}`", shell_word(&format!("{}.lock", shown(path))))
             }
             GitError::LimitExceeded {
                 limit: Limit::Idle, ..
             } => "the remote sent nothing in that time; check that git can reach it as this \
-                 user: git ls-remote URL"
+                 user: `git ls-remote URL`"
                 .to_owned(),
             GitError::LimitExceeded { limit, .. } => {
                 let setting = limit.setting()?;
@@ -351,7 +351,7 @@ impl GitError {
             }
             GitError::MirrorDamaged { path, .. } => {
                 let path = shown(path);
-                format!("check the disk; the mirror is safe to delete: rm -r {path}")
+                format!("check the disk; the mirror is safe to delete: `rm -r {}`", shell_word(&path))
             }
             GitError::RepositoryEmpty { .. } => {
                 "commit the files, and push them if this is a remote repository".to_owned()
@@ -364,13 +364,8 @@ impl GitError {
                     .to_owned()
             }
             GitError::BranchMissing { branch, .. } => format!("correct `--branch`; a local clone gets the branch with `git fetch origin {}`", shell_word(&format!("{branch}:{branch}"))),
-GitError::NoDefaultBranch { available, .. } => {
-                format!(
-                    "choose a branch: --branch {}",
-                    available.first().map_or("NAME", String::as_str)
-                )
-            }
-            GitError::RevisionMissing { .. } => "list the branches and tags: git ls-remote URL".to_owned(),
+GitError::NoDefaultBranch { .. } => "choose the branch that the cluster follows with `--branch`".to_owned(),
+            GitError::RevisionMissing { .. } => "list the branches and tags: `git ls-remote URL`".to_owned(),
             GitError::RevisionAmbiguous { revision, .. } => {
                 format!("use the full commit id, refs/heads/{revision} or refs/tags/{revision}")
             }
@@ -393,7 +388,7 @@ GitError::NoDefaultBranch { available, .. } => {
             GitError::NotAFile { path, .. } => {
                 format!("rename {path} so that it does not end in .zk or .zkx")
             }
-            GitError::FileNameNotUtf8 { .. } => "rename the file with git mv".to_owned(),
+            GitError::FileNameNotUtf8 { .. } => "rename the file with `git mv`".to_owned(),
             GitError::FileTooLarge { .. } => {
                 "split the file, or raise file_bytes in [limits] of the machine configuration".to_owned()
             }
@@ -414,15 +409,15 @@ GitError::NoDefaultBranch { available, .. } => {
                     .to_owned()
             }
             GitError::RemoteShallow { url } => format!(
-                "fetch its history with git -C {url} fetch --unshallow; in CI, set fetch-depth: \
-                 0 (actions/checkout) or GIT_DEPTH: 0 (GitLab)"
+                "fetch its history with `git -C {} fetch --unshallow`; in CI, set `fetch-depth: 0` \
+                 (actions/checkout) or `GIT_DEPTH: 0` (GitLab)", shell_word(url.trim_start_matches("file://"))
             ),
             GitError::RemotePartial { .. } => {
                 "clone it without a filter; or, if you trust its configuration, set GIT_NO_LAZY_FETCH=0 so that git fetches the missing files"
                     .to_owned()
             }
             GitError::DiskFull { path, .. } => format!(
-                "free some space (df -h {}), or move the mirror with --tree-directory",
+                "free some space (`df -h {}`), or move the mirror with --tree-directory",
                 path.parent().map(shown).unwrap_or_default()
             ),
             _ => return None,

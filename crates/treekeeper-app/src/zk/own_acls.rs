@@ -56,7 +56,7 @@ impl Session {
                 tracing::warn!(
                     target: NOTE,
                     "{} is more open than its parent, because ZooKeeper hides the digests in the parent's ACL from \
-                     this client; `treekeeper acl harden` corrects that",
+                     this client; `acl harden` corrects that",
                     printable(path.as_str())
                 );
             });

@@ -282,6 +282,16 @@ fn withheld(
             commit: commit.clone(),
         },
         (Wait::Rejected(_), _) => LiftBlocker::Rejected(commit.clone()),
+        (Wait::Turn { .. }, _)
+            if evidence
+                .records
+                .ledger
+                .partial()
+                .and_then(|ledger| ledger.as_ref()?.failed_deploy())
+                .is_some() =>
+        {
+            LiftBlocker::Turn
+        }
         // No promotion skips the queue of `max_parallel`, the clusters that must record a place in it (the
         // witnesses), or a stop that may be stored.
         (Wait::Turn { .. } | Wait::Witnesses { .. } | Wait::UnreadStops { .. }, _) => remedy(wait),

@@ -3,6 +3,7 @@
 use std::collections::BTreeMap;
 
 use crate::operation::Timestamp;
+use crate::report::reading::Reading;
 use crate::report::status::ClusterStatus;
 use strum::{IntoStaticStr, VariantArray};
 
@@ -21,21 +22,24 @@ pub enum Topic {
 impl Topic {
     /// Returns the topics in which two status reports differ, ignoring the times of the reports.
     pub fn differing(old: &ClusterStatus, new: &ClusterStatus) -> Vec<Topic> {
-        let as_new = ClusterStatus {
-            observed_at: new.observed_at,
-            observed: new.observed.clone(),
-            reading: new.reading.clone(),
-            ..old.clone()
-        };
         let changed = |topic: &Topic| match topic {
-            Topic::Status => as_new != *new,
-            Topic::Plan => (&old.target, &old.commit, &old.drift) != (&new.target, &new.commit, &new.drift),
-            Topic::Drift => old.drift != new.drift,
-            Topic::Hosts => {
-                (&old.hosts, &old.hosts_unknown, &old.version)
-                    != (&new.hosts, &new.hosts_unknown, &new.version)
+            Topic::Status => !old.looks_like(new),
+            Topic::Plan => {
+                (old.target(), old.commit(), old.drift()) != (new.target(), new.commit(), new.drift())
             }
-            Topic::History => old.commit != new.commit,
+            Topic::Drift => old.drift() != new.drift(),
+            Topic::Hosts => {
+                (
+                    old.hosts(),
+                    old.hosts_unknown(),
+                    old.reading().and_then(Reading::version),
+                ) != (
+                    new.hosts(),
+                    new.hosts_unknown(),
+                    new.reading().and_then(Reading::version),
+                )
+            }
+            Topic::History => old.commit() != new.commit(),
             Topic::Activity => false,
         };
         Topic::VARIANTS.iter().copied().filter(changed).collect()
@@ -107,13 +111,10 @@ mod tests {
     #[test]
     fn a_report_that_is_only_younger_changes_nothing() {
         let old = ClusterStatus::of(&Observations::default());
-        let mut new = old.clone();
-        new.observed_at = Some("2026-01-02T03:04:05Z".parse().unwrap());
+        let new = old.amended(|known| known.drift_at = Some(Timestamp::UNIX_EPOCH));
         assert_eq!(Topic::differing(&old, &new), []);
-        new.commit = crate::model::Revision::parse(&"feed".repeat(10));
-        assert_eq!(
-            Topic::differing(&old, &new),
-            [Topic::Status, Topic::Plan, Topic::History]
-        );
+        let commit = crate::model::Revision::parse(&"feed".repeat(10)).unwrap();
+        let new = old.amended(|known| known.note_newest(&commit, Timestamp::UNIX_EPOCH));
+        assert_eq!(Topic::differing(&old, &new), [Topic::Status, Topic::Plan]);
     }
 }

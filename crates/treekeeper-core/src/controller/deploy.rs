@@ -15,9 +15,9 @@ use crate::code::Code;
 use crate::model::{Intent, Revision, history};
 use crate::operation::{Mode, Outcome, Receipt};
 use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, Wait};
-use crate::report::ending::Ending;
 use crate::report::problem::Problem;
-use crate::report::remedies;
+use crate::report::status::Attempt;
+use crate::report::{Command, remedies};
 
 /// Runs a sync, a rollback or a plan. Every front end and the daemon's polls call this function.
 ///
@@ -156,7 +156,7 @@ async fn note_files(
     }
 
     // An `OBSTACLE` error is caused by the live tree and can go away, so it does not make the files invalid.
-    let ended = Ending::of(receipt);
+    let ended = Attempt::of(receipt, Command::Sync);
     let is_invalid = ended.needs_another_commit && !ended.codes.contains(&Code::OBSTACLE);
     let error = if is_invalid { ended.reasons.first() } else { None };
     // A successful plan lifts this cluster's earlier rejection of the files.

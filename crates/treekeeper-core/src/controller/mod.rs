@@ -9,6 +9,7 @@ mod connection;
 pub mod daemon;
 pub mod deploy;
 mod fleet_stop;
+pub mod foresight;
 mod last_state;
 mod membership;
 pub mod operate;

@@ -261,9 +261,7 @@ impl Promoter {
                     unapproved: view.decision.unapproved.clone(),
                     stuck: backlogs[&name(view)].stuck.clone(),
                 }),
-                ..view
-                    .map(|view| view.decision.outlook(&member.name))
-                    .unwrap_or_default()
+                ..view.map(|view| view.outlook(member)).unwrap_or_default()
             };
             (member.name.clone(), outlook)
         };

@@ -11,12 +11,13 @@ use crate::code::Code;
 use crate::model::follow_up::StepFailure;
 use crate::model::pauses::Pause;
 use crate::model::rewind::REWOUND;
-use crate::model::{NAMED_MAX, Revision, listed, short_version, utc};
+use crate::model::{CommandSpan, NAMED_MAX, Phrase, Revision, listed, short_version, utc};
 use crate::operation::Timestamp;
 use crate::promotion::VerdictState;
 use crate::report::drift::Drift;
 use crate::report::fleet::{approval_required, stage_stuck};
-use crate::report::status::{ClusterStatus, Condition};
+use crate::report::reading::Reading;
+use crate::report::status::{ClusterStatus, Kind, Summary};
 
 /// The most failing hosts that are remembered by name.
 const FAILING_MAX: usize = 200;
@@ -31,6 +32,9 @@ pub struct News {
     pub text: String,
     /// The commit that the event concerns.
     pub commit: Option<String>,
+    /// The commands in the text, to which the sender adds its options.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub commands: Vec<CommandSpan>,
 }
 
 /// The state of a cluster that was last notified.
@@ -69,37 +73,59 @@ pub(super) struct NotifiedState {
     rewound_at: Option<Timestamp>,
 }
 
+impl News {
+    /// Returns an event, with the cluster's first step if it begins an incident.
+    fn new(event: Event, mut text: Phrase, commit: Option<&Revision>, status: &ClusterStatus) -> News {
+        if text.spans().is_empty() {
+            text = shown(&text, TEXT_MAX).into();
+        }
+        let is_live = status.failed_tree().map(|failed| &failed.commit) == commit;
+        if (event == Event::Stopped || (event == Event::DeploymentFailed && is_live))
+            && let Some(step) = status.steps().first()
+        {
+            text = text.words(" Next: ").then(&step.phrase());
+        }
+        News {
+            event,
+            text: text.to_string(),
+            commit: commit.map(ToString::to_string),
+            commands: text.spans().to_vec(),
+        }
+    }
+
+    /// Returns the text with its commands.
+    pub fn phrase(&self) -> Phrase {
+        Phrase::with_spans(self.text.clone(), self.commands.clone())
+    }
+}
+
 impl NotifiedState {
     /// Returns the new events in a status, and records them as notified.
     pub(super) fn news(&mut self, report: &ClusterStatus, now: Timestamp) -> Vec<News> {
         // Without a reading of the cluster, no event can be known to start or end.
-        if report.observed_at.is_none() {
+        if report.observed_at().is_none() {
             return Vec::new();
         }
 
         let mut news = Vec::new();
-        let mut add = |event, text: &str, commit: Option<&Revision>| {
-            news.push(News {
-                event,
-                text: shown(text, TEXT_MAX),
-                commit: commit.map(ToString::to_string),
-            });
+        let mut add = |event, text: Phrase, commit: Option<&Revision>| {
+            news.push(News::new(event, text, commit, report))
         };
 
         if let Some(text) = self.of_restore(report) {
-            add(Event::Restored, &text, report.commit.as_ref());
+            add(Event::Restored, text.into(), report.commit());
         }
 
         // An ongoing state, such as drift, is notified once when it begins. Only the end of a stop is
         // notified too.
         for (event, holds, text) in lasting(report, now) {
             match holds {
-                Some(true) if self.lasting.insert(event) => add(event, &text, report.commit.as_ref()),
+                Some(true) if self.lasting.insert(event) => add(event, text.into(), report.commit()),
                 Some(false) if self.lasting.remove(&event) && event == Event::Stopped => {
                     add(
                         Event::Resumed,
-                        "The cluster is no longer stopped.",
-                        report.commit.as_ref(),
+                        "The cluster is no longer stopped.".into(),
+                        report.commit(),
                     );
                 }
                 _ => {}
@@ -107,66 +133,59 @@ impl NotifiedState {
         }
 
         for (event, text, commit) in self.of_promotion(report) {
-            add(event, &text, Some(commit));
+            add(event, text, Some(commit));
         }
 
-        let deployed = report.commit.as_ref().map(ToString::to_string);
+        let deployed = report.commit().map(ToString::to_string);
         if deployed.is_some() && self.commit != deployed {
             self.commit.clone_from(&deployed);
             self.refused = None;
-            let text = format!("Deployed {}.", short(report.commit.as_ref()));
-            add(Event::Synced, &text, report.commit.as_ref());
+            let text = format!("Deployed {}.", short(report.commit()));
+            add(Event::Synced, text.into(), report.commit());
         }
         for text in self.of_steps(report) {
-            add(Event::AfterSyncFailed, &text, report.commit.as_ref());
+            add(Event::AfterSyncFailed, text.into(), report.commit());
         }
 
         if let Some(refused) = refusal(report)
             && self.refused.as_ref() != Some(&refused)
         {
             self.refused = Some(refused);
-            add(Event::Refused, &report.sentence, report.target.as_ref());
+            add(Event::Refused, report.sentence().into(), report.target());
         }
 
         if report.has_converged() && self.converged != deployed {
             self.converged.clone_from(&deployed);
-            let text = match report.hosts.len() {
-                1 => format!("The host is at {}.", short(report.commit.as_ref())),
-                hosts => format!("All {hosts} hosts are at {}.", short(report.commit.as_ref())),
+            let text = match report.hosts().len() {
+                1 => format!("The host is at {}.", short(report.commit())),
+                hosts => format!("All {hosts} hosts are at {}.", short(report.commit())),
             };
-            add(Event::Converged, &text, report.commit.as_ref());
+            add(Event::Converged, text.into(), report.commit());
         }
 
         if let Some(text) = self.failing(report) {
-            add(Event::HostFailed, &text, report.commit.as_ref());
+            add(Event::HostFailed, text.into(), report.commit());
         }
         news
     }
 
     /// Returns the message about a new restore of ZooKeeper, and records it as notified.
     fn of_restore(&mut self, report: &ClusterStatus) -> Option<String> {
-        let rewind = report
-            .reading
-            .as_ref()?
-            .observation
-            .records
-            .rewind
-            .partial()?
-            .as_ref()?;
+        let rewind = report.reading()?.observation.records.rewind.partial()?.as_ref()?;
         let is_new = self.rewound_at.replace(rewind.noticed_at) != Some(rewind.noticed_at);
-        let is_paused = report.pauses.iter().any(Pause::is_of_a_rewind);
+        let is_paused = report.known.pauses().iter().any(Pause::is_of_a_rewind);
         (is_new && is_paused)
             .then(|| format!("{REWOUND}. Automatic syncs and self-healing are paused until you resume them."))
     }
 
     /// Returns the new events of verdicts and approvals, and records them as notified.
-    fn of_promotion<'a>(&mut self, report: &'a ClusterStatus) -> Vec<(Event, String, &'a Revision)> {
+    fn of_promotion<'a>(&mut self, report: &'a ClusterStatus) -> Vec<(Event, Phrase, &'a Revision)> {
         let mut news = Vec::new();
         if let Some(events) = verdicts::events(report) {
             let notified = self
                 .verdicts
                 .replace(events.iter().map(|it| it.key.clone()).collect());
-            let latest = report.verdict.as_ref().map(|it| it.since);
+            let latest = report.verdict().map(|it| it.since);
             let failed = self.failed;
             // Without a record of earlier notifications, older failures are not reported.
             let is_new = |derived: &VerdictEvent| match (&notified, failed) {
@@ -185,12 +204,12 @@ impl NotifiedState {
                         .failed
                         .max(Some((derived.since, derived.event == Event::RolledBack)));
                 }
-                news.push((derived.event, derived.text, derived.commit));
+                news.push((derived.event, derived.text.into(), derived.commit));
             }
         }
 
         // Every cluster records the stage's events, so that no other cluster repeats them while the sender is down.
-        if let Some(stage) = &report.stage_news {
+        if let Some(stage) = &report.known.stage_news {
             let unapproved = if self.unapproved == stage.unapproved {
                 None
             } else {
@@ -221,11 +240,13 @@ impl NotifiedState {
 
     /// Returns the messages about new failures of reloads and commands, and records them as notified.
     fn of_steps(&mut self, report: &ClusterStatus) -> Vec<String> {
-        let steps = &report.after_sync;
-        let failed = report
-            .verdict
-            .as_ref()
-            .filter(|it| it.state == VerdictState::Failed);
+        let Some(Reading {
+            after_sync: steps, ..
+        }) = report.reading()
+        else {
+            return Vec::new();
+        };
+        let failed = report.verdict().filter(|it| it.state == VerdictState::Failed);
         // A refused deployment has an event of its own.
         let is_new = |failure: &&StepFailure| {
             Some(failure.at) > self.step_failed
@@ -250,13 +271,13 @@ impl NotifiedState {
             news.extend(steps.owed.clone());
         }
 
-        let commit = short(report.commit.as_ref());
+        let commit = short(report.commit());
         news.iter().map(|why| format!("At {commit}, {why}.")).collect()
     }
 
     /// Records the failing hosts, and returns a message if any of them is new.
     fn failing(&mut self, report: &ClusterStatus) -> Option<String> {
-        let failing = report.hosts.iter().filter(|host| host.error.is_some());
+        let failing = report.hosts().iter().filter(|host| host.error.is_some());
         let failing: Vec<_> = failing.take(FAILING_MAX).collect();
         let new = failing.iter().filter(|host| !self.failing.contains(&host.name));
         let new: Vec<String> = new
@@ -269,44 +290,41 @@ impl NotifiedState {
 
 /// Returns the events of ongoing states, each with whether the state holds (`None` if unknown) and its message.
 fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, String); 5] {
-    let drift = match &report.drift {
-        Drift::Known(_) => Some(report.drift.is_found()),
+    let drift = match report.drift() {
+        Drift::Known(_) => Some(report.drift().is_found()),
         Drift::Unknown(_) => None,
     };
     let drifted = match drift {
-        Some(true) => format!("The tree has drifted: {}.", report.drift.counted()),
+        Some(true) => format!("The tree has drifted: {}.", report.drift().counted()),
         _ => String::new(),
     };
 
     let contested = format!(
         "Another client keeps changing {} after every heal.",
-        listed(&report.contested, NAMED_MAX)
+        listed(&report.known.contested, NAMED_MAX)
     );
 
-    // These conditions take precedence over `Stalled` in a status, so they hide whether a stall has ended.
-    let stalled = match report.state {
-        Condition::Stopped
-        | Condition::Paused
-        | Condition::Applying
-        | Condition::Unhealthy
-        | Condition::Blocked => None,
-        Condition::Unknown => Some(report.is_stalled),
-        state => Some(state == Condition::Stalled),
+    // A stall is not news while a hold, a failure or a blocker explains it.
+    let stalled = match report.summary() {
+        _ if !report.has(Kind::Stalled) => Some(false),
+        Summary::Stalled | Summary::Unknown => Some(true),
+        _ => None,
     };
-
-    // Losing ZooKeeper does not end a stop.
-    let is_stopped = report.state == Condition::Stopped || report.is_stopped;
-    let is_git_stale = report
-        .git_stale_since
-        .is_some_and(|since| now.duration_since(since) >= GIT_STALE_AFTER);
-    let since = report.git_stale_since.map(utc).unwrap_or_default();
+    let is_stopped = report.has(Kind::Stopped);
+    let stale_since = report.known.git_failure.as_ref().map(|failure| failure.since);
+    let is_git_stale = stale_since.is_some_and(|since| now.duration_since(since) >= GIT_STALE_AFTER);
+    let since = stale_since.map(utc).unwrap_or_default();
     let git_stale = format!("Git has been unreachable since {since}.");
 
     [
-        (Event::Stopped, Some(is_stopped), report.sentence.clone()),
+        (Event::Stopped, Some(is_stopped), report.sentence()),
         (Event::Drift, drift, drifted),
-        (Event::Contested, Some(!report.contested.is_empty()), contested),
-        (Event::Stalled, stalled, report.sentence.clone()),
+        (
+            Event::Contested,
+            Some(!report.known.contested.is_empty()),
+            contested,
+        ),
+        (Event::Stalled, stalled, report.sentence()),
         (Event::GitStale, Some(is_git_stale), git_stale),
     ]
 }
@@ -314,15 +332,15 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Str
 /// Returns the refused commit and the reasons; `None` if the sync only waits for hosts.
 fn refusal(report: &ClusterStatus) -> Option<(String, Vec<String>)> {
     // A failed commit has an event of its own.
-    let is_refused = report.state == Condition::Blocked
-        && !report.waits_for_hosts
-        && report.codes != [Code::FAILED_COMMIT];
+    let is_refused = report.summary() == Summary::Blocked
+        && !report.has(Kind::BlockedByHosts)
+        && report.codes() != [Code::FAILED_COMMIT];
     if !is_refused {
         return None;
     }
 
-    let target = report.target.as_ref()?.to_string();
-    let codes = report.codes.iter().map(|code| code.as_str().to_owned());
+    let target = report.target()?.to_string();
+    let codes = report.codes().iter().map(|code| code.as_str().to_owned());
     Some((target, codes.collect()))
 }
 

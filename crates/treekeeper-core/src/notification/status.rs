@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 use super::shown;
 use crate::model::short_version;
 use crate::promotion::VerdictState;
-use crate::report::status::{ClusterStatus, Condition};
+use crate::report::status::{ClusterStatus, Kind, Summary};
 
 /// The longest text that every forge accepts, in characters; an ellipsis may follow.
 const TEXT_MAX: usize = 130;
@@ -55,8 +55,7 @@ pub(super) fn statuses(
 ) -> Vec<CommitStatus> {
     // Only a failed watch overrides a success: later problems of hosts are not the commit's fault.
     let has_failed = report
-        .verdict
-        .as_ref()
+        .verdict()
         .is_some_and(|it| it.state == VerdictState::Failed);
     let is_known = |status: &CommitStatus| {
         let same = last.as_ref().filter(|last| last.commit == status.commit);
@@ -84,33 +83,37 @@ pub(super) fn statuses(
 /// Returns the status of the newest commit. The text has no counts, so that it changes only when the state does.
 fn status(report: &ClusterStatus, until: Until) -> Option<CommitStatus> {
     // There is no status until the cluster has been read.
-    report.observed_at.as_ref()?;
-    let commit = report.target.clone()?;
-    let is_deployed = report.commit.as_ref() == Some(&commit);
-    let is_held = matches!(report.state, Condition::Stopped | Condition::Paused);
-    let reason = report.blockers.first().unwrap_or(&report.sentence);
-    let verdict = report.verdict.as_ref().filter(|it| it.commit == commit);
+    report.observed_at()?;
+    let commit = report.target()?.clone();
+    let is_deployed = report.commit() == Some(&commit);
+    let is_held = matches!(report.summary(), Summary::Stopped | Summary::Paused);
+    let reason = report
+        .blockers()
+        .first()
+        .cloned()
+        .unwrap_or_else(|| report.sentence());
+    let verdict = report.verdict().filter(|it| it.commit == commit);
     let (state, verdict) = verdict.map(|it| (it.state, it.sentence())).unzip();
 
     let (progress, text) = match is_deployed {
         _ if state == Some(VerdictState::Failed) => {
             (Progress::Failure, verdict.as_deref().unwrap_or_default())
         }
-        true if report.after_sync.owed.is_some() => (Progress::Pending, "Deployed; its reload is owed."),
+        true if report.has(Kind::Reloading) || report.has(Kind::ReloadDelayed) => {
+            (Progress::Pending, "Deployed; its reload is owed.")
+        }
         true if until == Until::Applied => (Progress::Success, "Deployed."),
         true if is_held => (Progress::Pending, "Deployed; host deploys are on hold."),
-        true if report.hosts_unknown.is_some() => {
+        true if report.hosts_unknown().is_some() => {
             (Progress::Pending, "Deployed; the state of the hosts is unknown.")
         }
-        true if report.hosts.iter().any(|host| host.behind) => {
-            (Progress::Pending, "Deployed; hosts are converging.")
-        }
+        true if report.has(Kind::HostsConverging) => (Progress::Pending, "Deployed; hosts are converging."),
         true if state == Some(VerdictState::Watching) => {
             (Progress::Pending, "Deployed; its health is being watched.")
         }
-        true if report.hosts.is_empty() => (Progress::Success, "Deployed."),
+        true if report.hosts().is_empty() => (Progress::Success, "Deployed."),
         true => (Progress::Success, "Deployed to all hosts."),
-        false if report.state == Condition::Blocked && !report.waits_for_hosts => {
+        false if report.summary() == Summary::Blocked && !report.has(Kind::BlockedByHosts) => {
             (Progress::Failure, reason.as_str())
         }
         false => (Progress::Pending, "Waiting to be deployed."),

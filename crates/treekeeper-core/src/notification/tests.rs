@@ -1,14 +1,17 @@
 //! Tests of which notifications are sent when, as lines of text.
 
 use super::*;
-use crate::model::Revision;
-use crate::operation::Timestamp;
+use crate::gate::Blocker;
+use crate::model::cluster::{ClusterReading, Host, HostsNode};
+use crate::model::{self, ClusterVersion, DataVersion, Revision};
+use crate::observation::ClusterObservation;
+use crate::operation::{Outcome, Receipt, Timestamp};
 use crate::plan::Counts;
+use crate::report::Command;
 use crate::report::drift::Drift;
-use crate::report::hosts::HostState;
-use crate::report::reading::HostReport;
+use crate::report::reading::Reading;
 use crate::report::status::Observations;
-use crate::report::status::{ClusterStatus, Condition};
+use crate::report::status::{Attempt, ClusterStatus, GitFailure};
 
 const OLD: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEW: &str = "feed1234feed1234feed1234feed1234feed1234";
@@ -19,30 +22,67 @@ fn now() -> Timestamp {
 }
 
 /// A cluster that is as deployed.
-fn report(commit: &str) -> ClusterStatus {
-    let mut report = ClusterStatus::of(&Observations::default());
-    report.observed_at = Some("2026-01-02T03:04:05Z".parse().unwrap());
-    report.state = Condition::InSync;
-    report.sentence = "All is well.".to_owned();
-    report.commit = Revision::parse(commit);
-    report.target = Revision::parse(commit);
-    report.drift = Drift::Known(Counts::default());
-    report
+fn report(commit: &str) -> Observations {
+    with_hosts(Some(commit), Vec::new())
 }
 
-fn host(name: &str, behind: bool, error: Option<&str>) -> HostReport {
-    HostReport {
-        repair_error: None,
-        name: name.to_owned(),
-        version: None,
-        behind,
-        state: if behind {
-            HostState::Behind
-        } else {
-            HostState::Converged
-        },
+/// A cluster with this version, which is `None` for ALL STOP.
+fn with_hosts(version: Option<&str>, hosts: Vec<Host>) -> Observations {
+    let data = serde_json::json!({ "version": version }).to_string();
+    let cluster = ClusterReading {
+        hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
+        hosts,
+        ..ClusterReading::never_synced()
+    };
+    let reading = Reading::of(
+        ClusterObservation::without_records(cluster),
+        Drift::Known(Counts::default()),
+        now(),
+    );
+    let mut known = Observations {
+        cluster: Some((reading, now())),
+        ..Observations::default()
+    };
+    poll(&mut known, version.unwrap_or_default(), Outcome::InSync);
+    known
+}
+
+fn host(name: &str, commit: &str, error: Option<&str>) -> Host {
+    Host {
         error: error.map(str::to_owned),
+        ..Host::new(
+            name,
+            model::Observed::Known(Some(ClusterVersion::Text(commit.into()))),
+        )
     }
+}
+
+fn reading(known: &mut Observations) -> &mut Reading {
+    &mut known.cluster.as_mut().unwrap().0
+}
+
+fn poll(known: &mut Observations, commit: &str, outcome: Outcome) {
+    let receipt = Receipt {
+        outcome,
+        revision: Revision::parse(commit),
+        ..Receipt::default()
+    };
+    known.record_poll(Attempt::of(&receipt, Command::Serve), now());
+}
+
+fn vetoed(how: &str) -> Outcome {
+    Outcome::Refused(vec![Blocker::Vetoed {
+        program: "check".to_owned(),
+        how: how.to_owned(),
+        output: Vec::new(),
+    }])
+}
+
+fn git_away(since: &str) -> Option<GitFailure> {
+    Some(GitFailure {
+        since: since.parse().unwrap(),
+        reason: String::new(),
+    })
 }
 
 fn people() -> Sink {
@@ -60,8 +100,8 @@ fn forge(until: Until) -> Sink {
 }
 
 /// Shows a state to an outbox, takes the messages for this sink out of it, and returns them as lines.
-fn said(outbox: &mut Outbox, sink: &Sink, report: &ClusterStatus) -> String {
-    outbox.observe(report, now(), "x", std::slice::from_ref(sink));
+fn said(outbox: &mut Outbox, sink: &Sink, report: &Observations) -> String {
+    outbox.observe(&ClusterStatus::of(report), now(), "x", std::slice::from_ref(sink));
     // The next leader reads the same outbox.
     *outbox = Outbox::read(&outbox.data());
     let mut lines = Vec::new();
@@ -80,14 +120,14 @@ fn said(outbox: &mut Outbox, sink: &Sink, report: &ClusterStatus) -> String {
 #[test]
 fn every_event_is_said_once_when_it_begins() {
     let (mut outbox, sink) = (Outbox::default(), people());
-    let mut said = |report: &ClusterStatus| {
+    let mut said = |report: &Observations| {
         let first = said(&mut outbox, &sink, report);
         assert_eq!(said(&mut outbox, &sink, report), "", "nothing is new");
         first
     };
     let mut state = report(OLD);
     insta::assert_snapshot!(said(&state), @"1-synced: Deployed 0defaced0def.");
-    state.drift = Drift::Known(Counts {
+    reading(&mut state).drift = Drift::Known(Counts {
         set: 2,
         ..Counts::default()
     });
@@ -96,21 +136,21 @@ fn every_event_is_said_once_when_it_begins() {
     2-drift: The tree has drifted: 2 changed, 0 missing, 0 extra.
     2-contested: Another client keeps changing /a after every heal.
     ");
-    state.state = Condition::Stopped;
-    state.sentence = "ALL STOP, by jim.".to_owned();
-    insta::assert_snapshot!(said(&state), @"3-stopped: ALL STOP, by jim.");
+    state = with_hosts(None, Vec::new());
+    insta::assert_snapshot!(said(&state), @"3-stopped: ALL STOP, by a host or by hand. Next: once its cause is resolved, lift the stop: `treekeeper resume`");
     state = report(OLD);
     insta::assert_snapshot!(said(&state), @"4-resumed: The cluster is no longer stopped.");
-    state.state = Condition::Stalled;
-    state.sentence = "No successful reconciliation for ten minutes: git is away.".to_owned();
-    insta::assert_snapshot!(said(&state), @"5-stalled: No successful reconciliation for ten minutes: git is away.");
-    state = report(NEW);
-    state.hosts = vec![host("a", true, Some("disk\u{7} full")), host("b", false, None)];
+    state.is_stalled = true;
+    insta::assert_snapshot!(said(&state), @"5-stalled: No successful reconciliation for ten minutes.");
+    state = with_hosts(
+        Some(NEW),
+        vec![host("a", OLD, Some("disk\u{7} full")), host("b", NEW, None)],
+    );
     insta::assert_snapshot!(said(&state), @r"
     6-synced: Deployed feed1234feed.
     6-host-failed: Failed: a (disk\u{7} full).
     ");
-    state.hosts = vec![host("a", false, None), host("b", false, None)];
+    state = with_hosts(Some(NEW), vec![host("a", NEW, None), host("b", NEW, None)]);
     insta::assert_snapshot!(said(&state), @"7-converged: All 2 hosts are at feed1234feed.");
 }
 
@@ -119,16 +159,23 @@ fn a_refusal_is_said_again_for_another_reason_and_not_for_hosts_that_lag() {
     let (mut outbox, sink) = (Outbox::default(), people());
     let mut state = report(OLD);
     said(&mut outbox, &sink, &state);
-    state.target = Revision::parse(NEW);
-    state.state = Condition::Blocked;
-    state.sentence = "feed1234feed is not deployed: the cluster is pinned.".to_owned();
-    state.waits_for_hosts = true;
+    let late = Blocker::NotConverged {
+        host: "a".to_owned(),
+        actual: None,
+        expected: ClusterVersion::Text(OLD.into()),
+    };
+    state = with_hosts(Some(OLD), vec![host("a", "v0", None)]);
+    poll(&mut state, NEW, Outcome::Refused(vec![late]));
     assert_eq!(said(&mut outbox, &sink, &state), "");
-    state.waits_for_hosts = false;
-    insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"2-refused: feed1234feed is not deployed: the cluster is pinned.");
-    state.sentence = "the same in other words".to_owned();
+    poll(&mut state, NEW, vetoed("failed"));
+    insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"2-refused: feed1234feed is not deployed: the [[before_sync]] command check failed.");
+    poll(&mut state, NEW, vetoed("failed in other words"));
     assert_eq!(said(&mut outbox, &sink, &state), "");
-    state.codes = vec![crate::code::Code::HISTORY];
+    poll(
+        &mut state,
+        NEW,
+        Outcome::Refused(vec![Blocker::Drift(Vec::new())]),
+    );
     assert!(!said(&mut outbox, &sink, &state).is_empty());
 }
 
@@ -136,21 +183,20 @@ fn a_refusal_is_said_again_for_another_reason_and_not_for_hosts_that_lag() {
 fn git_may_be_away_for_a_while() {
     let (mut outbox, sink) = (Outbox::default(), people());
     let mut state = report(OLD);
-    state.git_stale_since = Some("2026-01-02T03:05:01Z".parse().unwrap());
+    state.git_failure = git_away("2026-01-02T03:05:01Z");
     insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"1-synced: Deployed 0defaced0def.");
-    state.git_stale_since = Some("2026-01-02T03:05:00Z".parse().unwrap());
+    state.git_failure = git_away("2026-01-02T03:05:00Z");
     insta::assert_snapshot!(said(&mut outbox, &sink, &state), @"2-git-stale: Git has been unreachable since 2026-01-02T03:05:00Z.");
-    state.git_stale_since = None;
+    state.git_failure = None;
     assert_eq!(said(&mut outbox, &sink, &state), "");
 }
 
 #[test]
 fn what_is_not_known_is_neither_new_nor_over() {
     let (mut outbox, sink) = (Outbox::default(), people());
-    let mut state = report(OLD);
-    state.state = Condition::Stopped;
+    let state = with_hosts(None, Vec::new());
     said(&mut outbox, &sink, &state);
-    let unknown = ClusterStatus::of(&Observations::default());
+    let unknown = Observations::default();
     assert_eq!(said(&mut outbox, &sink, &unknown), "");
     assert_eq!(said(&mut outbox, &sink, &state), "");
 }
@@ -158,20 +204,16 @@ fn what_is_not_known_is_neither_new_nor_over() {
 #[test]
 fn a_commit_has_a_status_until_its_last_word() {
     let (mut outbox, sink) = (Outbox::default(), forge(Until::Converged));
-    let mut said = |report: &ClusterStatus| said(&mut outbox, &sink, report);
+    let mut said = |report: &Observations| said(&mut outbox, &sink, report);
     let mut state = report(OLD);
     insta::assert_snapshot!(said(&state), @"0def Success: Deployed.");
-    state.target = Revision::parse(NEW);
-    state.state = Condition::Pending;
+    poll(&mut state, NEW, Outcome::Planned);
     insta::assert_snapshot!(said(&state), @"feed Pending: Waiting to be deployed.");
-    state.state = Condition::Blocked;
-    state.blockers = vec!["x".repeat(500)];
+    poll(&mut state, NEW, vetoed(&"x".repeat(500)));
     assert!(said(&state).len() < 160);
-    state = report(NEW);
-    state.hosts = vec![host("a", true, None)];
+    state = with_hosts(Some(NEW), vec![host("a", OLD, None)]);
     insta::assert_snapshot!(said(&state), @"feed Pending: Deployed; hosts are converging.");
-    state = report(OLD);
-    state.hosts = vec![host("a", false, None)];
+    state = with_hosts(Some(OLD), vec![host("a", OLD, None)]);
     insta::assert_snapshot!(said(&state), @"
     feed Overtaken: Superseded by 0defaced0def.
     0def Success: Deployed to all hosts.
@@ -180,8 +222,7 @@ fn a_commit_has_a_status_until_its_last_word() {
 
 #[test]
 fn a_commit_can_be_a_success_before_hosts_have_it() {
-    let mut state = report(NEW);
-    state.hosts = vec![host("a", true, None)];
+    let state = with_hosts(Some(NEW), vec![host("a", OLD, None)]);
     let sink = forge(Until::Applied);
     insta::assert_snapshot!(said(&mut Outbox::default(), &sink, &state), @"feed Success: Deployed.");
 }
@@ -189,11 +230,20 @@ fn a_commit_can_be_a_success_before_hosts_have_it() {
 #[test]
 fn only_the_newest_status_of_a_commit_waits() {
     let (mut outbox, sink) = (Outbox::default(), forge(Until::Converged));
-    let mut state = report(NEW);
-    state.hosts = vec![host("a", true, None)];
-    outbox.observe(&state, now(), "x", std::slice::from_ref(&sink));
-    state.hosts = vec![host("a", false, None)];
-    outbox.observe(&state, now(), "x", std::slice::from_ref(&sink));
+    let mut state = with_hosts(Some(NEW), vec![host("a", OLD, None)]);
+    outbox.observe(
+        &ClusterStatus::of(&state),
+        now(),
+        "x",
+        std::slice::from_ref(&sink),
+    );
+    state = with_hosts(Some(NEW), vec![host("a", NEW, None)]);
+    outbox.observe(
+        &ClusterStatus::of(&state),
+        now(),
+        "x",
+        std::slice::from_ref(&sink),
+    );
     let id = outbox.waiting("forge").next().unwrap().id.clone();
     assert!(outbox.answered("forge", &id));
     assert_eq!(outbox.waiting("forge").next(), None);
@@ -205,7 +255,7 @@ fn the_oldest_messages_go_when_too_many_wait() {
     let mut dropped = 0;
     for number in 0..200 {
         let state = report(if number % 2 == 0 { OLD } else { NEW });
-        match outbox.observe(&state, now(), "x", &sinks) {
+        match outbox.observe(&ClusterStatus::of(&state), now(), "x", &sinks) {
             Observed::News { dropped: more } => dropped += more,
             Observed::Nothing => panic!("another commit is news"),
         }

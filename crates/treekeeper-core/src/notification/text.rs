@@ -55,6 +55,7 @@ mod tests {
     #[test]
     fn a_chat_shows_what_others_wrote_as_text() {
         let news = News {
+            commands: Vec::new(),
             event: Event::HostFailed,
             text: "Failed: a (<!channel> R&D).".to_owned(),
             commit: None,

@@ -19,8 +19,8 @@ pub(super) struct VerdictEvent<'a> {
 
 /// Returns all events of a cluster's verdicts, oldest first; `None` if it has none or they cannot be read.
 pub(super) fn events(report: &ClusterStatus) -> Option<Vec<VerdictEvent<'_>>> {
-    let Some(ledger) = report.reading.as_ref().and_then(|it| it.ledger()) else {
-        return report.verdict.as_ref().map(of_verdict);
+    let Some(ledger) = report.reading().and_then(|it| it.ledger()) else {
+        return report.verdict().map(of_verdict);
     };
     let own = ledger.stage.as_ref().map(|it| &it.cluster);
     let invalid = ledger.rejections.iter().filter_map(|it| match &it.cause {

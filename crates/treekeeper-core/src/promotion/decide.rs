@@ -74,6 +74,8 @@ pub struct ClusterDecision {
     /// The next commit; `None` if the cluster stays at its commit.
     pub next: Option<SyncTarget>,
     pub held_back: Vec<SyncTarget>,
+    /// If the stage has failed or rejected the cluster's commit: all such commits that the cluster had, with their warnings.
+    pub suspects: Vec<(Revision, String)>,
     /// Whether other clusters store a stop for this cluster.
     pub is_stop_due: bool,
     /// Whether the cluster must read trees or store rejections for its stage.
@@ -90,17 +92,6 @@ pub struct StageEvents {
     pub is_sender: bool,
     pub unapproved: Option<Revision>,
     pub stuck: Option<(Revision, String)>,
-}
-
-impl Decision {
-    /// Returns the decision for one of the stage's clusters.
-    pub fn outlook(&self, cluster: &str) -> ClusterDecision {
-        ClusterDecision {
-            next: self.targets.get(cluster).cloned(),
-            held_back: self.held_back.get(cluster).cloned().unwrap_or_default(),
-            ..ClusterDecision::default()
-        }
-    }
 }
 
 impl Facts {

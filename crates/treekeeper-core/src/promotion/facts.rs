@@ -44,6 +44,8 @@ pub struct Stage {
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Member {
     pub name: String,
+    /// Whether the configuration has a section of this name, which `--cluster` selects.
+    pub has_section: bool,
     /// The index of the cluster's stage.
     pub stage: Option<usize>,
     /// The cluster's state as last read; empty if it was never read.

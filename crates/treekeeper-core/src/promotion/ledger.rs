@@ -319,8 +319,16 @@ impl Ledger {
 
     /// Returns the commit to roll back to if the current commit fails.
     pub fn last_good(&self) -> Option<&Revision> {
+        self.last_good_among(|_| true)
+    }
+
+    pub(super) fn last_good_among(&self, is_usable: impl Fn(&Verdict) -> bool) -> Option<&Revision> {
         let earlier = self.rollback_candidates()?;
-        let earlier = || earlier.iter().filter(|it| !self.is_withdrawn(it));
+        let earlier = || {
+            earlier
+                .iter()
+                .filter(|it| !self.is_withdrawn(it) && is_usable(it))
+        };
         let passed = earlier().rfind(|it| it.state == VerdictState::Passed);
         let is_baseline = |it: &&Verdict| Some(&it.commit) == self.baseline.as_ref() && !it.is_rejected();
         passed

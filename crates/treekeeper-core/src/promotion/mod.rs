@@ -38,3 +38,6 @@ pub use watch::{HostsState, OnFailure, WatchRules, WatchStep};
 
 #[cfg(test)]
 mod tests;
+
+/// The actor of the stop after a failed health check.
+pub const HEALTH_CHECK: &str = "the health check";

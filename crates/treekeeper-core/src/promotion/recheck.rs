@@ -4,6 +4,7 @@ use jiff::Timestamp;
 
 use super::ledger::{Ledger, Verdict, VerdictState};
 use super::watch::{HostsState, WatchRules, shortened};
+use crate::model::Revision;
 use crate::model::cluster::FailedDeploy;
 
 impl Ledger {
@@ -30,6 +31,21 @@ impl Ledger {
             hosts: Vec::new(),
             last_good: self.last_good().cloned(),
         })
+    }
+
+    /// Returns the last good commit that has not failed elsewhere in the stage.
+    pub fn way_back(&self, has_failed_elsewhere: impl Fn(&Revision) -> bool) -> Option<&Revision> {
+        let current = self.current_verdict()?;
+        let is_usable = |verdict: &Verdict| {
+            let is_shared = self
+                .rejections
+                .iter()
+                .any(|rejection| rejection.commit == verdict.commit && rejection.is_failure());
+            !is_shared && !has_failed_elsewhere(&verdict.commit)
+        };
+        // Without health checks, the only evidence is that an application has loaded the commit.
+        let loaded = current.refusal().and(self.last_loaded());
+        self.last_good_among(is_usable).or(loaded)
     }
 
     /// Records a health check after a rollback. The check counts only once the hosts have rolled back too.

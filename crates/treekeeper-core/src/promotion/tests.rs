@@ -74,6 +74,7 @@ fn fleet(tip: char, dev: &[&str], prod: &[&str]) -> Facts {
         ..Stage::default()
     };
     let member = |stage: usize, (index, story): (usize, &&str)| Member {
+        has_section: true,
         stops: None,
         name: format!("{}-{}", ["dev", "prod"][stage], index + 1),
         stage: Some(stage),

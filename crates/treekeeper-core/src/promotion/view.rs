@@ -1,8 +1,11 @@
 //! The decision of a stage, for reports that ask about many commits and clusters.
 
+use std::cell::RefCell;
+use std::collections::BTreeMap;
+
 use jiff::Timestamp;
 
-use super::decide::{Decision, StageEvaluator};
+use super::decide::{ClusterDecision, Decision, StageEvaluator};
 use super::facts::{Facts, Member};
 use super::records::Rejection;
 use super::wait::Wait;
@@ -13,20 +16,27 @@ pub struct StageView<'a> {
     pub index: usize,
     pub decision: Decision,
     pub(super) judge: StageEvaluator<'a>,
+    /// A cache: each warning takes a pass over the stage, and all of its clusters ask about the same commits.
+    warnings: RefCell<BTreeMap<Revision, Option<String>>>,
 }
 
 impl Facts {
     /// Returns the view of each stage.
     pub fn views(&self, now: Timestamp) -> Vec<StageView<'_>> {
-        let view = |index| {
-            let judge = StageEvaluator::new(self, index, now);
-            StageView {
-                index,
-                decision: judge.decide(None),
-                judge,
-            }
-        };
-        (0..self.stages.len()).map(view).collect()
+        (0..self.stages.len())
+            .map(|index| self.view(index, now))
+            .collect()
+    }
+
+    /// Returns the view of one stage.
+    pub fn view(&self, index: usize, now: Timestamp) -> StageView<'_> {
+        let judge = StageEvaluator::new(self, index, now);
+        StageView {
+            index,
+            decision: judge.decide(None),
+            judge,
+            warnings: RefCell::default(),
+        }
     }
 }
 
@@ -38,7 +48,38 @@ impl StageView<'_> {
 
     /// Returns the warning for a cluster of the stage that has a commit, if that has failed or was rejected.
     pub fn rejection_warning(&self, commit: &Revision) -> Option<String> {
-        self.judge.facts.rejection_warning(self.index, commit)
+        self.warnings
+            .borrow_mut()
+            .entry(commit.clone())
+            .or_insert_with(|| self.judge.facts.rejection_warning(self.index, commit))
+            .clone()
+    }
+
+    /// Returns the decision for one of the stage's clusters.
+    pub fn outlook(&self, member: &Member) -> ClusterDecision {
+        let warned = |commit: &Revision| Some((commit.clone(), self.rejection_warning(commit)?));
+        let mut suspects = Vec::new();
+        if member.current().and_then(warned).is_some() {
+            suspects.extend(
+                member
+                    .health
+                    .ledger
+                    .verdicts
+                    .iter()
+                    .filter_map(|verdict| warned(&verdict.commit)),
+            );
+        }
+        ClusterDecision {
+            next: self.decision.targets.get(&member.name).cloned(),
+            held_back: self
+                .decision
+                .held_back
+                .get(&member.name)
+                .cloned()
+                .unwrap_or_default(),
+            suspects,
+            ..ClusterDecision::default()
+        }
     }
 
     /// Returns why a cluster of the stage does not deploy a commit that it lacks; `None` if that sync is due.

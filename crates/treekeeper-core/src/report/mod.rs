@@ -4,6 +4,7 @@
 //! receives the result. Only this module and `explain` name commands and flags; colours, folding and streams are up to
 //! the shell. Programs read the types through serde; printed JSON has sorted keys.
 
+mod causes;
 mod checks;
 mod cluster;
 mod outcomes;
@@ -15,13 +16,10 @@ pub mod status;
 
 use jiff::Timestamp;
 
+pub use causes::{blockers, reasons};
 pub use checks::{acl_rules, capture, diagnostics, exposure, files, findings, hardening, sarif};
-pub use cluster::{
-    activity, blame, drift, history, hosts, lock, owed, reading, recovery, snapshot, times, znode,
-};
-pub use outcomes::{
-    audit, blockers, check, conclusion, ending, follow_up, interventions, problem, steps, summary,
-};
+pub use cluster::{activity, blame, drift, history, hosts, lock, owed, reading, snapshot, times, znode};
+pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, problem, steps, summary};
 pub use output::line::{Line, Word};
 pub use output::{exit, hint, line, page, reply, shapes, subjects};
 pub use plans::{markdown, masked_plan, plan};

@@ -4,11 +4,11 @@ use serde::Deserialize;
 
 use super::exit::Exit;
 use super::hosts::HostState;
-use super::recovery::{FailedDeployReport, HoldReport};
 use super::status::{Health, HealthReason};
 use crate::model::cluster::{ClusterReading, HOSTS_PATH, Host, HostsNode};
 use crate::model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
 use crate::promotion::{HostsState, Verdict};
+use crate::report::status::{HoldReport, NextStep};
 
 /// A published status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
@@ -25,7 +25,9 @@ pub struct Published {
     hosts_unknown: Option<String>,
     missing: Vec<MissingHost>,
     holds: Vec<HoldReport>,
-    failed_deploy: Option<FailedDeployReport>,
+    failed_deploy: Option<serde_json::Value>,
+    /// Empty for a daemon before 0.6.0.
+    pub next_steps: Vec<NextStep>,
     /// The verdict on the newest deployment.
     pub verdict: Option<Verdict>,
 }
@@ -49,7 +51,6 @@ impl Published {
     /// Returns the text for a daemon that is too old to render it; safe to print.
     pub fn text(&self) -> String {
         let mut lines = vec![self.sentence.clone(), format!("state     {}", self.state)];
-        lines.extend(self.failed_deploy.iter().flat_map(FailedDeployReport::rows));
         lines.extend(
             self.verdict
                 .iter()
@@ -142,20 +143,9 @@ impl Published {
 
 #[cfg(test)]
 mod tests {
-    use strum::VariantArray;
 
     use super::*;
     use crate::convergence::monitor;
-    use crate::report::status::Condition;
-
-    #[test]
-    fn every_state_has_the_exit_code_of_the_daemon() {
-        for state in Condition::VARIANTS {
-            let published: Published =
-                serde_json::from_value(serde_json::json!({ "state": state, "later": 1 })).unwrap();
-            assert_eq!(published.exit(), state.exit());
-        }
-    }
 
     #[test]
     fn the_monitor_names_an_unreadable_host() {

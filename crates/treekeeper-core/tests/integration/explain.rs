@@ -246,7 +246,7 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::Stopped { .. } => "stopped",
         Blocker::NotConverged { .. } | Blocker::UnreadHosts { .. } => "not-converged",
         Blocker::Absent(_) => "missing-hosts",
-        Blocker::History { .. } => "history",
+        Blocker::History { .. } | Blocker::Rewritten { .. } => "history",
         Blocker::OtherRepository { .. } => "other-repository",
         Blocker::Pinned { .. } => "pinned",
         Blocker::OtherLock { .. } => "other-lock",

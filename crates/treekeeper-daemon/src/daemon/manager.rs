@@ -29,7 +29,7 @@ pub(super) async fn report(mut server_config: watch::Receiver<ServerConfig>) {
             if !is_ready
                 && published
                     .iter()
-                    .any(|it| it.borrow().report.observed_at.is_some())
+                    .any(|it| it.borrow().report.observed_at().is_some())
             {
                 is_ready = true;
                 service_manager::ready();
@@ -70,7 +70,7 @@ async fn changed(published: &mut watch::Receiver<Snapshot>) {
 
 fn sentence(fleet: &Fleet, published: &[watch::Receiver<Snapshot>]) -> String {
     if let [only] = published {
-        return only.borrow().report.sentence.clone();
+        return only.borrow().report.sentence();
     }
     let clusters = fleet.report().stages.into_iter().flat_map(|stage| stage.clusters);
     let troubled = clusters.filter(|cluster| cluster.state.is_troubled()).count();

@@ -19,7 +19,7 @@ use treekeeper_core::notification::{
 };
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityKind;
-use treekeeper_core::report::status::Condition;
+use treekeeper_core::report::status::Summary;
 
 use treekeeper_core::report::hint::Invocation;
 
@@ -214,7 +214,7 @@ impl Notifier {
             }
             outbox.keep_only(&names);
             // An unknown state would be mistaken for a change: a stop that cannot be read has not ended.
-            if snapshot.outage.is_some() && snapshot.report.state == Condition::Unknown {
+            if snapshot.outage.is_some() && snapshot.report.summary() == Summary::Unknown {
                 return;
             }
             lost = match outbox.observe(&snapshot.report, now, &nonce, &sinks) {
@@ -274,7 +274,7 @@ impl Notifier {
             let mut message = message;
             // Add `--server` and `--cluster` to the commands that the text suggests.
             if let Content::News(news) = &mut message.content {
-                news.text = self.invocation.text(&news.text).into_owned();
+                news.text = self.invocation.complete(&news.phrase()).to_string();
             }
             sending.spawn(async move {
                 let sent = send::send(&channel, &message, &cluster, &client).await;

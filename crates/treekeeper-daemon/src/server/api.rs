@@ -18,6 +18,7 @@ use treekeeper_core::code::Code;
 use treekeeper_core::operation::Failure;
 use treekeeper_core::plan::Style;
 use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::live_path;
 
@@ -34,7 +35,10 @@ const ITEMS_MAX: [usize; 4] = [1_000, 100, 10, 0];
 
 /// Returns the published state of the cluster.
 pub(super) async fn status(Extension(context): Extension<Arc<RequestContext>>) -> Response {
-    answer::json(StatusCode::OK, &context.handle.snapshot().report)
+    answer::json(
+        StatusCode::OK,
+        &context.handle.snapshot().report.published(&Invocation::default()),
+    )
 }
 
 /// Returns the present and the missing hosts.
@@ -60,6 +64,8 @@ pub(super) struct Command {
     query: String,
     /// The options that shape its output, as JSON.
     view: String,
+    /// The options that the commands in its next steps get, as JSON.
+    reader: Option<String>,
 }
 
 /// Returns the output of a read-only command. A failure of the command is part of the output, not an HTTP error.
@@ -71,9 +77,13 @@ pub(super) async fn output(
     let parsed = command.ok().and_then(|command| {
         let query: ClusterQuery = serde_json::from_str(&command.query).ok()?;
         let view: View = serde_json::from_str(&command.view).ok()?;
-        Some((query, view))
+        let reader: Invocation = match &command.reader {
+            Some(reader) => serde_json::from_str(reader).ok()?,
+            None => Invocation::default(),
+        };
+        Some((query, view, reader))
     });
-    let Some((query, view)) = parsed else {
+    let Some((query, view, reader)) = parsed else {
         return bad_request("this daemon does not know the command or one of its options");
     };
 
@@ -109,16 +119,16 @@ pub(super) async fn output(
             } else {
                 1
             });
-        let text = limits.find_map(|items_max| written(&found, view, items_max).ok());
+        let text = limits.find_map(|items_max| written(&found, view, &reader, items_max).ok());
         let text = text.ok_or_else(|| {
             Problem::error("the output is too large for a daemon").with_hint("omit --server")
         })?;
-        Ok(Printed::new(text, &found.output(view)))
+        Ok(Printed::new(text, &found.output(view, &reader)))
     });
 
     answer::json(
         StatusCode::OK,
-        &printed.unwrap_or_else(|problem| Printed::of_problem(&problem, view)),
+        &printed.unwrap_or_else(|problem| Printed::of_problem(&problem, view, &reader)),
     )
 }
 
@@ -357,22 +367,9 @@ fn bad_request(reason: &str) -> Response {
 }
 
 impl RequestContext {
-    /// Returns an action from the audit log, or from this replica's memory if the log lacks its outcome.
+    /// Returns an action of the chosen cluster.
     pub(super) async fn action(&self, id: &str) -> Result<AuditEntry, Problem> {
-        let ended = || self.handle.action(id).filter(|entry| !entry.is_pending());
-        if let Some(entry) = ended() {
-            return Ok(entry);
-        }
-        let read = self.reader().read(ClusterQuery::Action(id.to_owned())).await;
-        match read.as_deref() {
-            Ok(Answer::Action(entry)) => Ok(ended().unwrap_or_else(|| AuditEntry::clone(entry))),
-            Ok(_) => unreachable!("an action answers a question about it"),
-            // Only the leader knows an outcome that could not be written to the log.
-            Err(problem) => match self.handle.action(id) {
-                Some(entry) if self.handle.snapshot().report.is_leader => Ok(entry),
-                _ => Err(problem.clone()),
-            },
-        }
+        self.cluster.action(id).await
     }
 }
 
@@ -404,8 +401,9 @@ async fn respond_with(context: &RequestContext, query: ClusterQuery, has_text: b
         format: Format::Json,
         ..View::default()
     };
+    let reader = Invocation::default();
     let with_text = |items_max| {
-        let json = written(&found, json, items_max)?;
+        let json = written(&found, json, &reader, items_max)?;
         if !has_text {
             return Ok(json);
         }
@@ -414,7 +412,7 @@ async fn respond_with(context: &RequestContext, query: ClusterQuery, has_text: b
         };
 
         // Append the text as the last field of the JSON object.
-        let text = written(&found, view, items_max)? + &found.output(view).footer;
+        let text = written(&found, view, &reader, items_max)? + &found.output(view, &reader).footer;
         Ok(format!(
             "{},\n\"text\":{}}}\n",
             open.trim_end(),
@@ -439,9 +437,9 @@ fn fitting(write: impl Fn(usize) -> Result<String, fmt::Error>) -> Response {
 }
 
 /// Renders the body of a response; fails if it is too large.
-fn written(found: &Answer, view: View, items_max: usize) -> Result<String, fmt::Error> {
+fn written(found: &Answer, view: View, reader: &Invocation, items_max: usize) -> Result<String, fmt::Error> {
     let mut out = Bounded::default();
-    found.write(&mut out, view, Style::Plain, items_max)?;
+    found.write(&mut out, view, reader, Style::Plain, items_max)?;
     Ok(out.0)
 }
 

@@ -370,7 +370,7 @@ const WRONG: &str = "invalid token";
 
 fn unauthorized(reason: &str) -> Response {
     let hint =
-        "send one as `Authorization: Bearer TOKEN`; `treekeeper token new NAME --role viewer` creates one";
+        "send a token as `Authorization: Bearer TOKEN`; whoever runs the daemon creates one with `token new`";
     let mut response = answer::refusal(StatusCode::UNAUTHORIZED, reason, Some(hint));
     let scheme = HeaderValue::from_static("Bearer realm=\"treekeeper\"");
     response.headers_mut().insert(header::WWW_AUTHENTICATE, scheme);

@@ -15,7 +15,7 @@ use strum::VariantArray;
 use treekeeper_core::promotion::{Backlog, Facts, Verdict, VerdictState};
 use treekeeper_core::report::drift::Drift;
 use treekeeper_core::report::hosts::HostState;
-use treekeeper_core::report::status::{ClusterStatus, Condition};
+use treekeeper_core::report::status::{ClusterStatus, Kind, Summary};
 
 use super::{Hooks, stage_metrics};
 use crate::supervisor::{DaemonMetrics, GitMetrics, Snapshot};
@@ -178,11 +178,13 @@ fn gauge(registry: &mut Registry, name: &str, help: &str, value: impl TryInto<i6
 fn condition(registry: &mut Registry, snapshot: &Snapshot) {
     let report = &snapshot.report;
     let states = Family::<StateLabel, Gauge>::default();
-    for &state in Condition::VARIANTS {
+    for &state in Summary::VARIANTS {
         let label = StateLabel {
             treekeeper_state: state.into_str(),
         };
-        states.get_or_create(&label).set(i64::from(report.state == state));
+        states
+            .get_or_create(&label)
+            .set(i64::from(report.summary() == state));
     }
     registry.register("state", "1 for the current state of the cluster", states);
 
@@ -190,13 +192,13 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         registry,
         "leader",
         "Whether this replica is the leader",
-        i64::from(report.is_leader),
+        i64::from(report.is_leader()),
     );
     gauge(
         registry,
         "stopped",
         "Whether ALL STOP is set",
-        i64::from(report.is_stopped),
+        i64::from(report.has(Kind::Stopped)),
     );
     gauge(
         registry,
@@ -204,7 +206,7 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         "Time until the next scheduled task; 0 while a task runs",
         snapshot.idle_time().as_secs(),
     );
-    let is_paused = report.state == Condition::Paused || !report.pauses.is_empty();
+    let is_paused = report.summary() == Summary::Paused || !report.known.pauses().is_empty();
     gauge(
         registry,
         "paused",
@@ -213,8 +215,8 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
     );
 
     let blocked = Family::<ReasonLabel, Gauge>::default();
-    if report.state == Condition::Blocked {
-        for code in &report.codes {
+    if report.summary() == Summary::Blocked {
+        for code in report.codes() {
             let reason = code.as_str();
             blocked.get_or_create(&ReasonLabel { reason }).set(1);
         }
@@ -225,9 +227,9 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         blocked,
     );
 
-    drift(registry, &report.drift);
-    verdict(registry, report.verdict.as_ref());
-    if let Some(behind) = report.behind {
+    drift(registry, report.drift());
+    verdict(registry, report.verdict());
+    if let Some(behind) = report.known.behind {
         gauge(
             registry,
             "git_commits_behind",
@@ -239,10 +241,10 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
         registry,
         "contested_paths",
         "Znodes that drift again after every heal",
-        report.contested.len(),
+        report.known.contested.len(),
     );
 
-    let connected = snapshot.outage.is_none() && report.observed_at.is_some();
+    let connected = snapshot.outage.is_none() && report.observed_at().is_some();
     gauge(
         registry,
         "zookeeper_connected",
@@ -252,7 +254,9 @@ fn condition(registry: &mut Registry, snapshot: &Snapshot) {
 }
 
 /// Adds the sync status and the health.
-fn parts(registry: &mut Registry, ClusterStatus { sync, health, .. }: &ClusterStatus) {
+fn parts(registry: &mut Registry, status: &ClusterStatus) {
+    let sync = status.sync();
+    let health = status.health();
     let sync = (
         "sync_status",
         "sync status",
@@ -314,11 +318,11 @@ fn hosts(registry: &mut Registry, report: &ClusterStatus) {
     let hosts = Family::<HostLabel, Gauge>::default();
     for state in ["failed", "unknown", "behind", "held", "converged"] {
         let is_so = |host: &&_| state == host_state(host);
-        let count = report.hosts.iter().filter(is_so).count();
+        let count = report.hosts().iter().filter(is_so).count();
         let gauge = hosts.get_or_create(&HostLabel { state });
         gauge.set(i64::try_from(count).unwrap_or(i64::MAX));
     }
-    let missing = i64::try_from(report.missing.len()).unwrap_or(i64::MAX);
+    let missing = i64::try_from(report.missing().len()).unwrap_or(i64::MAX);
     hosts.get_or_create(&HostLabel { state: "missing" }).set(missing);
     registry.register("hosts", "Hosts, by state", hosts);
 }
@@ -357,8 +361,6 @@ mod tests {
     use std::collections::BTreeSet;
 
     use axum::http::HeaderMap;
-    use treekeeper_core::code::Code;
-    use treekeeper_core::plan::Counts;
 
     use super::*;
     use crate::server::{Followed, HookSecrets};
@@ -472,13 +474,10 @@ mod tests {
 
     #[test]
     fn alerts_and_pages_name_the_metrics_that_exist() {
-        let mut snapshot = Snapshot::default();
-        snapshot.report.state = Condition::Blocked;
-        snapshot.report.codes = vec![Code::HISTORY];
-        snapshot.report.drift = Drift::Known(Counts::default());
-        snapshot.report.behind = Some(2);
         let verdict = serde_json::json!({ "commit": "1".repeat(40), "state": "failed", "since": "2026-01-02T03:04:05Z" });
-        snapshot.report.verdict = Some(serde_json::from_value(verdict).unwrap());
+        let snapshot = Snapshot::blocked(vec![String::new()], |reading| {
+            reading.verdict = serde_json::from_value(verdict).ok()
+        });
         let text = text(&snapshot);
         let names = samples(&text)
             .into_iter()

@@ -25,7 +25,7 @@ use treekeeper_core::report::lock::LockReport;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::reply::{Messages, Nothing, Reply};
 use treekeeper_core::report::shapes::{Maybe, WithPlan, WithProperties};
-use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_core::report::status::StatusReport;
 use treekeeper_core::report::znode::{LevelReport, SearchReport, ZnodeReport};
 
 use super::api::{self, Form};
@@ -101,7 +101,7 @@ fn readings() -> Vec<Entry> {
     // An event stream has no JSON schema.
     events.0.answer = None;
     vec![
-        reading::<Nothing, ClusterStatus, _>("/api/v1/status", "serve-status", api::status,
+        reading::<Nothing, StatusReport, _>("/api/v1/status", "serve-status", api::status,
             "The state of the cluster"),
         reading::<api::PlanParams, Plan, _>("/api/v1/plan", "plan", api::plan,
             "The plan for the newest commit"),

@@ -53,6 +53,11 @@ fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {
         ("/", AccessPolicy::Readers, get(pages::fleet::front)),
         ("/fleet", AccessPolicy::Readers, get(pages::fleet::fleet)),
         (
+            "/fleet/result",
+            AccessPolicy::Readers,
+            get(pages::fleet_result::page),
+        ),
+        (
             "/fleet/commit",
             AccessPolicy::Readers,
             get(pages::fleet_commit::page),
@@ -158,14 +163,19 @@ async fn ready(Extension(context): Extension<Arc<RequestContext>>, RawQuery(quer
     // One readable cluster is enough: the dashboard is needed most when others are down.
     let snapshots = context.clusters().iter().map(|cluster| cluster.handle.snapshot());
     let snapshot = snapshots
-        .min_by_key(|it| it.outage.is_some() || it.report.observed_at.is_none())
+        .min_by_key(|it| it.outage.is_some() || it.report.observed_at().is_none())
         .unwrap_or_default();
-    let cluster = match (&snapshot.outage, &snapshot.report.observed_at) {
+    let cluster = match (&snapshot.outage, &snapshot.report.observed_at()) {
         (Some(why), _) => Some(why.clone()),
         (None, None) => Some("the cluster has not been read yet".to_owned()),
         (None, Some(_)) => None,
     };
-    let git = snapshot.report.git_stale_since.as_ref();
+    let git = snapshot
+        .report
+        .known
+        .git_failure
+        .as_ref()
+        .map(|failure| failure.since);
     let git = git.map(|since| format!("git has been unreachable since {since}"));
 
     let status = match cluster {

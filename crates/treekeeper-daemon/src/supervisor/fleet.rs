@@ -22,6 +22,7 @@ use super::handle::Handle;
 use super::journal::Note;
 use super::measures::GitMetrics;
 use super::reader::Reader;
+use crate::app::operate::audit;
 use crate::app::promotion::grant;
 use crate::app::repository::Repository;
 use crate::app::service::several::FleetAction;
@@ -310,10 +311,15 @@ impl Fleet {
             clusters.sort_by_key(|it| it.handle.snapshot.borrow().outage.is_some());
             // An action that takes the cluster lock is queued for each leader; the others run here.
             if running.request().action.takes_lock() {
+                let id = audit::new_id();
                 let queue = async |cluster: &Cluster| {
                     running.note(
                         &cluster.name,
-                        cluster.handle.submit(running.request().clone()).await.entry,
+                        cluster
+                            .handle
+                            .submit_as(&id, running.request().clone())
+                            .await
+                            .entry,
                     )
                 };
                 clusters.retain(|it| running.is_for(&it.name));
@@ -354,6 +360,27 @@ impl Fleet {
 }
 
 impl Cluster {
+    /// Returns an action from the audit log, or from this replica's memory if the log lacks its outcome.
+    ///
+    /// # Errors
+    /// The cluster cannot be read, or has no such action.
+    pub async fn action(&self, id: &str) -> Result<AuditEntry, Problem> {
+        let ended = || self.handle.action(id).filter(|entry| !entry.is_pending());
+        if let Some(entry) = ended() {
+            return Ok(entry);
+        }
+        let read = self.reader.read(Query::Action(id.to_owned())).await;
+        match read.as_deref() {
+            Ok(Answer::Action(entry)) => Ok(ended().unwrap_or_else(|| AuditEntry::clone(entry))),
+            Ok(_) => unreachable!("an action answers a question about it"),
+            // Only the leader knows an outcome that could not be written to the log.
+            Err(problem) => match self.handle.action(id) {
+                Some(entry) if self.handle.snapshot().report.is_leader() => Ok(entry),
+                _ => Err(problem.clone()),
+            },
+        }
+    }
+
     /// Answers a query for a plan, or returns an error within the time limit.
     async fn read(&self, query: Query) -> Result<Arc<Answer>, Problem> {
         let answer = tokio::time::timeout(PLAN_MAX, self.reader.read(query)).await;

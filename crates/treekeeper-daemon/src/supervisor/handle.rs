@@ -122,8 +122,13 @@ impl Handle {
     /// Submits an action, and returns once it is done or queued for the leader. Its outcome is unknown if the cluster
     /// has not answered within 4 s or the daemon shuts down meanwhile.
     pub async fn submit(&self, request: ActionRequest) -> Submitted {
+        self.submit_as(&audit::new_id(), request).await
+    }
+
+    /// Like [`Handle::submit`], under an id that the actions of several clusters share.
+    pub(super) async fn submit_as(&self, id: &str, request: ActionRequest) -> Submitted {
         let (answer, answered) = oneshot::channel();
-        let entry = AuditEntry::of(&audit::new_id(), Timestamp::now(), &request);
+        let entry = AuditEntry::of(id, Timestamp::now(), &request);
         let asked = PendingAction {
             entry: entry.clone(),
             request,
@@ -216,4 +221,49 @@ fn unconfirmed(when: &str) -> Problem {
         "ZooKeeper did not confirm the action {when}: it may or may not run"
     ))
     .with_hint("check the status when ZooKeeper is reachable again, and repeat the action if necessary")
+}
+
+#[cfg(test)]
+impl Snapshot {
+    /// Returns the snapshot of a cluster whose first commit a hook has refused with this output.
+    pub fn blocked(
+        output: Vec<String>,
+        change: impl FnOnce(&mut treekeeper_core::report::reading::Reading),
+    ) -> Snapshot {
+        use treekeeper_core::gate::Blocker;
+        use treekeeper_core::model::Revision;
+        use treekeeper_core::model::cluster::ClusterReading;
+        use treekeeper_core::observation::ClusterObservation;
+        use treekeeper_core::operation::{Outcome, Receipt};
+        use treekeeper_core::report::{Command, drift::Drift, reading::Reading, status::Attempt};
+
+        let now = Timestamp::UNIX_EPOCH;
+        let mut reading = Reading::of(
+            ClusterObservation::without_records(ClusterReading::never_synced()),
+            Drift::Known(Default::default()),
+            now,
+        );
+        change(&mut reading);
+        let mut known = Observations {
+            cluster: Some((reading, now)),
+            behind: Some(2),
+            contested: output.clone(),
+            ..Observations::default()
+        };
+        let veto = Blocker::Vetoed {
+            program: "check".to_owned(),
+            how: output[0].clone(),
+            output,
+        };
+        let receipt = Receipt {
+            outcome: Outcome::Refused(vec![veto]),
+            revision: Revision::parse(&"1".repeat(40)),
+            ..Receipt::default()
+        };
+        known.record_poll(Attempt::of(&receipt, Command::Serve), now);
+        Snapshot {
+            report: ClusterStatus::of(&known),
+            ..Snapshot::default()
+        }
+    }
 }

@@ -12,7 +12,7 @@ use prometheus_client::registry::Registry;
 use treekeeper_core::controller::Service;
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::{Outcome, Receipt, Timestamp};
-use treekeeper_core::report::reading::ReadingReport;
+use treekeeper_core::report::reading::Reading;
 
 use crate::app::service::ClusterService;
 
@@ -167,7 +167,7 @@ impl DaemonMetrics {
     }
 
     /// Records the hosts' convergence.
-    pub(super) fn read(&self, cluster: &ReadingReport) {
+    pub(super) fn read(&self, cluster: &Reading) {
         let mut times = self.times();
         if cluster.stopped || cluster.paused {
             times.behind_since = None;
@@ -322,9 +322,9 @@ mod tests {
         }
     }
 
-    fn cluster(behind: bool) -> ReadingReport {
+    fn cluster(behind: bool) -> Reading {
         let drift = Drift::Unknown(UnknownDrift::NotCompared);
-        let mut report = ReadingReport::of(
+        let mut report = Reading::of(
             ClusterObservation::without_records(ClusterReading::never_synced()),
             drift,
             Timestamp::UNIX_EPOCH,

@@ -1,4 +1,4 @@
-//! The activities that follow from a daemon's notices.
+//! The activities that follow from a daemon's notices, and from changes of its conditions.
 
 use treekeeper_core::controller::daemon::Notice;
 use treekeeper_core::model::listed;
@@ -6,8 +6,9 @@ use treekeeper_core::operation::{Outcome, Receipt};
 use treekeeper_core::reconciler::Role;
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::drift::Drift;
-use treekeeper_core::report::ending::Ending;
-use treekeeper_core::report::summary;
+use treekeeper_core::report::reasons::needs_another_commit;
+use treekeeper_core::report::status::{Attempt, ClusterStatus, Kind};
+use treekeeper_core::report::{Command, summary};
 
 use super::journal::{Note, sentence};
 
@@ -33,6 +34,12 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
                 ..Note::new(kind, verdict.sentence() + ".")
             })
         }
+        // Only the conditions know whether a refusal has kept a commit from the cluster.
+        Notice::Polled(receipt)
+            if matches!(receipt.outcome, Outcome::Refused(_)) || needs_another_commit(&receipt.outcome) =>
+        {
+            None
+        }
         Notice::Polled(receipt) => of_receipt(receipt),
         Notice::Compared(drift) if drift.is_found() => {
             let text = format!("The tree has drifted: {}.", drift.counted());
@@ -44,6 +51,8 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
             let mut note = of_receipt(receipt)?;
             if let (Outcome::Applied, Some(plan)) = (&receipt.outcome, &receipt.plan) {
                 note.text = summary::applied(receipt, plan, "Healed");
+            } else if let Some(why) = Attempt::of(receipt, Command::Serve).reasons.first() {
+                note.text = sentence(&format!("the drift is not healed: {why}"));
             }
             note.kind = ActivityKind::Heal;
             Some(note)
@@ -65,8 +74,34 @@ pub(super) fn activity(notice: &Notice) -> Option<Note> {
     }
 }
 
+/// Returns the activities for a stop or a blocked commit that an earlier status did not have.
+pub(super) fn new_activities(old: &ClusterStatus, new: &ClusterStatus) -> Vec<Note> {
+    let mut notes = Vec::new();
+    if let Some(origin) = new.stop_origin()
+        && !old.has(Kind::Stopped)
+    {
+        notes.push(Note::new(
+            ActivityKind::Failure,
+            sentence(&format!("ALL STOP, {origin}")),
+        ));
+    }
+    for condition in new
+        .conditions
+        .iter()
+        .filter(|condition| !old.conditions.contains(condition))
+    {
+        if let Some(next) = condition.blocked() {
+            notes.push(Note {
+                commit: next.commit.as_ref().map(ToString::to_string),
+                ..Note::new(ActivityKind::Refusal, sentence(&condition.message()))
+            });
+        }
+    }
+    notes
+}
+
 fn of_receipt(receipt: &Receipt) -> Option<Note> {
-    let ending = Ending::of(receipt);
+    let ending = Attempt::of(receipt, Command::Serve);
     let commit = receipt.revision.as_ref().map(|commit| format!("{commit:.12}"));
     let commit = commit.unwrap_or_else(|| "The newest commit".to_owned());
     let reason = ending.reasons.first().map_or("", String::as_str);

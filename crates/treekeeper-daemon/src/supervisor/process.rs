@@ -19,7 +19,7 @@ use super::handle::Snapshot;
 use super::journal::{Journal, Note};
 use super::logouts::Logouts;
 use super::measures::DaemonMetrics;
-use super::notice::activity;
+use super::notice::{activity, new_activities};
 use crate::app::service::ClusterService;
 use crate::engine::{CacheRequest, Connection};
 use crate::zk::Session;
@@ -53,13 +53,15 @@ impl Process for ThisProcess {
         let report = ClusterStatus::of(known);
         let changed = Topic::differing(&self.published.borrow().report, &report);
         let summary =
-            |status: &ClusterStatus| (status.sync.clone(), status.health.clone(), status.drift.clone());
+            |status: &ClusterStatus| (status.sync(), status.health(), status.word(), status.steps());
         let has_changed = summary(&self.published.borrow().report) != summary(&report);
+
+        let news = new_activities(&self.published.borrow().report, &report);
 
         self.published.send_modify(|snapshot| {
             snapshot.report = report;
             snapshot.outage.clone_from(&known.outage);
-            if !snapshot.report.drift.is_found() {
+            if !snapshot.report.drift().is_found() {
                 snapshot.drifted = Arc::default();
             } else if let Some(drifted) = drifted {
                 snapshot.drifted = Arc::clone(drifted);
@@ -67,6 +69,7 @@ impl Process for ThisProcess {
             snapshot.is_leader = !known.is_standby;
         });
 
+        news.into_iter().for_each(|note| self.journal.note_once(note));
         self.journal.changed(&changed);
         if has_changed && let Some(promoter) = &self.promoter {
             promoter.touch();

@@ -277,7 +277,7 @@ impl Sources {
 
     /// Returns the commit with this abbreviated id, if the daemon knows it without asking git.
     fn cached_commit(&self, id: &str) -> Option<Revision> {
-        let deployed = self.snapshot.borrow().report.commit.clone();
+        let deployed = self.snapshot.borrow().report.commit().cloned();
         let on_branch = self
             .source
             .as_ref()
@@ -289,7 +289,7 @@ impl Sources {
     fn known_newest(&self) -> Option<Revision> {
         match &self.source {
             Some(source) => source.fetched().branch.tip().cloned(),
-            None => self.snapshot.borrow().report.target.clone(),
+            None => self.snapshot.borrow().report.target().cloned(),
         }
     }
 
@@ -302,14 +302,16 @@ impl Sources {
                 }
             }
             Answer::Status(fresh) => {
-                let published = &self.snapshot.borrow().report;
-                let status = &mut fresh.status;
-                status.is_leader = published.is_leader;
-                status.leader = published.leader.clone();
-                status.busy = published.busy.clone();
-                status.contested = published.contested.clone();
-                status.problems.clone_from(&published.problems);
-                status.git_stale_since = published.git_stale_since;
+                let published = Arc::clone(&self.snapshot.borrow().report.known);
+                *fresh.status = fresh.status.amended(|known| {
+                    known.is_standby = published.is_standby;
+                    known.leader.clone_from(&published.leader);
+                    known.busy.clone_from(&published.busy);
+                    known.contested.clone_from(&published.contested);
+                    known.heal_failure.clone_from(&published.heal_failure);
+                    known.git_failure.clone_from(&published.git_failure);
+                    known.leader_git_failure.clone_from(&published.leader_git_failure);
+                });
                 fresh.is_published = true;
                 fresh.warnings.extend(warning);
             }

@@ -11,6 +11,7 @@ mod strings;
 mod values;
 mod znodes;
 
+pub use crate::phrase;
 pub use commit::acl_rules;
 pub use commit::desired::{DesiredNode, DesiredTree, Mounted, Part, RootScope};
 pub use commit::tree_digest::TreeDigest;
@@ -25,7 +26,8 @@ pub use secrets::ciphertext::Ciphertext;
 pub use secrets::keyed_hash::{HashKey, hmac};
 pub use secrets::redaction::{Redaction, is_redacted};
 pub use secrets::secret;
-pub use strings::printable::{printable, printable_json, quoted, unprintable};
+pub use strings::phrase::{CommandLine, CommandSpan, Phrase};
+pub use strings::printable::{printable, printable_json, quoted, unprintable, with_hidden};
 pub use strings::spelling::{
     NAMED_BRIEF_MAX, NAMED_DETAILED_MAX, NAMED_MAX, NAMED_REVIEW_MAX, from_hex, hex, listed, shell_word, utc,
     whole_seconds,

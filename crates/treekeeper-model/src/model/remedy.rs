@@ -2,14 +2,14 @@
 //!
 //! `report::remedies` words them for each command or page; this module names no command or flag.
 
-use super::ZnodePath;
 use super::protect::ProtectedBy;
+use super::{Phrase, ZnodePath};
 
 /// A next step after an error or a refusal.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Remedy {
     /// Free text from an adapter or a file parser, which alone knows the next step.
-    Custom(String),
+    Custom(Phrase),
     /// Lift a blocker.
     LiftBlocker(LiftBlocker),
     /// Retry the operation.
@@ -26,7 +26,7 @@ pub enum Remedy {
 
 impl Remedy {
     /// Returns a next step in the caller's own words.
-    pub fn custom(words: impl Into<String>) -> Remedy {
+    pub fn custom(words: impl Into<Phrase>) -> Remedy {
         Remedy::Custom(words.into())
     }
 }
@@ -48,8 +48,10 @@ pub enum LiftBlocker {
     ConfiguredHosts,
     /// Missing canaries.
     Canaries,
-    /// A commit that does not descend from the deployed one.
-    History,
+    /// The followed branch no longer contains the deployed commit.
+    Rewritten,
+    /// A commit, a branch or a clone that lacks the deployed commit.
+    Behind,
     /// Another repository, or another style of the lock.
     Takeover,
     /// A rollback has pinned the cluster.
@@ -90,6 +92,8 @@ pub enum LiftBlocker {
     Approval { stage: String, commit: super::Revision },
     /// The stage may not deploy the commit yet.
     Promotion(Option<(String, super::Revision)>),
+    /// A cluster with a failed commit waits for its turn, which it need not if it is also stopped.
+    Turn,
     /// The cluster belongs to a stage that the configuration lacks.
     OutsideStages,
     /// The pauses of this other cluster may contain a stop, and cannot be read.

@@ -184,7 +184,7 @@ fn after(scene: &Rc<Scene>, asked: &Ask, driven: &Driven) -> Ask {
             | Blocker::NotConverged { .. }
             | Blocker::UnreadHosts { .. }
             | Blocker::Absent(_) => ask.overrides.force = true,
-            Blocker::History { .. } => ask.overrides.allow_rewind = true,
+            Blocker::History { .. } | Blocker::Rewritten { .. } => ask.overrides.allow_rewind = true,
             Blocker::TooManyDeletes(over) => allow(&mut ask.overrides, over.allowance),
             Blocker::NotTakenOver(unnamed) => allow(&mut ask.overrides, unnamed.allowance()),
             Blocker::OtherRepository { .. }

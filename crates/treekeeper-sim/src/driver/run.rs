@@ -197,7 +197,12 @@ impl Driver<'_> {
         Ok(match request {
             Request::ReadCluster(depth) => Answer::Cluster(self.read_cluster(depth).await?),
             Request::Fetch { known, .. } => {
-                git::reach(&world, self.drive.access.is_faulty).await?;
+                // A commit id needs no git host.
+                git::reach(
+                    &world,
+                    self.drive.access.is_faulty && self.drive.source.revision.is_none(),
+                )
+                .await?;
                 self.drive.source.fetch(&known)
             }
             Request::Relate { deployed, target } => {

@@ -36,6 +36,18 @@ pub(super) fn push_good(scene: &Scene) -> Rc<Commit> {
     push_files(scene, "pushed", changed(scene).0)
 }
 
+/// Pushes a good commit that needs several transactions.
+pub(super) fn push_large(scene: &Scene) {
+    let (mut files, _) = changed(scene);
+    for number in 0..2 * scene.setting.operations_max {
+        files[0].nodes.insert(
+            format!("/app/n{number}"),
+            scene.world.draw(|random| good(random, &scene.setting)),
+        );
+    }
+    push_files(scene, "pushed", files);
+}
+
 /// Pushes a commit that changes no file.
 pub(super) fn push_quiet(scene: &Scene) {
     push_files(scene, "pushed: quiet", scene.repository.tip().files.clone());

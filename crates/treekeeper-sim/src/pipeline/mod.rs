@@ -3,17 +3,19 @@
 mod author;
 mod episodes;
 mod incident;
+mod on_call;
 mod operator;
 
 use std::cell::RefCell;
 use std::rc::Rc;
+use std::sync::Arc;
 use std::time::Duration;
 
 use memkeeper::database::{Request, Response};
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::model::OnDrift;
 use treekeeper_core::promotion::{OnFailure, Stage, StageRecord, WatchRules};
-use treekeeper_core::reconciler::{Drift, Schedule};
+use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
 
 use crate::actors::{self, ClusterSettings, Daemons, Fleet, Plain, Scene, Setting};
 use crate::checker::{Checker, Limits, Promotion, StageRules, Who};
@@ -34,10 +36,63 @@ const SOAK: Duration = Duration::from_secs(120);
 const ARRIVAL_MAX: Micros = 60 * SECOND;
 
 /// Plays a seed, and returns its world.
-pub fn play(mut random: Random, (mut setting, mut rates): (Setting, Rates), tracing: Tracing) -> World {
+pub fn play(random: Random, (setting, mut rates): (Setting, Rates), tracing: Tracing) -> World {
     if episodes::needs_calm(setting.bug) {
         rates = Rates::default();
     }
+    let fleet = fleet(random, (setting, rates), tracing, stages);
+    let world = fleet.clusters[0].scene.world.clone();
+    // A replica makes the calls of all clusters, and a fault can kill it.
+    let rates = Rates {
+        per_call: rates.per_call.div_ceil(10),
+        per_commit: rates.per_commit / 3,
+        ..rates
+    };
+    Executor::new(world.clone()).run(story(Rc::new(fleet), rates));
+    world
+}
+
+/// Plays a seed of [`on_call`], with one cluster or with stages of two, and returns its world.
+pub fn play_on_call(random: Random, mut setting: Setting, tracing: Tracing) -> World {
+    // A small commit then has batches, between which a sync can be interrupted.
+    setting.operations_max = 8;
+    // The checker expects no deadlines of a run with faults, and this one kills its replica.
+    let untimely = Rates {
+        per_call: 1,
+        ..Rates::default()
+    };
+    let mut fleet = fleet(random, (setting, untimely), tracing, |random| {
+        stages_of(random, &[&[1], &[2], &[2, 2]])
+    });
+    let world = fleet.clusters[0].scene.world.clone();
+    if let [only] = &mut fleet.clusters[..] {
+        only.rules = ServiceRules {
+            is_in_stage: false,
+            stage: None,
+            section: None,
+            ..only.rules.clone()
+        };
+        fleet.stages = Arc::default();
+    }
+    for cluster in &mut fleet.clusters {
+        if world.below(3) == 0 {
+            cluster.schedule.syncing = Syncing::Manual;
+        }
+        if cluster.schedule.drift == Drift::Off {
+            cluster.schedule.drift = Drift::Report;
+        }
+    }
+    Executor::new(world.clone()).run(on_call::story(Rc::new(fleet)));
+    world
+}
+
+/// Builds the clusters of the stages that `stages` draws, with their checkers.
+fn fleet(
+    mut random: Random,
+    (mut setting, rates): (Setting, Rates),
+    tracing: Tracing,
+    stages: impl Fn(&mut Random) -> Vec<StageRules>,
+) -> Fleet {
     setting.locks.truncate(1);
     (setting.deletes_max, setting.has_two_directories) = (100, false);
     setting.deploys_per_mishap = 200;
@@ -73,25 +128,22 @@ pub fn play(mut random: Random, (mut setting, mut rates): (Setting, Rates), trac
         }
         configured.push(stage);
     }
-    let fleet = Rc::new(Fleet {
+    Fleet {
         clusters,
         stages: configured.into(),
         checker: Some(promotion),
-    });
-    // A replica makes the calls of all clusters, and a fault can kill it.
-    let rates = Rates {
-        per_call: rates.per_call.div_ceil(10),
-        per_commit: rates.per_commit / 3,
-        ..rates
-    };
-    Executor::new(world.clone()).run(story(fleet, rates));
-    world
+    }
 }
 
 /// Draws two or three stages, with three to five clusters in all.
 fn stages(random: &mut Random) -> Vec<StageRules> {
     let shapes: [&[usize]; 6] = [&[2, 1], &[3, 1], &[3, 1], &[2, 2], &[1, 2, 1], &[2, 2, 1]];
-    let sizes = *random.pick(&shapes);
+    stages_of(random, &shapes)
+}
+
+/// Draws the rules of stages whose sizes are one of these shapes.
+fn stages_of(random: &mut Random, shapes: &[&[usize]]) -> Vec<StageRules> {
+    let sizes = *random.pick(shapes);
     let mut clusters = 0..;
     let stage = |(index, size): (usize, &usize)| {
         let is_last = index + 1 == sizes.len();
@@ -103,7 +155,7 @@ fn stages(random: &mut Random) -> Vec<StageRules> {
             } else {
                 SOAK
             }),
-            needs_approval: is_last && random.below(2) == 0,
+            needs_approval: is_last && sizes != [1] && random.below(2) == 0,
         }
     };
     sizes.iter().enumerate().map(stage).collect()

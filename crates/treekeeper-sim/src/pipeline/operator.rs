@@ -114,7 +114,7 @@ pub(super) async fn edit(fleet: &Fleet, cluster: usize) {
 }
 
 /// Approves the commit that waits for it, if one does.
-async fn approve(fleet: &Rc<Fleet>) {
+pub(super) async fn approve(fleet: &Rc<Fleet>) {
     let (scene, stage) = (&fleet.clusters[0].scene, fleet.stages.len() - 1);
     let (Some(promoter), Some(checker)) = (scene.daemons.promoter.borrow().clone(), &fleet.checker) else {
         return;
@@ -177,7 +177,7 @@ fn sync(fleet: &Fleet, force: bool) -> Action {
 }
 
 /// Queues an action for the cluster's leader.
-async fn submit(fleet: &Rc<Fleet>, cluster: usize, action: Action) -> Option<()> {
+pub(super) async fn submit(fleet: &Rc<Fleet>, cluster: usize, action: Action) -> Option<()> {
     let service = Service::of_command(fleet, cluster);
     let connection = service.connect().await.ok()?;
     let request = ActionRequest {

@@ -113,6 +113,26 @@ fn seeds_hold_every_invariant() {
 }
 
 #[test]
+fn following_the_first_step_is_safe_and_ends() {
+    let options = Options {
+        is_on_call: true,
+        ..Options::default()
+    };
+    let played = programme::play(0..400, &options, false);
+    assert_eq!(played.violations.first().map(ToString::to_string), None);
+    for what in [
+        "rollbacks",
+        "syncs",
+        "decisions",
+        "waits",
+        "incomplete syncs",
+        "stops over failed trees lifted",
+    ] {
+        assert!(played.counts.get(&format!("on call: {what}")) >= 10, "{what}");
+    }
+}
+
+#[test]
 fn a_seed_is_always_the_same_run() {
     let options = Options::default();
     for seed in 0..20 {

@@ -6,6 +6,7 @@ mod bodies;
 mod overrides;
 mod path_text;
 mod queued;
+mod step;
 
 use std::fmt;
 
@@ -25,6 +26,7 @@ pub use bodies::{
 };
 pub use overrides::{AfterInterruption, Declaration, Deployer, Override, OverrideKind, Overrides};
 pub use path_text::{PathText, root as managed_root};
+pub use step::{Step, StepAction, StepKind, Subject};
 
 /// The maximum number of characters in a reason that the API accepts.
 const REASON_MAX: usize = 1_000;

@@ -135,8 +135,7 @@ impl OverrideKind {
                 "deletes the data that is not in git"),
             Self::Overwrite => ("overwrite", SYNC, Repeated, ", overwriting {}",
                 "overwrites the live values (with a backup)"),
-            Self::LockWaitMs => ("lock-wait", ALL, Spent, "",
-                "waits for the lock"),
+            Self::LockWaitMs => ("lock-wait", ALL, Spent, "", ""),
         };
         Declaration {
             flag,

@@ -53,6 +53,9 @@ pub enum Blocker {
         deployed: Revision,
         target: Revision,
     },
+    /// The followed branch has diverged from the commit that was deployed from it.
+    #[error("history was rewritten: {target:.12} does not descend from the deployed commit {deployed:.12}")]
+    Rewritten { deployed: Revision, target: Revision },
     /// The tree was deployed from another repository.
     #[error(
         "this tree was deployed from another repository (root commit {recorded:.12}, this one has {ours:.12})"
@@ -198,12 +201,10 @@ fn history(relation: Relation, deployed: &Revision, target: &Revision) -> String
     match relation {
         Relation::Backward => format!("{target:.12} is older than the deployed commit {deployed:.12}"),
         Relation::Unknown => {
-            format!("the deployed commit {deployed:.12} is not in the repository: history was rewritten")
+            format!("the deployed commit {deployed:.12} is not in the repository")
         }
         Relation::Diverged | Relation::Same | Relation::Forward => {
-            format!(
-                "history was rewritten: {target:.12} does not descend from the deployed commit {deployed:.12}"
-            )
+            format!("{target:.12} is behind: it lacks the deployed commit {deployed:.12}")
         }
     }
 }
@@ -215,7 +216,7 @@ impl Blocker {
             Blocker::Stopped { .. } => Code::STOPPED,
             Blocker::NotConverged { .. } | Blocker::UnreadHosts { .. } => Code::NOT_CONVERGED,
             Blocker::Absent(_) => Code::MISSING_HOSTS,
-            Blocker::History { .. } => Code::HISTORY,
+            Blocker::History { .. } | Blocker::Rewritten { .. } => Code::HISTORY,
             Blocker::OtherRepository { .. } => Code::OTHER_REPOSITORY,
             Blocker::OtherMeaning { .. } => Code::OTHER_MEANING,
             Blocker::OtherLock { .. } => Code::OTHER_LOCK,
@@ -272,7 +273,7 @@ impl Blocker {
     }
 
     /// Returns the remedy for this blocker, which each command words in its own way.
-    pub(crate) fn lift(&self) -> LiftBlocker {
+    pub fn lift(&self) -> LiftBlocker {
         match self {
             Blocker::Stopped { .. } => LiftBlocker::Stop,
             Blocker::NotConverged { actual: None, .. } => LiftBlocker::SilentHosts,
@@ -284,7 +285,8 @@ impl Blocker {
                 LiftBlocker::MissingHosts(hosts.first().map(|host| host.name.clone()).unwrap_or_default())
             }
             Blocker::Absent(_) => LiftBlocker::ConfiguredHosts,
-            Blocker::History { .. } => LiftBlocker::History,
+            Blocker::History { .. } => LiftBlocker::Behind,
+            Blocker::Rewritten { .. } => LiftBlocker::Rewritten,
             Blocker::OtherRepository { .. }
             | Blocker::OtherMeaning { .. }
             | Blocker::OtherLock { .. }

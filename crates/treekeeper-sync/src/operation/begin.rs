@@ -29,7 +29,7 @@ impl Operation {
             policy: edit.policy.clone(),
             ..SyncOptions::default()
         };
-        Operation::new(Goal::Edit(edit), options, context)
+        Operation::new(Goal::Edit(Box::new(edit)), options, context)
     }
 
     /// Returns an operation that has read nothing yet; its steps fill in the empty fields.

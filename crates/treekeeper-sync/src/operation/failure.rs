@@ -5,6 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::code::Code;
+use crate::model::Phrase;
 use crate::model::remedy::Remedy;
 
 /// The kind of failure that ended an operation.
@@ -111,7 +112,7 @@ impl Failure {
     }
 
     /// Adds a next step as free text from an adapter.
-    pub fn with_hint(self, words: impl Into<String>) -> Failure {
+    pub fn with_hint(self, words: impl Into<Phrase>) -> Failure {
         self.with_remedy(Remedy::custom(words))
     }
 

@@ -231,7 +231,7 @@ enum OperationStep {
 #[derive(Debug)]
 enum Goal {
     Sync,
-    Edit(EditOptions),
+    Edit(Box<EditOptions>),
 }
 
 /// The times of events.

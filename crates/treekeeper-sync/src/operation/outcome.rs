@@ -7,7 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use super::{Backup, CheckOutcome, Failure, LockHeld, Op, Request, Restricted, Stale};
-use crate::action::SyncBody;
+use crate::action::{Step, SyncBody};
 use crate::gate::{Blocker, TargetBranch};
 use crate::model::RootScope;
 use crate::model::cluster::ClusterState;
@@ -196,10 +196,14 @@ pub struct Receipt {
     pub needs_repair: bool,
     /// The blockers that would refuse a sync of the plan (`Mode::Plan` only).
     pub blockers: Vec<Blocker>,
-    /// The blockers behind those of a refusal, which the sync would meet once they are overridden; `None` if unknown.
-    pub later_blockers: Option<Vec<Blocker>>,
+    /// The blockers behind those of a refusal, which the sync would meet once they are overridden.
+    pub later_blockers: Vec<Blocker>,
     /// The operator's options, which hints repeat.
     pub requested: SyncBody,
+    /// The next steps in the cluster's present conditions; `None` if only the blockers are known.
+    pub next_steps: Option<Vec<Step>>,
+    /// Whether the commit is from another branch than the one that the cluster follows.
+    pub is_of_other_branch: bool,
     /// The cluster state that the plan is based on, if the plan was made to be shown.
     pub base: Option<PlanBase>,
     /// The result of the server-side dry run, if there was one.
@@ -271,16 +275,6 @@ impl Receipt {
             Outcome::Refused(blockers) => blockers,
             _ => &self.blockers,
         }
-    }
-
-    /// Returns every blocker; `None` if the sync was refused before its plan, and the plan's blockers are unknown.
-    pub fn all_blockers(&self) -> Option<Vec<Blocker>> {
-        let later = match &self.later_blockers {
-            Some(later) => later.as_slice(),
-            None if self.plan.is_some() => &[],
-            None => return None,
-        };
-        Some([self.found_blockers(), later].concat())
     }
 
     /// Adds the notes that the receipt does not have yet.

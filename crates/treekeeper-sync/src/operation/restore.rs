@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 use std::sync::Arc;
 
-use super::{Edit, EditOptions, Failure, Goal, Operation, Restore, Scope, denial};
+use super::{Edit, Failure, Goal, Operation, Restore, Scope, denial};
 use crate::model::acl::{ADMIN, Acl, CREATE, Identity, READ};
 use crate::model::backup::OriginalZnode;
 use crate::model::{LiveTree, NAMED_MAX, SecretPaths, SharedBytes, ZnodePath, listed, printable};
@@ -14,11 +14,11 @@ use crate::plan::{Change, Plan};
 impl Operation {
     /// Returns the znodes to put back, if this is a restore.
     pub(super) fn restored(&self) -> Option<&Restore> {
-        match &self.goal {
-            Goal::Edit(EditOptions {
-                edit: Edit::Restore(restore),
-                ..
-            }) => Some(restore),
+        let Goal::Edit(options) = &self.goal else {
+            return None;
+        };
+        match &options.edit {
+            Edit::Restore(restore) => Some(restore),
             _ => None,
         }
     }

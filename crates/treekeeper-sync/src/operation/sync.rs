@@ -119,6 +119,7 @@ impl Operation {
             relation: None,
             branch,
         });
+        self.receipt.is_of_other_branch = self.changes_branch();
         // If the files have moved since this commit was deployed, they are read from their old directory.
         self.commit.former_path = self.former_path();
         if let Some(fault) = &self.options.admission.history_fault {

@@ -410,7 +410,7 @@ impl Operation {
         state.roots = newer;
 
         // The sync that finishes an interrupted one must not need the operator's flags again.
-        state.grants = self.options.policy.overrides.kept_for(&revision);
+        state.grants = self.options.policy.overrides.kept_for(revision);
 
         // The new commit's protections apply at once; protections that it removes last until it is completely applied.
         state.protected.extend(self.protected_from_now_on());

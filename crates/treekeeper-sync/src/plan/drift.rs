@@ -130,6 +130,14 @@ impl DriftCheck<'_> {
         };
 
         let is_harmless = match change {
+            // A new mount has an empty znode where a tree file has left one without properties.
+            Change::Set { data, .. }
+                if data.is_empty()
+                    && found.as_slice() == b"{}"
+                    && self.earlier.iter().all(|old| !old.is_mounted(path)) =>
+            {
+                true
+            }
             // An overlay that only adds properties replaces none.
             Change::Set { data, .. } => {
                 let before = decode(found).into_properties().into_entries();

@@ -1,5 +1,7 @@
 //! The commands that hints are worded for.
 
+use crate::action::Deployer;
+
 /// The commands for which hints are worded differently.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Command {
@@ -15,4 +17,16 @@ pub enum Command {
     Edit,
     /// `serve`, which retries automatically.
     Serve,
+}
+
+impl Command {
+    /// Returns the command that would deploy this one's commit; `None` for an edit.
+    pub fn deployer(self) -> Option<Deployer> {
+        match self {
+            Command::Sync | Command::Plan | Command::Serve => Some(Deployer::Sync),
+            Command::Apply => Some(Deployer::Apply),
+            Command::Rollback => Some(Deployer::Rollback),
+            Command::Edit => None,
+        }
+    }
 }

@@ -89,7 +89,7 @@ pub(super) fn fixing(fix: &Fix) -> &'static str {
              \"NAME\" }`"
         }
         Fix::UseVersionCommands => "use `treekeeper stop`, `resume VERSION` or `pause`",
-        Fix::Resume => "`treekeeper resume` lifts the stop",
+        Fix::Resume => "`treekeeper status` shows the cause of the stop, and how to lift it",
         Fix::DeployVersion => {
             "deploy it with `treekeeper sync --revision VERSION`; to let hosts run it with the \
              current tree, use `treekeeper resume VERSION --force`"

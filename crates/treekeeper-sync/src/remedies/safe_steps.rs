@@ -1,46 +1,58 @@
-//! The first hint for each blocker: inspect, wait or fix.
-//!
-//! These hints name only commands that no other blocker can refuse. `sync_command` has the overrides.
+//! The steps that remove the cause of each blocker: inspect, wait or fix. `sync_command` has the overrides.
 
 use super::command::Command;
 use super::sync_command::CONFLICTS_NAMED_MAX;
+use crate::action::{Action, GrantBody, Step, StepAction, StepKind, Subject};
 use crate::model::cluster::{HOSTS_PATH, STATE_PATH};
 use crate::model::pauses::PAUSES_PATH;
 use crate::model::protect::ProtectedBy;
 use crate::model::remedy::LiftBlocker;
 use crate::model::{Revision, ZnodePath, printable, shell_word};
 
-/// Returns the hint on how to remove the cause of a blocked operation, as opposed to overriding the gate.
-pub(super) fn safe_step(lift: &LiftBlocker, command: Command) -> String {
-    match lift {
-        LiftBlocker::Stop => stopped(command),
-        LiftBlocker::Convergence => {
-            "wait until the hosts report the version (see `treekeeper status`)".into()
+/// Returns the steps that remove the cause of a blocker, the safest first. There is at least one.
+pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
+    let advice: String = match lift {
+        LiftBlocker::Stop => {
+            return vec![Step::inspect(
+                "see the cause of the stop, and how to lift it",
+                Subject::Status,
+            )];
+        }
+        LiftBlocker::Convergence => return vec![await_hosts()],
+        LiftBlocker::Pin => return vec![unpin()],
+        LiftBlocker::Drift => return drift(&[]),
+        LiftBlocker::Conflict(paths) => return drift(paths),
+        LiftBlocker::FailedCommit => return failed("`--force` deploys it again"),
+        LiftBlocker::Rejected(commit) => {
+            return failed(&format!("`retry {commit:.12}` gives it another chance"));
+        }
+        LiftBlocker::Approval { stage, commit } => return vec![approve(stage, commit)],
+        LiftBlocker::Turn => return promotion(None),
+        LiftBlocker::Promotion(skipped) => return promotion(skipped.as_ref()),
+        LiftBlocker::MissingHosts(_) => {
+            let text = "start the agents of the missing hosts, or use `hosts remove` or `hosts drain`";
+            return vec![
+                Step::new(StepKind::Decide, text),
+                Step::inspect("list them", Subject::Hosts),
+            ];
         }
         LiftBlocker::SilentHosts => format!(
             "if {HOSTS_PATH} belongs to another program, set `path` in [hosts] to another znode; if these \
              are hosts, start their agents"
         ),
         LiftBlocker::UnreadHosts => "grant read permission to treekeeper's identity".into(),
-        LiftBlocker::MissingHosts(first) => format!(
-            "start their agents, remove each as with `treekeeper hosts remove {}`, or `drain` them \
-             temporarily",
-            word(first)
-        ),
         LiftBlocker::ConfiguredHosts => {
             "start their agents, or require fewer hosts in [hosts] (`list`, `min`)".into()
         }
         LiftBlocker::Canaries => "start the agent on a canary, or change `canary` in [hosts]".into(),
-        LiftBlocker::History => "check the branch; `treekeeper history` lists the deployed commits".into(),
+        LiftBlocker::Rewritten => "restore the branch, or pull and rebase it onto the deployed commit".into(),
+        LiftBlocker::Behind => "pull, or rebase onto the deployed commit".into(),
         LiftBlocker::Takeover => "use the repository and the settings of the earlier syncs".into(),
         LiftBlocker::OtherCluster(root) => format!(
             "exclude it with `protect = [\"{0}/**\"]` in [delete] of the repository file; if \
              that cluster no longer exists, delete {0}{STATE_PATH} and {0}{HOSTS_PATH} manually",
             printable(root.as_str())
         ),
-        LiftBlocker::Pin => "check with the person who pinned it; after `treekeeper unpin`, the next sync \
-             deploys the newest commit"
-            .into(),
         LiftBlocker::NoFiles(moved_to) => format!(
             "to follow a move, add `--path {} --adopt` and set `git.path`; to define nothing on purpose, \
              commit an empty `.zk` file",
@@ -48,21 +60,10 @@ pub(super) fn safe_step(lift: &LiftBlocker, command: Command) -> String {
         ),
         LiftBlocker::OtherBranch { recorded, ours } => other_branch(recorded.as_deref(), ours),
         LiftBlocker::Protection(protected_by) => protected(*protected_by).into(),
-        LiftBlocker::Drift => drift(command),
-        LiftBlocker::Conflict(paths) => conflict(paths),
         LiftBlocker::FirstConflict(_) => {
             "to keep the live value, copy it into the repository and commit".into()
         }
         LiftBlocker::Backup => "raise `bytes_max` in [backup] or allow writing to /treekeeper/backups".into(),
-        LiftBlocker::FailedCommit => "push a fix".into(),
-        LiftBlocker::Rejected(commit) => format!(
-            "push a fix; if the commit was not at fault, `treekeeper retry {commit:.12}` gives it another \
-             chance"
-        ),
-        LiftBlocker::Approval { stage, commit } => {
-            format!("review the commit, and approve it with `treekeeper approve {stage} {commit:.12}`")
-        }
-        LiftBlocker::Promotion(skipped) => promotion(skipped.as_ref()),
         LiftBlocker::OutsideStages => "use the configuration that has the stages".into(),
         LiftBlocker::UnreadStops(cluster) => format!(
             "in {cluster}, grant read permission on {PAUSES_PATH}; if it is damaged, delete it, and repeat \
@@ -88,22 +89,87 @@ pub(super) fn safe_step(lift: &LiftBlocker, command: Command) -> String {
         LiftBlocker::UncheckedIndex(_) => "try again once Solr answers".into(),
         LiftBlocker::FirstSync(_) => first_sync(command),
         LiftBlocker::DeleteBudget(planned) => delete_budget(*planned, command),
+    };
+    vec![Step::new(StepKind::Decide, advice)]
+}
+
+/// Returns the step that replaces a failed commit by a new one.
+pub fn push_fix() -> Step {
+    Step::new(StepKind::Decide, "push a fix, and then see how to deploy it").showing(Subject::NewStatus)
+}
+
+/// Returns the wait for hosts that have not converged.
+pub fn await_hosts() -> Step {
+    Step::new(StepKind::Wait, "wait until the hosts have converged").showing(Subject::Hosts)
+}
+
+/// Returns the step that removes a pin.
+pub fn unpin() -> Step {
+    Step::new(StepKind::Decide, "once the branch has a fix, remove the pin")
+        .running(Action::Unpin)
+        .which("lets the next sync deploy the newest commit")
+}
+
+/// Returns the approval of a commit.
+pub fn approve(stage: &str, commit: &Revision) -> Step {
+    Step::new(StepKind::Decide, "review and approve")
+        .of(commit)
+        .running(Action::Approve(grant(stage, commit)))
+}
+
+/// Returns the steps that show drift and keep it, at these conflicts or everywhere.
+pub fn drift(conflicts: &[ZnodePath]) -> Vec<Step> {
+    let look = match conflicts {
+        [] => Step::inspect("see what was changed outside git", Subject::Drift),
+        // `diff` would miss a conflict in a mount that is not deployed yet.
+        _ => Step::inspect("compare git with the live values", Subject::Plan),
+    };
+    let named = if conflicts.len() > CONFLICTS_NAMED_MAX {
+        &[]
+    } else {
+        conflicts
+    };
+    let keep = Step::new(
+        StepKind::Decide,
+        "to keep the live values, capture them in a clone and commit",
+    );
+    vec![look, keep.by(StepAction::Capture(named.to_vec()))]
+}
+
+/// Returns the steps for a commit that has failed. No complete command deploys it again, since it would be pasted.
+fn failed(second_chance: &str) -> Vec<Step> {
+    vec![
+        push_fix(),
+        Step::new(
+            StepKind::Override,
+            format!("if the commit was not at fault, {second_chance}"),
+        ),
+    ]
+}
+
+fn promotion(skippable: Option<&(String, Revision)>) -> Vec<Step> {
+    let mut steps =
+        vec![Step::new(StepKind::Wait, "wait for the gates of the stage").showing(Subject::Fleet)];
+    if let Some((stage, commit)) = skippable {
+        steps.push(
+            Step::new(StepKind::Override, "as an admin, promote")
+                .of(commit)
+                .running(Action::Promote(grant(stage, commit)))
+                .which("skips earlier stages, the approval, windows and freezes"),
+        );
+    }
+    steps
+}
+
+fn grant(stage: &str, commit: &Revision) -> GrantBody {
+    GrantBody {
+        stage: stage.to_owned(),
+        commit: commit.to_string(),
     }
 }
 
 fn word(text: &str) -> String {
     shell_word(&printable(text))
-}
-
-fn stopped(command: Command) -> String {
-    let mut hint =
-        "`treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop"
-            .to_owned();
-    if command == Command::Apply {
-        // Resuming writes to /hosts, which makes the plan stale.
-        hint += "; then create a new plan";
-    }
-    hint
 }
 
 fn other_branch(recorded: Option<&str>, ours: &str) -> String {
@@ -117,37 +183,6 @@ fn other_branch(recorded: Option<&str>, ours: &str) -> String {
     }
 }
 
-fn drift(command: Command) -> String {
-    let mut hint =
-        "`treekeeper diff` shows the drift and `treekeeper capture --take-live` writes it into a clone"
-            .to_owned();
-    if command != Command::Apply {
-        hint += "; add `--on-drift keep` to leave it";
-    }
-    hint
-}
-
-fn conflict(paths: &[ZnodePath]) -> String {
-    if paths.len() > CONFLICTS_NAMED_MAX {
-        return "to keep all live values, run `treekeeper capture --take-live` in a clone and commit".into();
-    }
-    let words: Vec<String> = paths.iter().map(|path| word(path.as_str())).collect();
-    format!(
-        "to keep the live value, run `treekeeper capture --take-live {}` in a clone and commit",
-        words.join(" ")
-    )
-}
-
-fn promotion(skipped: Option<&(String, Revision)>) -> String {
-    let mut hint = "`treekeeper fleet` shows what each stage is waiting for".to_owned();
-    if let Some((stage, commit)) = skipped {
-        hint += &format!(
-            "; an admin can skip the gates with `treekeeper promote {stage} {commit:.12} --reason REASON`"
-        );
-    }
-    hint
-}
-
 /// Returns the hint for a blocker that concerns ACLs.
 fn of_acls(lift: &LiftBlocker) -> String {
     let hint = match lift {
@@ -159,7 +194,7 @@ fn of_acls(lift: &LiftBlocker) -> String {
         }
         LiftBlocker::Lockout => {
             "grant `self = \"cdrwa\"`, and check that `self` includes the identity that \
-             `treekeeper doctor` shows"
+             `doctor` shows"
         }
         LiftBlocker::Admin => {
             "grant `a` to treekeeper's identity with `zkCli.sh setAcl`, or exclude the znode from the rule"

@@ -1,218 +1,160 @@
 //! A sync, a rollback or an `apply` as data, with the overrides that let it pass its blockers.
 
-use std::fmt;
-
 use super::command::Command;
-use crate::action::Overrides;
+use crate::action::{
+    Action, Deployer, Override, Overrides, RollbackBody, Step, StepAction, StepKind, SyncBody,
+};
 use crate::gate::Blocker;
 use crate::model::remedy::LiftBlocker;
-use crate::model::{OnDrift, Revision, printable, shell_word};
+use crate::model::{OnDrift, Revision};
 use crate::operation::Receipt;
 
 /// The most conflicts that a command lists.
 pub(super) const CONFLICTS_NAMED_MAX: usize = 50;
 
-/// A command that deploys a commit. `Display` writes its command line.
+/// A command that deploys one commit.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SyncCommand {
-    pub command: Command,
-    /// The revision of a sync, or the target of a rollback.
-    pub revision: Option<String>,
+    pub deployer: Deployer,
+    pub commit: Revision,
     pub overrides: Overrides,
-}
-
-/// A command that overrides all of a sync's blockers.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Override {
-    pub command: SyncCommand,
-    /// The effect of each added option, as the words after "to".
-    consequences: Vec<&'static str>,
+    /// The effects of the overrides, as the words after "which".
+    pub consequences: Vec<&'static str>,
 }
 
 impl SyncCommand {
-    /// Returns the command that an operator has asked for, or has previewed.
-    pub fn of(receipt: &Receipt, command: Command) -> SyncCommand {
-        let mut asked = SyncCommand {
-            command,
-            revision: receipt.requested.revision.clone(),
-            overrides: receipt.requested.overrides.clone(),
-        };
+    /// Returns the command with these options.
+    pub fn new(deployer: Deployer, commit: &Revision, overrides: Overrides) -> SyncCommand {
+        let mut consequences: Vec<_> = overrides
+            .list()
+            .iter()
+            .map(|option| option.declaration().consequence)
+            .collect();
+        consequences.dedup();
+        consequences.retain(|consequence| !consequence.is_empty());
+        SyncCommand {
+            deployer,
+            commit: commit.clone(),
+            overrides,
+            consequences,
+        }
+    }
+
+    /// Returns the command that an operator has asked for or has previewed; `None` for an edit, and without a commit.
+    pub fn of(receipt: &Receipt, command: Command) -> Option<SyncCommand> {
+        let mut overrides = receipt.requested.overrides.clone();
         if receipt.needs_repair && command == Command::Plan {
-            asked.revision = receipt.revision.as_ref().map(|commit| format!("{commit:.12}"));
-            asked.overrides.repair = true;
-            asked.overrides.on_drift = None;
+            overrides.repair = true;
+            overrides.on_drift = None;
         }
-        asked
+        Some(SyncCommand::new(
+            command.deployer()?,
+            receipt.revision.as_ref()?,
+            overrides,
+        ))
     }
 
-    /// Returns the repair of the deployed commit. It names the commit, or it would also deploy a newer one.
+    /// Returns the repair of the deployed commit.
     pub fn repair(deployed: &Revision) -> SyncCommand {
-        SyncCommand {
-            command: Command::Sync,
-            revision: Some(format!("{deployed:.12}")),
-            overrides: Overrides {
-                repair: true,
-                ..Overrides::default()
-            },
-        }
-    }
-
-    /// Returns a command with `--force`.
-    pub fn forced(command: Command, revision: Option<String>) -> SyncCommand {
-        SyncCommand {
-            command,
-            revision,
-            overrides: Overrides {
-                force: true,
-                ..Overrides::default()
-            },
-        }
+        SyncCommand::new(Deployer::Sync, deployed, Overrides::from_iter([Override::Repair]))
     }
 
     /// Returns this command with the options that override all `blockers`; `None` if it has no option for one of them.
-    pub fn overriding(&self, blockers: &[Blocker]) -> Option<Override> {
-        let mut command = self.clone();
-        let mut consequences = Vec::new();
-        for blocker in blockers {
-            let consequence = command.lift(&blocker.lift())?;
-            if !consequences.contains(&consequence) {
-                consequences.push(consequence);
-            }
-        }
-        Some(Override {
-            command,
-            consequences,
-        })
-    }
-
-    /// Adds the option that overrides a blocker, and returns its consequence.
-    fn lift(&mut self, lift: &LiftBlocker) -> Option<&'static str> {
-        // The hints of `plan` and `serve` suggest a `sync`. The guards below offer each option only to the
-        // commands that accept it, and `None` means that no option overrides the blocker.
-        let is_sync = matches!(self.command, Command::Sync | Command::Plan | Command::Serve);
-        let goes_forward = is_sync || self.command == Command::Apply;
-        let overrides = &mut self.overrides;
-
-        let consequence = match lift {
-            _ if self.command == Command::Edit => return None,
-            LiftBlocker::Stop => {
-                overrides.force = true;
-                "lift the stop by deploying"
-            }
-            LiftBlocker::Convergence
-            | LiftBlocker::SilentHosts
-            | LiftBlocker::UnreadHosts
-            | LiftBlocker::MissingHosts(_)
-            | LiftBlocker::ConfiguredHosts => {
-                overrides.force = true;
-                "continue without these hosts"
-            }
-            LiftBlocker::Canaries => {
-                overrides.force = true;
-                "sync anyway (hosts still wait for a known canary until it returns or is drained)"
-            }
-            LiftBlocker::FailedCommit => {
-                overrides.force = true;
-                "deploy the failed commit again"
-            }
-            LiftBlocker::History if goes_forward => {
-                overrides.allow_rewind = true;
-                "drop the deployed commits that this one lacks"
-            }
-            LiftBlocker::Takeover if goes_forward => {
-                overrides.adopt = true;
-                "take over the cluster"
-            }
-            LiftBlocker::Identities if goes_forward => {
-                overrides.adopt = true;
-                "remove the access of the other identities"
-            }
-            LiftBlocker::OutsideStages if is_sync => {
-                overrides.outside_stages = true;
-                "skip the gates of the stages"
-            }
-            LiftBlocker::Backup if is_sync => {
-                overrides.no_backup = true;
-                "overwrite the data without a backup, as an admin"
-            }
-            LiftBlocker::DeleteBudget(planned) => {
-                overrides.allow_delete = overrides.allow_delete.max(Some(*planned));
-                "allow the deletions once"
-            }
-            LiftBlocker::FirstSync(roots) if is_sync => {
-                overrides.take_over.extend(roots.iter().cloned());
-                "delete the data that is not in git"
-            }
-            LiftBlocker::Conflict(paths) | LiftBlocker::FirstConflict(paths)
-                if is_sync && paths.len() <= CONFLICTS_NAMED_MAX =>
+    pub fn overriding(mut self, blockers: &[Blocker]) -> Option<SyncCommand> {
+        for lift in blockers.iter().map(Blocker::lift) {
+            if lift == LiftBlocker::Turn
+                && !blockers
+                    .iter()
+                    .any(|blocker| matches!(blocker, Blocker::Stopped { .. }))
             {
-                overrides.overwrite.extend(paths.iter().cloned());
-                "let git win (with a backup)"
-            }
-            // The drift policy has already determined a saved plan's operations, so `apply` cannot change it.
-            LiftBlocker::Conflict(_) | LiftBlocker::FirstConflict(_) if self.command == Command::Apply => {
                 return None;
             }
-            LiftBlocker::Conflict(_) | LiftBlocker::FirstConflict(_) | LiftBlocker::Drift => {
-                overrides.on_drift = Some(OnDrift::Overwrite);
-                "revert all drift (with a backup)"
+            let options = overrides_of(&lift, self.deployer);
+            let consequence = consequence(&lift, options.first()?);
+            if !self.consequences.contains(&consequence) {
+                self.consequences.push(consequence);
             }
-            LiftBlocker::Configset(path) => {
-                add(&mut overrides.remove_configset, [path.name()]);
-                "delete the files that the collections need"
-            }
-            LiftBlocker::Reindex(path) | LiftBlocker::UncheckedIndex(path) if goes_forward => {
-                add(&mut overrides.allow_reindex, [path.name()]);
-                "change the schema in place (then delete all documents, reload the collection, and index again)"
-            }
-            _ => return None,
+            self.overrides = self.overrides.union(&options.into_iter().collect());
+        }
+        Some(self)
+    }
+
+    /// Returns the step that runs the command. It names the commit, so that its overrides cannot apply to a later one.
+    pub fn step(self, kind: StepKind, text: &str) -> Step {
+        let SyncCommand {
+            deployer,
+            commit,
+            overrides,
+            consequences,
+        } = self;
+        let step = Step {
+            consequences,
+            ..Step::new(kind, text).of(&commit)
         };
-        Some(consequence)
-    }
-}
-
-impl Override {
-    /// Returns the effects of the added options, as the words after "to"; empty if none was needed.
-    pub fn consequences(&self) -> String {
-        self.consequences.join(" and ")
-    }
-}
-
-fn add<'a>(values: &mut Vec<String>, more: impl IntoIterator<Item = &'a str>) {
-    for value in more {
-        if !values.iter().any(|known| known == value) {
-            values.push(value.to_owned());
+        match deployer {
+            Deployer::Sync => step.running(Action::Sync(SyncBody {
+                commit: None,
+                revision: Some(commit.to_string()),
+                overrides,
+            })),
+            Deployer::Rollback => step
+                .running(Action::Rollback(RollbackBody::new(commit.to_string(), overrides)))
+                .which("pins the cluster until you unpin it"),
+            Deployer::Apply => step.by(StepAction::Apply(Box::new(overrides))),
         }
     }
 }
 
-impl fmt::Display for SyncCommand {
-    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let word = |value: &str| shell_word(&printable(value));
-        let overrides = &self.overrides;
-        let revision = self.revision.as_deref().map(word);
-
-        match self.command {
-            Command::Apply => formatter.write_str("treekeeper apply FILE")?,
-            Command::Rollback => write!(
-                formatter,
-                "treekeeper rollback {}",
-                revision.as_deref().unwrap_or("REV")
-            )?,
-            Command::Sync | Command::Plan | Command::Edit | Command::Serve => {
-                formatter.write_str("treekeeper sync")?;
-                if let Some(revision) = revision {
-                    write!(formatter, " --revision {revision}")?;
-                }
+/// Returns the options with which a command overrides a blocker; none if it cannot.
+pub fn overrides_of(lift: &LiftBlocker, deployer: Deployer) -> Vec<Override> {
+    use LiftBlocker as Lift;
+    let mut options = match lift {
+        Lift::Stop
+        | Lift::Convergence
+        | Lift::SilentHosts
+        | Lift::UnreadHosts
+        | Lift::MissingHosts(_)
+        | Lift::ConfiguredHosts
+        | Lift::Canaries
+        | Lift::Turn
+        | Lift::FailedCommit => vec![Override::Force],
+        Lift::Rewritten | Lift::Behind => vec![Override::AllowRewind],
+        Lift::Takeover | Lift::Identities => vec![Override::Adopt],
+        Lift::OutsideStages => vec![Override::OutsideStages],
+        Lift::Backup => vec![Override::NoBackup],
+        Lift::DeleteBudget(planned) => vec![Override::AllowDelete(*planned)],
+        Lift::FirstSync(roots) => roots.iter().cloned().map(Override::TakeOver).collect(),
+        Lift::Conflict(paths) | Lift::FirstConflict(paths) => match deployer {
+            Deployer::Sync if paths.len() <= CONFLICTS_NAMED_MAX => {
+                paths.iter().cloned().map(Override::Overwrite).collect()
             }
+            Deployer::Sync | Deployer::Rollback => vec![Override::OnDrift(OnDrift::Overwrite)],
+            // The drift policy has already determined the operations of a saved plan.
+            Deployer::Apply => Vec::new(),
+        },
+        Lift::Drift => vec![Override::OnDrift(OnDrift::Overwrite)],
+        Lift::Configset(path) => vec![Override::RemoveConfigset(path.name().to_owned())],
+        Lift::Reindex(path) | Lift::UncheckedIndex(path) => {
+            vec![Override::AllowReindex(path.name().to_owned())]
         }
+        _ => Vec::new(),
+    };
+    options.retain(|option| option.declaration().commands.contains(&deployer));
+    options
+}
 
-        for option in overrides.list() {
-            write!(formatter, " --{}", option.declaration().flag)?;
-            if let Some(value) = option.value() {
-                write!(formatter, " {}", word(&value))?;
-            }
+/// Returns the effect of an option on one blocker, since some options override several.
+pub fn consequence(lift: &LiftBlocker, option: &Override) -> &'static str {
+    match (lift, option) {
+        (LiftBlocker::Turn, _) => "skips the queue of the stage",
+        (LiftBlocker::Stop, _) => "lifts ALL STOP",
+        (LiftBlocker::FailedCommit, _) => "deploys the failed files again",
+        (LiftBlocker::Canaries, _) => {
+            "continues without a canary (hosts still wait for a known one until it returns or is drained)"
         }
-        Ok(())
+        (LiftBlocker::Identities, _) => "removes the access of the other identities",
+        (_, Override::Force) => "does not wait for the hosts",
+        (_, Override::OnDrift(_)) => Override::Repair.declaration().consequence,
+        _ => option.declaration().consequence,
     }
 }

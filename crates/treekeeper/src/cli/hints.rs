@@ -2,7 +2,7 @@
 
 use std::sync::{LazyLock, PoisonError, RwLock};
 
-use serde_json::Value;
+use treekeeper_core::model::Phrase;
 use treekeeper_core::report::hint::{Invocation, Scope};
 
 use super::log_format;
@@ -21,37 +21,9 @@ pub fn reader() -> Invocation {
     reader
 }
 
-/// Returns a text with its commands rendered.
-pub fn text(text: &str) -> String {
-    if text.contains("`treekeeper ") {
-        reader().text(text).into_owned()
-    } else {
-        text.to_owned()
-    }
-}
-
-/// Renders the commands in the hints and the next steps of a reply.
-pub fn render(reply: &mut Value) {
-    for (list, field) in [
-        ("/hints", ""),
-        ("/holds", "/command"),
-        ("/failed_deploy/next_steps", "/command"),
-    ] {
-        let items = reply
-            .pointer_mut(list)
-            .and_then(Value::as_array_mut)
-            .into_iter()
-            .flatten();
-        for item in items.filter_map(|item| item.pointer_mut(field)) {
-            if let Value::String(hint) = item {
-                *hint = if field.is_empty() {
-                    text(hint)
-                } else {
-                    reader().command(hint)
-                };
-            }
-        }
-    }
+/// Returns a phrase with this process's options in its commands.
+pub fn text(phrase: &Phrase) -> String {
+    reader().complete(phrase).to_string()
 }
 
 #[cfg(test)]

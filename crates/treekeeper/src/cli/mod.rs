@@ -70,7 +70,7 @@ pub fn main() -> ExitCode {
         say::problem(&problem);
         if wants_json() {
             // Ignore a write error: it is the problem that was just reported.
-            let _ = stdout::print_json(&problem.reply());
+            let _ = stdout::print_json(&problem.reply_for(&hints::reader()));
         }
         Exit::from(problem.kind)
     });

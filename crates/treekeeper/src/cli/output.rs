@@ -13,7 +13,9 @@ use treekeeper_core::report::{Command, Line, ending};
 
 use super::fold::{self, FoldedSentences};
 use super::global::Global;
-use super::stdout::{print_bytes, print_data_with, print_folded, print_json, print_text, print_with};
+use super::stdout::{
+    print_bytes, print_data_with, print_folded, print_json, print_reply, print_text, print_with,
+};
 use super::{hints, say, signals};
 use crate::app::Problem;
 use crate::app::files::private_file::random_key;
@@ -70,9 +72,11 @@ pub fn reveal(answer: &mut Answer, show_secrets: bool) {
 /// # Errors
 /// A stream that cannot be written to.
 pub fn print_answer(answer: &Answer, view: View) -> Result<Exit, Problem> {
-    let write = |mut out: &mut dyn std::fmt::Write| answer.write(&mut out, view, Style::Ansi, usize::MAX);
+    let reader = &hints::reader();
+    let write =
+        |mut out: &mut dyn std::fmt::Write| answer.write(&mut out, view, reader, Style::Ansi, usize::MAX);
     // `around` prints the heading before the body, and the footer and the messages after it.
-    around(&answer.output(view), || match (answer, view.format) {
+    around(&answer.output(view, reader), || match (answer, view.format) {
         // Stream the plan, so that a million changes are never held in one string.
         (Answer::Plan(..) | Answer::Deployment(..), Format::Text) => {
             print_with(|out| match fold::columns_of(&std::io::stdout()) {
@@ -80,8 +84,7 @@ pub fn print_answer(answer: &Answer, view: View) -> Result<Exit, Problem> {
                 None => write(out),
             })
         }
-        (Answer::Blame(report), Format::Text) => print_blame(&report.text()),
-        // These contain znode data, so they are printed verbatim, without adding options to commands in them.
+        // These contain znode data, so they are printed verbatim.
         (Answer::Plan(..) | Answer::Deployment(..) | Answer::Blame(_), _) => print_data_with(write),
         _ => {
             let mut text = String::new();
@@ -120,7 +123,6 @@ pub fn print_rendered(printed: &Printed, query: &Query, view: View) -> Result<Ex
     // Print the body between the heading and the footer, in the same way as `print_answer`.
     around(&output, || match (query, view.format) {
         (Query::Plan(_) | Query::Drift(_) | Query::Deployment(_), Format::Text) => print_text(&text),
-        (Query::Blame { .. }, Format::Text) => print_blame(&text),
         (Query::Plan(_) | Query::Drift(_) | Query::Deployment(_) | Query::Blame { .. }, _) => {
             print_bytes(text.as_bytes())
         }
@@ -163,7 +165,7 @@ pub fn print_performed(
                 print_receipt(global, Receipt::clone(receipt), *command)?;
             }
         }
-        Detail::Reply(reply) if global.json => print_json(reply)?,
+        Detail::Reply(reply) if global.json => print_reply(reply, &ended.lines)?,
         Detail::Reply(_) => {}
     }
 
@@ -202,34 +204,16 @@ pub fn print_receipt(global: &Global, receipt: Receipt, command: Command) -> Res
 fn around(output: &Output, print_body: impl FnOnce() -> Result<(), Problem>) -> Result<Exit, Problem> {
     say::lines(&output.heading);
     print_body()?;
-    print_text(&hints::text(&output.footer))?;
+    print_text(&output.footer)?;
     say::lines(&output.messages);
     Ok(output.exit)
 }
 
-/// Prints the text of `blame`, with its commands rendered and the znode's data unchanged.
-fn print_blame(text: &str) -> Result<(), Problem> {
-    let has_hint = |line: &str| line.starts_with("No file in ") || line.starts_with("live    ");
-    let line = |line: &str| {
-        if has_hint(line) {
-            hints::text(line)
-        } else {
-            line.to_owned()
-        }
-    };
-    print_bytes(
-        text.split_inclusive('\n')
-            .map(line)
-            .collect::<String>()
-            .as_bytes(),
-    )
-}
-
-/// Prints a report that holds none of the znodes' data, so that its commands can be rendered.
+/// Prints a report that holds none of the znodes' data.
 fn print_report(text: &str, view: View, is_folded: bool) -> Result<(), Problem> {
     match serde_json::from_str::<Value>(text) {
         Ok(reply) if view.format == Format::Json => print_json(&reply),
         _ if is_folded => print_folded(text),
-        _ => print_text(&hints::text(text)),
+        _ => print_text(text),
     }
 }

@@ -91,7 +91,7 @@ pub fn of_check(found: ConfigCheck) -> Reply<Checked> {
             .iter()
             .map(|problem| problem.message().to_owned())
             .collect(),
-        hints: hints.collect(),
+        hints: hints.map(|hint| super::hints::text(&hint)).collect(),
         warnings: found.warnings.clone(),
         notes: Vec::new(),
     };

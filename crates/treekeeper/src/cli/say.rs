@@ -8,6 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use anstyle::Style;
 use jiff::Timestamp;
 use treekeeper_core::code::Code;
+use treekeeper_core::model::Phrase;
 use treekeeper_core::operation::Event;
 use treekeeper_core::report::remedies::sentences;
 use treekeeper_core::report::{Command, Line, Word};
@@ -66,7 +67,6 @@ fn log(level: &str, code: Option<Code>, message: &str, for_people: impl FnOnce()
 
 /// Writes a message. A single line is wrapped; several lines are written unchanged.
 pub fn say(text: &str) {
-    let text = &hints::text(text);
     log("INFO", None, text, || {
         if text.contains('\n') {
             write(text)
@@ -120,7 +120,7 @@ pub fn problem_of(problem: &Problem, command: Command) {
     };
     reported(word, problem.code(), problem.message());
     if let Some(text) = sentences(problem.remedies(), command) {
-        hint(&text);
+        hint(text);
     }
 }
 
@@ -129,7 +129,8 @@ pub fn line(line: &Line) {
     match line {
         Line::Problem { word, code, text } => reported(*word, *code, text),
         Line::Warning(text) => warning(text),
-        Line::Hint(text) => hint(text),
+        Line::Hint(text) => hint(text.clone()),
+        Line::Note(text) => say(&hints::text(text)),
         Line::Text(text) => say(text),
     }
 }
@@ -143,7 +144,6 @@ pub fn lines(all: &[Line]) {
 ///
 /// `treekeeper explain` takes the code.
 fn reported(word: Word, code: Option<Code>, message: &str) {
-    let message = &hints::text(message);
     log("ERROR", code, message, || {
         let word = word.into_str();
         let code = code.map(|code| format!("[{code}]")).unwrap_or_default();
@@ -153,7 +153,6 @@ fn reported(word: Word, code: Option<Code>, message: &str) {
 
 /// Writes a warning.
 pub fn warning(message: &str) {
-    let message = &hints::text(message);
     log("WARNING", None, message, || {
         write_folded(&format!("{YELLOW}warning{YELLOW:#}: {message}"), 2);
     });
@@ -165,8 +164,8 @@ pub fn warnings(messages: &[String]) {
 }
 
 /// Writes a next step.
-pub fn hint(hint: &str) {
-    let hint = &hints::text(hint);
+pub fn hint(hint: impl Into<Phrase>) {
+    let hint = &hints::text(&hint.into());
     log("INFO", None, &format!("hint: {hint}"), || {
         write_folded(&format!("{DIM}hint:{DIM:#} {hint}"), "hint: ".len());
     });

@@ -6,7 +6,7 @@ use clap::Args;
 use serde::Deserialize;
 use serde_json::Value;
 use treekeeper_core::action::{Action, ActionRequest};
-use treekeeper_core::model::printable;
+use treekeeper_core::model::{phrase, printable};
 use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
@@ -16,7 +16,7 @@ use treekeeper_core::report::hint::Scope;
 use super::global::Global;
 use super::output::print_rendered;
 use super::runtime::block_on;
-use super::stdout::{print_folded, print_json};
+use super::stdout::{print_folded, print_json, print_reply};
 use super::{hints, say};
 use crate::app::Problem;
 use crate::app::config::{SecretPlace, ServeKeys, read_text};
@@ -140,7 +140,11 @@ impl Daemon {
     /// # Errors
     /// No answer, or a refusal; a stream that cannot be written to.
     pub fn show(&self, query: &Query, view: View) -> Result<Exit, Problem> {
-        print_rendered(&until_interrupted(self.remote.output(query, view))?, query, view)
+        print_rendered(
+            &until_interrupted(self.remote.output(query, view, &hints::reader()))?,
+            query,
+            view,
+        )
     }
 
     /// Submits an action, waits as long as `until` says, and prints and exits as the local command would.
@@ -242,12 +246,14 @@ pub fn print_action(entry: &AuditEntry, is_json: bool, is_quiet: bool) -> Result
     let mut lines = entry.lines();
     if entry.is_pending() {
         let id = printable(&entry.id);
-        lines.push(Line::Text(format!(
-            "Action {id} is queued: `treekeeper audit {id}` shows its outcome."
+        lines.push(Line::Note(phrase!(
+            "Action {} is queued: `treekeeper audit {}` shows its outcome.",
+            id,
+            id
         )));
     }
     if is_json {
-        print_json(&entry.reply())?;
+        print_reply(&entry.reply(), &lines)?;
     }
     lines.retain(|line| exit != Exit::Done || !is_quiet || matches!(line, Line::Warning(_)));
     say::lines(&lines);

@@ -16,7 +16,7 @@ use super::hints;
 use super::runtime::block_on;
 use super::say;
 use super::server::ServerArgs;
-use super::stdout::{print_folded, print_json, print_text};
+use super::stdout::{print_folded, print_reply, print_text};
 use crate::app::Problem;
 use crate::app::actor::actor;
 use crate::app::promotion::grant::stage_named;
@@ -169,7 +169,7 @@ fn print(global: &Global, report: &FleetActionReport) -> Result<Exit, Problem> {
     let mut lines = report.lines();
     let is_silent = global.quiet && exit == Exit::Done;
     if global.json {
-        print_json(&report.reply())?;
+        print_reply(&report.reply(), &report.lines())?;
     } else if !is_silent {
         print_folded(&report.text())?;
     }

@@ -6,6 +6,7 @@ use std::io::Write;
 use anstream::adapter::StripStr;
 use serde::Serialize;
 use treekeeper_core::model::printable_json;
+use treekeeper_core::report::Line;
 
 use super::{fold, hints, letters};
 use crate::app::Problem;
@@ -32,7 +33,6 @@ pub fn print_text(text: &str) -> Result<(), Problem> {
 /// # Errors
 /// See [`print_bytes`].
 pub fn print_folded(text: &str) -> Result<(), Problem> {
-    let text = &hints::text(text);
     match fold::columns_of(&std::io::stdout()) {
         Some(columns) => print_text(&fold::fold_lines(text, columns)),
         None => print_text(text),
@@ -48,10 +48,25 @@ pub fn print_folded(text: &str) -> Result<(), Problem> {
 /// See [`print_bytes`].
 pub fn print_json(report: &impl Serialize) -> Result<(), Problem> {
     // `Value` sorts the keys.
-    let mut value = serde_json::to_value(report).map_err(|error| cannot_print(&error.into()))?;
-    hints::render(&mut value);
+    let value = serde_json::to_value(report).map_err(|error| cannot_print(&error.into()))?;
     let text = format!("{value:#}\n");
     print_bytes(printable_json(&text).as_bytes())
+}
+
+/// Prints a reply whose field `hints`, if it has one, gets the hints among these lines with this process's options.
+///
+/// # Errors
+/// See [`print_bytes`].
+pub fn print_reply(reply: &impl Serialize, lines: &[Line]) -> Result<(), Problem> {
+    let mut value = serde_json::to_value(reply).map_err(|error| cannot_print(&error.into()))?;
+    if let Some(field) = value.get_mut("hints") {
+        *field = lines
+            .iter()
+            .filter(|line| matches!(line, Line::Hint(_)))
+            .map(|line| hints::text(&line.phrase()))
+            .collect();
+    }
+    print_json(&value)
 }
 
 /// Streams text for people, with colours only where they are wanted.

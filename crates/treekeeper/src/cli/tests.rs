@@ -12,7 +12,7 @@ use treekeeper_core::notification::Notification;
 use treekeeper_core::plan::json::Changes;
 use treekeeper_core::report::reply::{Messages, Nothing, Reply};
 use treekeeper_core::report::shapes::{Maybe, Node, WithProperties};
-use treekeeper_core::report::{audit, capture, files, findings, interventions, lock, page, recovery, status};
+use treekeeper_core::report::{audit, capture, files, findings, interventions, lock, page, status};
 
 use super::commands::{dev_server, export, get, init, ls, man, resolve, serve, tree};
 use super::reply;
@@ -65,8 +65,8 @@ struct Parsed {
 /// The steps that resolve an incident, as a status lists them.
 #[derive(JsonSchema)]
 struct Recovery {
-    holds: Vec<recovery::HoldReport>,
-    failed_deploy: Option<recovery::FailedDeployReport>,
+    holds: Vec<status::HoldReport>,
+    failed_deploy: Option<status::FailedDeployReport>,
 }
 
 /// Returns the types that are printed or sent, other than the API's responses.

@@ -40,11 +40,11 @@ pub struct WaitArgs {
 impl WaitArgs {
     /// Repeats these options in the syncs that hints suggest.
     pub fn add_to(self, reader: &mut Invocation) {
-        reader.add_switch(Scope::Command("sync"), "--wait", self.wait);
+        reader.add_switch(Scope::Sync, "--wait", self.wait);
         let timeout = self
             .wait_timeout
             .map(|timeout| format!("{}s", timeout.as_millis().div_ceil(1_000)));
-        reader.add(Scope::Command("sync"), "--wait-timeout", timeout);
+        reader.add(Scope::Sync, "--wait-timeout", timeout);
     }
 
     /// Runs a sync, locally or through a daemon, and then waits for its commit.

@@ -99,7 +99,7 @@ impl Replica {
     }
 
     fn wait_for(&self, state: &str) {
-        waiting::wait(state, || self.report().state.into_str() == state);
+        waiting::wait(state, || self.report().summary().into_str() == state);
     }
 
     fn wait_until_idle(&self) {
@@ -209,21 +209,21 @@ fn one_replica_leads_and_the_next_takes_over() {
     leader.wait_for("in-sync");
     let standby = Replica::start(&fixture, "two", RARELY);
     standby.wait_for("standby");
-    assert_eq!(standby.report().leader.as_deref(), Some("one"));
+    assert_eq!(standby.report().known.leader.as_deref(), Some("one"));
     assert!(leader.handle.snapshot().is_leader && !standby.handle.snapshot().is_leader);
     // A hook reaches the leader through whichever replica hears it.
     let second = fixture.commit_tree("/a\n  x = 2\n");
     standby.handle.hook();
     waiting::wait("the deployment", || fixture.version() == second);
     waiting::wait("the news", || {
-        standby.report().commit.is_some_and(|it| it.as_str() == second)
+        standby.report().commit().is_some_and(|it| it.as_str() == second)
     });
     standby.wait_for("standby");
     // Whoever becomes the leader looks at git at once.
     let third = fixture.commit_tree("/a\n  x = 3\n");
     leader.end();
     waiting::wait("the news", || {
-        standby.report().commit.is_some_and(|it| it.as_str() == third)
+        standby.report().commit().is_some_and(|it| it.as_str() == third)
     });
     standby.wait_for("in-sync");
     assert_snapshot!(standby.said(&[&first, &second, &third]), @"
@@ -297,7 +297,7 @@ fn what_is_paused_waits_and_what_is_ordered_does_not() {
     pause(Hold::Hosts);
     replica.wait_for("paused");
     fixture.write("/b", "{\"x\":8}");
-    waiting::wait("the drift", || replica.report().drift.is_found());
+    waiting::wait("the drift", || replica.report().drift().is_found());
     assert_eq!(fixture.version(), false);
     replica.order(RESUME).unwrap();
     waiting::wait("the heal", || fixture.tree("/b") == "/b {\"x\":1}\n");
@@ -319,7 +319,7 @@ fn what_is_paused_waits_and_what_is_ordered_does_not() {
     let commit = fixture.commit_tree("/a\n  x = 2\n/b\n  x = 1\n");
     replica.handle.hook();
     waiting::wait("the plan", || {
-        replica.report().target.is_some_and(|it| it.as_str() == commit)
+        replica.report().target().is_some_and(|it| it.as_str() == commit)
     });
     assert_ne!(fixture.version(), commit);
     pause(Hold::Sync {
@@ -341,7 +341,7 @@ fn the_next_leader_goes_on_counting_heals() {
     let next = Replica::start(&fixture, "two", HEALING);
     next.wait_for("in-sync");
     fixture.write("/a", "{\"x\":9}");
-    waiting::wait("the drift", || next.report().drift.is_found());
+    waiting::wait("the drift", || next.report().drift().is_found());
     assert_eq!(fixture.tree("/a"), "/a {\"x\":9}\n", "it is not due yet");
     next.order(Action::Heal(HealBody::default())).unwrap();
     waiting::wait("the heal that was ordered", || {
@@ -369,7 +369,7 @@ fn a_service_that_registers_is_read_alone() {
         replica.wait_until_idle();
     }
     assert_eq!(proxy.frames(GET_CHILDREN), listings);
-    assert_eq!(replica.report().state.into_str(), "in-sync");
+    assert_eq!(replica.report().summary().into_str(), "in-sync");
 }
 
 /// S2: what comes while the daemon works is not forgotten.
@@ -421,20 +421,24 @@ fn what_is_published_is_of_one_reading() {
             waiting::wait("the deployment", || fixture.version() == commit);
             deployed.insert(named().0.to_string(), named().1);
             waiting::wait("the news", || {
-                replica.report().commit.is_some_and(|it| it.as_str() == commit)
+                replica.report().commit().is_some_and(|it| it.as_str() == commit)
             });
         }
         over.store(true, Ordering::Relaxed);
         reading.join().unwrap()
     });
     for report in published {
-        let version = serde_json::to_string(&report.version).unwrap();
+        let version = serde_json::to_string(&report.reading().unwrap().version()).unwrap();
         assert_eq!(
-            report.version,
-            report.commit.as_ref().map(ToString::to_string),
+            report.reading().unwrap().version(),
+            report.commit().map(ToString::to_string),
             "{report:?}"
         );
-        assert_eq!(report.zxid.as_ref(), deployed.get(&version), "{report:?}");
+        assert_eq!(
+            report.reading().unwrap().zxid().map(|zxid| zxid.0).as_ref(),
+            deployed.get(&version),
+            "{report:?}"
+        );
     }
 }
 

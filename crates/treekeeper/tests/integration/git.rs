@@ -123,7 +123,7 @@ fn empty_detached_and_unborn_are_distinguished() {
     repository.git(&["symbolic-ref", "HEAD", "refs/heads/none"]);
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @"
     the remote HEAD of PLACE/repository points to a branch that does not exist; available: main
-    hint: choose a branch: --branch main
+    hint: choose the branch that the cluster follows with `--branch`
     ");
     let mut named = options(&repository);
     named.branch = Some("main".to_owned());

@@ -61,7 +61,7 @@ fn whatever_is_named_like_a_tree_file_and_is_none_refuses_the_commit() {
     ");
     insta::assert_snapshot!(refused([format!("100644 blob {file}\t").as_bytes(), b"\xff\x1b.zk\0"].concat().as_slice()), @r"
     the file name \xff\u{1b}.zk is not UTF-8
-    hint: rename the file with git mv
+    hint: rename the file with `git mv`
     ");
     insta::assert_snapshot!(refused(format!("120000 blob {file}\t\x1b[2J\u{202e}.zk\0").as_bytes()), @r"
     \u{1b}[2J\u{202e}.zk is a symbolic link, not a regular file

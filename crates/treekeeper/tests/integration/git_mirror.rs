@@ -190,7 +190,7 @@ fn the_lock_is_waited_for_and_then_reported() {
     assert!(matches!(error, GitError::MirrorBusy { .. }), "{error}");
     assert_eq!(
         without_place(&repository, &error.hint().unwrap()),
-        "find the process with: fuser PLACE/state/mirror.lock"
+        "find the process with `fuser PLACE/state/mirror.lock`"
     );
     drop(lock);
     options.fetch_max = Duration::from_secs(60);

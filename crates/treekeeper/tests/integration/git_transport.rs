@@ -140,7 +140,7 @@ fn a_silent_remote_is_killed_with_all_that_it_started() {
     options.limits.idle_max = Some(Duration::from_millis(500));
     insta::assert_snapshot!(reported(&Mirror::open(options.clone()).unwrap().fetch().unwrap_err()), @"
     git ls-remote was stopped: its idle time exceeded the limit of 500ms
-    hint: the remote sent nothing in that time; check that git can reach it as this user: git ls-remote URL
+    hint: the remote sent nothing in that time; check that git can reach it as this user: `git ls-remote URL`
     ");
     let process = format!("/proc/{}/cmdline", text_of(&pid).trim());
     let killed = Instant::now();

@@ -2,7 +2,7 @@
 
 use treekeeper_core::code::Code;
 use treekeeper_core::model::backup::{BackupIndexEntry, Replaced};
-use treekeeper_core::model::{ZnodePath, printable};
+use treekeeper_core::model::{ZnodePath, phrase, printable};
 use treekeeper_core::operation::{Edit, EditOptions, Operation, Restore};
 
 use super::syncer::Syncer;
@@ -54,7 +54,7 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
             printable(path.as_str())
         ))
         .with_code(Code::NO_NODE)
-        .with_hint(format!("`treekeeper history show {number}` lists its znodes")));
+        .with_hint(phrase!("`treekeeper history show {}` lists its znodes", number)));
     }
 
     // Saved ancestors of the requested paths are read too; they are restored only if they are absent.

@@ -5,7 +5,7 @@ use std::fmt;
 
 use treekeeper_core::model::cluster::{ClusterReading, HostsPath, LockStyle, StateNode};
 use treekeeper_core::model::lock_queue::{Contender, Queue};
-use treekeeper_core::model::{Observed, ZnodePath, listed, printable};
+use treekeeper_core::model::{Observed, ZnodePath, listed, phrase, printable};
 use treekeeper_core::operation::Restricted;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::findings::Finding;
@@ -76,7 +76,7 @@ pub fn state(cluster: &ClusterReading) -> Finding {
         Observed::Known(StateNode::Present(..)) if cluster.state.is_applying() => Finding::warning(
             "cluster",
             "a sync is incomplete",
-            "run `treekeeper sync` to finish it",
+            "`treekeeper status` shows how to finish it",
         ),
         Observed::Known(StateNode::Present(state, _)) if state.roots_version.is_none() => Finding::warning(
             "cluster",
@@ -234,7 +234,7 @@ pub fn lock_style(cluster: &ClusterReading, ours: LockStyle) -> Finding {
                 state.lock.locks(),
                 ours.locks()
             ),
-            format!(
+            phrase!(
                 "set `lock = \"{}\"`, or switch with `treekeeper sync --adopt` once no other \
                  syncer uses the old lock",
                 state.lock
@@ -342,7 +342,7 @@ mod tests {
         insta::assert_snapshot!(line(state(&synced(|_| {}))), @"Ok: the state is readable and manages 0 top-level znodes");
         insta::assert_snapshot!(line(state(&synced(|state| state.roots_version = None))), @"Warning: /treekeeper/roots is missing, so the managed znodes are unknown | run `treekeeper sync` to recreate it");
         let applying = synced(|state| state.phase = treekeeper_core::model::cluster::Phase::Applying);
-        insta::assert_snapshot!(line(state(&applying)), @"Warning: a sync is incomplete | run `treekeeper sync` to finish it");
+        insta::assert_snapshot!(line(state(&applying)), @"Warning: a sync is incomplete | `treekeeper status` shows how to finish it");
     }
 
     #[test]

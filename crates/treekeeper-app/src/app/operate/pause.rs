@@ -32,7 +32,7 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
         if let count @ 1.. = below.count() {
             let left = counted(count, "narrower pause");
             return Ok(format!(
-                "The pause has ended; `treekeeper status` lists the remaining {left}."
+                "The pause has ended; `status` lists the remaining {left}."
             ));
         }
     }

@@ -4,7 +4,7 @@ use futures_util::stream::{self, StreamExt};
 use treekeeper_core::action::Action;
 use treekeeper_core::code::Code;
 use treekeeper_core::model::secret::masked_text;
-use treekeeper_core::model::{NAMED_MAX, Revision, listed, quoted};
+use treekeeper_core::model::{NAMED_MAX, Revision, listed, phrase, quoted};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::promotion::{
     ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage,
@@ -85,7 +85,7 @@ pub fn check_reason(action: CommitAction, reason: Option<&str>) -> Result<(), Pr
 /// Returns a usage error.
 pub fn check_stages(stages: &[Stage]) -> Result<(), Problem> {
     if stages.is_empty() {
-        let hint = "without stages, `treekeeper sync --wait` waits for a commit, and `treekeeper sync --force` retries one";
+        let hint = "without stages, `treekeeper sync --wait` waits for a commit, and `--force` retries one";
         return Err(Problem::usage("the configuration has no stages").with_hint(hint));
     }
     Ok(())
@@ -216,8 +216,8 @@ pub async fn store_decision(
         text,
     }];
     lines.extend(failures.iter().map(|failure| Line::Text(format!("  {failure}"))));
-    lines.push(Line::Hint(
-        "the other clusters need it too: repeat the command when they are reachable".to_owned(),
+    lines.push(Line::hint(
+        "the other clusters need it too: repeat the command when they are reachable",
     ));
     conclude(Conclusion::new(Exit::Error, lines))
 }
@@ -269,9 +269,9 @@ fn success(request: &CommitRequest, facts: &Facts) -> Vec<Line> {
 
     // A retry lifts neither a stop nor a pin, so name the clusters that still have one.
     for stage in facts.stages_of(request) {
-        for (trouble, state, command) in [
-            (ClusterBlocker::Stopped, "stopped", "resume"),
-            (ClusterBlocker::Pinned, "pinned", "unpin"),
+        for (trouble, state) in [
+            (ClusterBlocker::Stopped, "stopped"),
+            (ClusterBlocker::Pinned, "pinned"),
         ] {
             let is_held = |member: &&Member| {
                 member
@@ -286,8 +286,11 @@ fn success(request: &CommitRequest, facts: &Facts) -> Vec<Line> {
                 .map(|it| &it.name[..])
                 .collect();
             let names = listed(&held, NAMED_MAX);
-            let stage = &facts.stages[stage].name;
-            let hint = format!("still {state}: {names}; `treekeeper {command} --stage {stage}` lifts that");
+            let hint = phrase!(
+                "still {}: {}; `treekeeper fleet` shows the next step",
+                state,
+                names
+            );
             if !held.is_empty() {
                 lines.push(Line::Hint(hint));
             }

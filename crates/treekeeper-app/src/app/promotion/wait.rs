@@ -8,7 +8,7 @@ use treekeeper_core::code::Code;
 use treekeeper_core::controller::Service;
 use treekeeper_core::controller::store::follow_ups;
 use treekeeper_core::controller::watch::Watch;
-use treekeeper_core::model::{ClusterVersion, Revision};
+use treekeeper_core::model::{ClusterVersion, Phrase, Revision};
 use treekeeper_core::operation::{Depth, Failure, Timestamp};
 use treekeeper_core::promotion::{HostsState, Verdict, VerdictState};
 use treekeeper_core::report::conclusion::Conclusion;
@@ -142,8 +142,8 @@ impl Wait {
                     Ok(_) => {
                         let text = format!("{after}: the hosts have not converged on {commit:.12}");
                         let mut ended = failed(Exit::NotConverged, Code::NOT_CONVERGED, text);
-                        ended.lines.push(Line::Hint(
-                            "`treekeeper hosts` shows which hosts are behind or missing".to_owned(),
+                        ended.lines.push(Line::hint(
+                            "`treekeeper hosts` shows which hosts are behind or missing",
                         ));
                         ended
                     }
@@ -235,6 +235,25 @@ fn failed(exit: Exit, code: Code, text: String) -> Conclusion {
             text,
         }],
     )
+}
+
+/// Returns whether a wait has ended in an incident.
+pub(in crate::app) fn needs_next_steps(ended: &Conclusion) -> bool {
+    matches!(ended.exit, Exit::Unhealthy | Exit::Stopped)
+}
+
+/// Adds the stop that a failure has caused, and the next steps. `state` is the exit code of the cluster's status.
+pub(in crate::app) fn add_next_steps(
+    ended: &mut Conclusion,
+    state: Exit,
+    steps: impl Iterator<Item = Phrase>,
+) {
+    if ended.exit == Exit::Unhealthy && state == Exit::Stopped {
+        ended.lines.push(Line::Warning(
+            "the cluster is stopped (ALL STOP), so a new commit alone is not deployed".to_owned(),
+        ));
+    }
+    ended.lines.extend(steps.map(Line::Hint));
 }
 
 /// Waits until a commit has passed a stage or cannot pass it, and returns its last progress and the conclusion.

@@ -16,7 +16,7 @@ use serde_json::Value;
 use treekeeper_core::access::is_fleet_name;
 use treekeeper_core::action::ActionRequest;
 use treekeeper_core::code::Code;
-use treekeeper_core::model::{printable, quoted};
+use treekeeper_core::model::{phrase, printable, quoted};
 use treekeeper_core::operation::Failure;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::reply::OutcomeWord;
@@ -42,7 +42,8 @@ const ABSENT_MAX: Duration = Duration::from_secs(10);
 
 /// A daemon's error message for an unknown cluster name.
 pub const NO_SUCH_CLUSTER: &str = "this daemon has no such cluster";
-const TOKEN_HINT: &str = "pass one with `--token-file FILE` or TREEKEEPER_TOKEN; `treekeeper token new NAME --role viewer` creates one";
+const TOKEN_HINT: &str = "pass a token with `--token-file FILE` or TREEKEEPER_TOKEN; whoever runs the daemon \
+                          creates one with `token new` and adds it to the daemon's tokens";
 
 /// The address of a daemon, and the credentials for it.
 pub struct RemoteOptions {
@@ -301,7 +302,8 @@ fn unanswered(error: HttpError, is_action: bool) -> Problem {
 /// Returns the error for an action with an unknown outcome, with a hint on how to check it.
 pub fn unknown_outcome(id: &str, why: &str) -> Problem {
     let id = printable(id);
-    Problem::unknown(format!("the outcome of action {id} is unknown: {why}")).with_hint(format!(
-        "it may still run: check with `treekeeper audit {id}`, on any replica"
+    Problem::unknown(format!("the outcome of action {id} is unknown: {why}")).with_hint(phrase!(
+        "it may still run: check with `treekeeper audit {}`, on any replica",
+        id
     ))
 }

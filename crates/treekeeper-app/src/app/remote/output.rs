@@ -8,6 +8,7 @@ use treekeeper_core::model::ZnodePath;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::audit::{AuditEntry, AuditReport};
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_core::report::published::Published;
 
 use super::DaemonClient;
@@ -19,13 +20,25 @@ impl DaemonClient {
     ///
     /// # Errors
     /// Fails if the daemon does not respond or refuses the request.
-    pub async fn output(&self, query: &Query, view: View) -> Result<Printed, Problem> {
+    pub async fn output(&self, query: &Query, view: View, reader: &Invocation) -> Result<Printed, Problem> {
         let json =
             |text: serde_json::Result<String>| text.unwrap_or_else(|_| unreachable!("it is plain JSON"));
         let query_json = json(serde_json::to_string(query));
         let view_json = json(serde_json::to_string(&view));
+        let reader_json = json(serde_json::to_string(&reader.within(&[
+            Scope::Server,
+            Scope::Cluster,
+            Scope::Machine,
+        ])));
         match self
-            .read_with("output", &[("query", &query_json), ("view", &view_json)])
+            .read_with(
+                "output",
+                &[
+                    ("query", &query_json),
+                    ("view", &view_json),
+                    ("reader", &reader_json),
+                ],
+            )
             .await
         {
             Err(problem) if problem.kind == Kind::Absent => self.of_old_daemon(query, view).await,
@@ -71,7 +84,7 @@ impl DaemonClient {
                 .map(|log| log.entries.iter().map(AuditEntry::text).collect()),
             Query::Action(_) => AuditEntry::deserialize(&report["action"])
                 .ok()
-                .map(|entry| entry.details()),
+                .map(|entry| entry.details(&Invocation::default())),
             Query::Plan(_) | Query::Drift(_) => {
                 (output.messages, output.exit) = of_old_plan(&report, query, view)?;
                 report["text"].as_str().map(str::to_owned)

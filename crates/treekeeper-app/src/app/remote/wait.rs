@@ -5,14 +5,16 @@ use treekeeper_core::promotion::HostsState;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::published::Published;
+use treekeeper_core::report::status::NextStep;
 
 use super::{DaemonClient, parsed};
-use crate::app::promotion::wait::{DeploymentState, Wait};
+use crate::app::promotion::wait::{DeploymentState, Wait, add_next_steps, needs_next_steps};
 
 impl Wait {
     /// Waits by reading the status of a daemon.
     pub async fn remotely(&self, remote: &DaemonClient, cancel: &CancellationToken) -> Conclusion {
         let mut was_seen = false;
+        let mut last = Published::default();
         let poll = async || {
             let status: Published = parsed(remote.read("status").await?)?;
             let verdict = status
@@ -28,12 +30,22 @@ impl Wait {
 
             // The status can lag behind the action, and that of a standby even more.
             was_seen |= hosts.is_some();
+            last = status;
             Ok(was_seen.then(|| DeploymentState {
                 hosts,
                 verdict,
-                is_stopped: status.exit() == Exit::Stopped,
+                is_stopped: last.exit() == Exit::Stopped,
             }))
         };
-        self.until_decided(poll, cancel).await
+
+        let mut ended = self.until_decided(poll, cancel).await;
+        if needs_next_steps(&ended) {
+            add_next_steps(
+                &mut ended,
+                last.exit(),
+                last.next_steps.iter().map(NextStep::phrase),
+            );
+        }
+        ended
     }
 }

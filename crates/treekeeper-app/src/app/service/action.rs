@@ -14,15 +14,14 @@ use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{self, Runtime, rollback};
 use treekeeper_core::intervention::{Command as Intervention, Ending, Refusal};
 use treekeeper_core::model::Intent;
-use treekeeper_core::model::pauses::Hold;
+use treekeeper_core::model::pauses::{Hold, Pause};
 use treekeeper_core::operation::{Failure, Outcome, Receipt, Timestamp};
 use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::interventions;
-use treekeeper_core::report::recovery::HoldReport;
-use treekeeper_core::report::remedies::SyncCommand;
+use treekeeper_core::report::status::next;
 use treekeeper_core::report::{Command, Line, summary};
 
 use super::own_znodes::write;
@@ -152,8 +151,9 @@ impl ClusterService {
             let mut receipt = self.adopting(overrides, run, apply).await?;
             self.complete(
                 &mut receipt,
-                SyncCommand {
-                    command: Command::Apply,
+                Command::Apply,
+                SyncBody {
+                    commit: None,
                     revision: Some(saved.revision.to_string()),
                     overrides: overrides.clone(),
                 },
@@ -375,8 +375,9 @@ impl ClusterService {
         let mut receipt = self.adopting(overrides, run, sync).await?;
         self.complete(
             &mut receipt,
-            SyncCommand {
-                command: Command::Sync,
+            Command::Sync,
+            SyncBody {
+                commit: None,
                 revision: revision.clone(),
                 overrides: overrides.clone(),
             },
@@ -390,7 +391,7 @@ impl ClusterService {
         performed.conclusion.lines.splice(..0, dropped);
         if is_unpruned {
             let hint = "this commit is already deployed, so nothing was pruned: add `--repair`";
-            performed.conclusion.lines.push(Line::Hint(hint.to_owned()));
+            performed.conclusion.lines.push(Line::hint(hint));
         }
         Ok(performed)
     }
@@ -399,8 +400,9 @@ impl ClusterService {
         let mut receipt = rollback::run(self, body, &self.operator, run).await?;
         self.complete(
             &mut receipt,
-            SyncCommand {
-                command: Command::Rollback,
+            Command::Rollback,
+            SyncBody {
+                commit: None,
                 revision: Some(body.target.clone()),
                 overrides: body.overrides(),
             },
@@ -411,11 +413,17 @@ impl ClusterService {
     }
 
     /// Adds the details to a receipt that only an operator's messages need.
-    async fn complete(&self, receipt: &mut Receipt, requested: SyncCommand, run: &mut Run<'_>) {
+    async fn complete(
+        &self,
+        receipt: &mut Receipt,
+        command: Command,
+        requested: SyncBody,
+        run: &mut Run<'_>,
+    ) {
         if matches!(receipt.outcome, Outcome::Applied) {
             self.add_subject(receipt).await;
         }
-        self.prepare_hints(receipt, requested, run).await;
+        self.add_next_steps(receipt, command, requested, run).await;
     }
 
     async fn restore(
@@ -492,12 +500,9 @@ impl ClusterService {
                     // The cluster is not stopped, so the operator may have meant to end a pause.
                     let records = records::read(run.connection.session()).await;
                     let pauses = records.iter().filter_map(|records| records.pauses.partial());
-                    let hint = |hold: HoldReport| {
-                        Line::Hint(format!("`{}` ends the pause of {}", hold.command, hold.text))
-                    };
+                    let hint = |pause: &Pause| Line::of_step(&next::end_of(pause));
                     pauses
                         .flat_map(|pauses| pauses.lasting(Timestamp::now()))
-                        .map(HoldReport::of)
                         .map(hint)
                         .collect()
                 }
@@ -520,7 +525,7 @@ impl ClusterService {
             problem: problem.map(|problem| {
                 next_steps
                     .iter()
-                    .map(Line::text)
+                    .map(Line::phrase)
                     .fold(problem, Problem::with_hint)
             }),
             ..ActionResult::of(

@@ -12,6 +12,7 @@ use treekeeper_core::report::audit::{AuditEntry, AuditReport, Message};
 use treekeeper_core::report::blame::BlameReport;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::report::history::{Commits, HistoryReport, KnownDeployment};
 use treekeeper_core::report::hosts::HostsReport;
 use treekeeper_core::report::lock::LockReport;
@@ -155,34 +156,46 @@ impl Answer {
     ///
     /// # Errors
     /// Fails if writing to `out` fails.
-    pub fn write(&self, out: &mut impl Write, view: View, style: Style, items_max: usize) -> fmt::Result {
+    pub fn write(
+        &self,
+        out: &mut impl Write,
+        view: View,
+        reader: &Invocation,
+        style: Style,
+        items_max: usize,
+    ) -> fmt::Result {
         let now = Timestamp::now();
         let text = match (self, view.format) {
-            (_, Format::Json) => return self.write_json(out, items_max),
-            (Answer::Plan(plan, _), Format::Markdown) => plan.markdown(),
+            (_, Format::Json) => return self.write_json(out, reader, items_max),
+            (Answer::Plan(plan, _), Format::Markdown) => plan.markdown(reader),
             (Answer::Plan(plan, _), _) if plan.is_made() => return plan.write_text(out, style, view.full),
             (Answer::Deployment(report, plan, _), _) => {
                 writeln!(out, "{}", report.title())?;
                 return plan.write_text(out, style, view.full);
             }
             (Answer::Status(answer), _) if answer.problem.is_none() => {
-                answer.status.text(answer.is_published, &answer.subjects, now)
+                let text = answer.status.text(&answer.subjects, reader, now);
+                if answer.is_published {
+                    text + &answer.status.time_rows()
+                } else {
+                    text
+                }
             }
             (Answer::Monitor(answer), Format::Nagios) => answer.status.finding(now).to_nagios() + "\n",
             (Answer::Monitor(answer), _) => answer.status.finding(now).text + "\n",
             (Answer::Hosts(report), _) => report.text(now),
             (Answer::Lock(report), _) => report.text(now),
-            (Answer::History(report, commits), _) => report.text(commits).unwrap_or_default(),
-            (Answer::Blame(report), _) => report.text(),
+            (Answer::History(report, commits), _) => report.text(commits, reader).unwrap_or_default(),
+            (Answer::Blame(report), _) => report.text(reader),
             (Answer::Audit(log), _) => log.entries.iter().map(AuditEntry::text).collect(),
-            (Answer::Action(entry), _) => entry.details(),
+            (Answer::Action(entry), _) => entry.details(reader),
             _ => String::new(),
         };
         out.write_str(&text)
     }
 
     /// Returns the messages around the body, and the exit code.
-    pub fn output(&self, view: View) -> Output {
+    pub fn output(&self, view: View, reader: &Invocation) -> Output {
         let is_text = view.format == Format::Text;
         let mut output = Output {
             heading: Vec::new(),
@@ -194,6 +207,7 @@ impl Answer {
         let options = MessageOptions {
             is_text,
             quiet: view.quiet,
+            is_markdown: view.format == Format::Markdown,
         };
         let empty = |text: &str| vec![Line::Text(text.to_owned())];
         match self {
@@ -210,7 +224,7 @@ impl Answer {
             }
             Answer::Deployment(report, plan, _) => {
                 if is_text {
-                    output.footer.push_str(&report.closing_lines());
+                    output.footer.push_str(&report.closing_lines(reader));
                 }
                 output.heading = plan.messages(options);
             }
@@ -224,7 +238,7 @@ impl Answer {
                 output
                     .messages
                     .extend(problem.iter().flat_map(|problem| Conclusion::from(problem).lines));
-                output.exit = match status.unreachable() {
+                output.exit = match status.known.outage {
                     _ if view.exit_code => status.exit(),
                     Some(_) => Exit::Error,
                     None => Exit::Done,
@@ -246,7 +260,7 @@ impl Answer {
     }
 
     /// Writes the answer as one JSON reply.
-    fn write_json(&self, out: &mut impl Write, items_max: usize) -> fmt::Result {
+    fn write_json(&self, out: &mut impl Write, reader: &Invocation, items_max: usize) -> fmt::Result {
         let text = match self {
             Answer::Plan(plan, _) => return plan.write_json(out, items_max),
             Answer::Deployment(report, plan, commits) => {
@@ -255,18 +269,18 @@ impl Answer {
                 Reply::ok(WithCommits { report, commits }).with("plan", json.trim_end()) + "\n"
             }
             Answer::Znode(seen) => Reply::ok(&seen.report).with("properties", &seen.properties) + "\n",
-            Answer::Status(answer) => match (&answer.problem, answer.status.local()) {
+            Answer::Status(answer) => match (&answer.problem, answer.status.local(reader)) {
                 (Some(problem), _) => {
                     // The error reply also carries the summary fields of a status.
-                    let mut reply = serde_json::to_value(problem.reply()).map_err(|_| fmt::Error)?;
-                    let ClusterStatus {
-                        condition,
-                        sync,
-                        health,
-                        sentence,
-                        ..
-                    } = &*answer.status;
-                    let parts = serde_json::json!({ "condition": condition, "sync": sync, "health": health, "sentence": sentence });
+                    let mut reply =
+                        serde_json::to_value(problem.reply_for(reader)).map_err(|_| fmt::Error)?;
+                    let status = &answer.status;
+                    let parts = serde_json::json!({
+                        "condition": status.summary(),
+                        "sync": status.sync(),
+                        "health": status.health(),
+                        "sentence": status.sentence(),
+                    });
                     if let Some(reply) = reply.as_object_mut()
                         && let Some(parts) = parts.as_object()
                     {
@@ -277,7 +291,7 @@ impl Answer {
                 // A status has two JSON formats: that of a local command, and the one that a daemon
                 // publishes.
                 (None, Some(local)) if !answer.is_published => json(&local)?,
-                (None, _) => json(&answer.status)?,
+                (None, _) => json(&answer.status.published(reader))?,
             },
             Answer::Monitor(answer) => json(&MonitorReport::reply(
                 &answer.status.finding(Timestamp::now()),
@@ -311,10 +325,10 @@ impl Printed {
     }
 
     /// Returns the output of a command that has failed.
-    pub fn of_problem(problem: &Problem, view: View) -> Printed {
+    pub fn of_problem(problem: &Problem, view: View, reader: &Invocation) -> Printed {
         let Conclusion { lines, exit, .. } = problem.into();
         let text = if view.format == Format::Json {
-            json(&problem.reply()).unwrap_or_default()
+            json(&problem.reply_for(reader)).unwrap_or_default()
         } else {
             String::new()
         };

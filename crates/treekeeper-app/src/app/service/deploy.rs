@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::action::Step;
 use treekeeper_core::admission::SyncRequest;
 use treekeeper_core::controller::operate::Backlog;
 use treekeeper_core::controller::{Service, deploy, operate};
@@ -12,10 +13,12 @@ use treekeeper_core::operation::Receipt;
 use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::report::conclusion::Conclusion;
 
+use super::answer::{Answer, StatusAnswer};
+use super::query::Query;
 use super::{ClusterService, Run};
 use crate::app::deploy::plan_file;
 use crate::app::problem::Problem;
-use crate::app::promotion::wait::{GRACE, Wait};
+use crate::app::promotion::wait::{GRACE, Wait, add_next_steps, needs_next_steps};
 use crate::engine::{self, Job, Updates};
 
 impl ClusterService {
@@ -80,7 +83,14 @@ impl ClusterService {
             timeout: timeout.unwrap_or(period + GRACE),
         };
         self.check_settings()?;
-        Ok(wait.here(self, cancel).await)
+        let mut ended = wait.here(self, cancel).await;
+        if needs_next_steps(&ended)
+            && let Ok(Answer::Status(StatusAnswer { status, .. })) =
+                Box::pin(self.answer(&Query::Status { fetch: false }, &Self::unread_updates(), cancel)).await
+        {
+            add_next_steps(&mut ended, status.exit(), status.steps().iter().map(Step::phrase));
+        }
+        Ok(ended)
     }
 
     /// Checks that a saved plan can be applied with these options, before anything connects.

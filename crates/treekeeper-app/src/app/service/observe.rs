@@ -2,17 +2,18 @@
 
 use std::time::Duration;
 
+use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::code::Code;
-use treekeeper_core::controller::{Service, deploy};
+use treekeeper_core::controller::{Service, deploy, foresight};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
-use treekeeper_core::model::whole_seconds;
+use treekeeper_core::model::{Revision, whole_seconds};
 use treekeeper_core::operation::{Depth, Mode, Timestamp};
-use treekeeper_core::promotion::SyncTarget;
+use treekeeper_core::promotion::{Facts, SyncTarget};
+use treekeeper_core::report::Command;
 use treekeeper_core::report::drift::{Compared, Drift, UnknownDrift};
-use treekeeper_core::report::ending::Ending;
-use treekeeper_core::report::reading::{AheadReport, ReadingReport};
-use treekeeper_core::report::status::{ClusterStatus, Observations};
+use treekeeper_core::report::reading::{AheadReport, Reading};
+use treekeeper_core::report::status::{Attempt, ClusterStatus, Observations};
 
 use super::answer::StatusAnswer;
 use super::{ClusterService, Run, blocking, unless};
@@ -100,13 +101,15 @@ impl ClusterService {
         };
 
         let ahead = self.ahead(&reading, fetch, &limited).await;
-        known.cluster = Some((reading.with_ahead(ahead.clone()), at));
+        reading.ahead.clone_from(&ahead);
+        known.cluster = Some((reading, at));
         self.plan_newest_commit(ahead, &mut known, &mut limited).await;
-        // After a failed deployment the status suggests a rollback, so find out what would block that.
-        known.rollback_blockers = self
-            .rollback_blockers(&known, &mut limited)
-            .await
-            .unwrap_or_default();
+        known.rollback = Box::pin(foresight::rollback(
+            self,
+            &ClusterStatus::of(&known),
+            &mut limited,
+        ))
+        .await;
         timer.abort();
 
         let status = ClusterStatus::of(&known);
@@ -123,6 +126,59 @@ impl ClusterService {
         })
     }
 
+    /// Returns the status as far as it concerns holds and failures, without asking the git host; `None` if that takes long.
+    pub(super) async fn incident(&self, run: &mut Run<'_>) -> Option<ClusterStatus> {
+        let observe = async {
+            let reading = self.read_cluster(run.connection.session()).await.ok()?;
+            let mut known = Observations {
+                is_complete: true,
+                cluster: Some((reading, Timestamp::now())),
+                ..Observations::default()
+            };
+            if self.stage().is_some() {
+                self.observe_fleet(None, &mut known, run.cancel).await;
+            }
+            Some(known)
+        };
+        let mut known = tokio::time::timeout(foresight::PLAN_MAX, run.cancel.run_until_cancelled(observe))
+            .await
+            .ok()???;
+        known.rollback = Box::pin(foresight::rollback(self, &ClusterStatus::of(&known), run)).await;
+        Some(ClusterStatus::of(&known))
+    }
+
+    /// Records what the other clusters mean for this one, and returns the next commit if a stage has decided on `tip`.
+    async fn observe_fleet(
+        &self,
+        tip: Option<&Revision>,
+        known: &mut Observations,
+        cancel: &CancellationToken,
+    ) -> Option<SyncTarget> {
+        let gates = self.gates.as_ref()?;
+        let current = known.reading()?.reading().current();
+        let facts = match tip.or(current.as_ref()) {
+            Some(newest) if self.stage().is_some() => gates.fleet.facts(Some(newest), cancel).await.ok()?,
+            _ => Facts {
+                members: gates.fleet.members(cancel).await,
+                ..Facts::default()
+            },
+        };
+        let member = facts.member(&gates.cluster)?;
+        known.is_stop_due = facts.stop_due(member).is_some();
+
+        let outlook = facts
+            .view(facts.stage(&self.stage()?.name)?, Timestamp::now())
+            .outlook(member);
+        if tip.is_none() {
+            known.suspects = outlook.suspects;
+            return None;
+        }
+        known.note_outlook(&outlook);
+        outlook
+            .next
+            .or(current.map(|commit| SyncTarget { commit, wait: None }))
+    }
+
     /// Returns how this configuration reads the files of a commit.
     pub fn meaning(&self) -> Option<Meaning> {
         let rules = &self.syncer().ok()?.policy.rules;
@@ -130,7 +186,7 @@ impl ClusterService {
         Some(Meaning::new(repository.path(), rules.overlay).with_mounts(rules.mounts.clone()))
     }
 
-    async fn read_cluster(&self, session: &Session) -> Result<ReadingReport, Problem> {
+    async fn read_cluster(&self, session: &Session) -> Result<Reading, Problem> {
         self.health()?;
         let rules = self.rules();
         let mut observation = status::observe(session, &rules).await?;
@@ -141,7 +197,7 @@ impl ClusterService {
             memory.compare(&mut observation.cluster);
         }
 
-        let report = ReadingReport::of(
+        let report = Reading::of(
             observation,
             Drift::Unknown(UnknownDrift::NotCompared),
             Timestamp::now(),
@@ -193,7 +249,7 @@ impl ClusterService {
 
     /// Returns how far the branch is ahead, according to the last known tip of the remote. Fetches if the cluster shows
     /// that tip to be outdated.
-    async fn ahead(&self, reading: &ReadingReport, fetch: Fetch, run: &Run<'_>) -> Option<AheadReport> {
+    async fn ahead(&self, reading: &Reading, fetch: Fetch, run: &Run<'_>) -> Option<AheadReport> {
         let cluster = reading.reading();
         let repository = self.repository().ok()?;
         // This compares with the tip of the last fetch, without contacting the remote.
@@ -244,6 +300,7 @@ impl ClusterService {
         if tip.is_none() && is_empty && self.stage().is_some() {
             tip = self.resolve(None, run.cancel).await.ok();
         }
+        let chosen = self.observe_fleet(tip.as_ref(), known, run.cancel).await;
         let Some(tip) = tip else {
             return;
         };
@@ -260,27 +317,8 @@ impl ClusterService {
             commit: tip.clone(),
             wait: None,
         };
-        if let Some(gates) = &self.gates
-            && let Some(stage) = self.stage()
-            && known.is_behind()
-        {
-            let Ok(facts) = gates.fleet.facts(Some(&tip), run.cancel).await else {
-                return;
-            };
-            let decided = facts
-                .stage(&stage.name)
-                .map(|stage| facts.decide(stage, Timestamp::now()));
-            let outlook = decided.unwrap_or_default().outlook(&gates.cluster);
-            known.note_outlook(&outlook);
-
-            let current = known
-                .cluster
-                .as_ref()
-                .and_then(|(reading, _)| reading.reading().current());
-            let Some(next) = outlook
-                .next
-                .or(current.map(|commit| SyncTarget { commit, wait: None }))
-            else {
+        if self.gates.is_some() && self.stage().is_some() && known.is_behind() {
+            let Some(next) = chosen else {
                 return;
             };
             known.note_newest(&next.commit, at);
@@ -297,7 +335,7 @@ impl ClusterService {
             && !run.cancel.is_cancelled()
         {
             // The ACL rules would lock a reader out, which does not block the cluster's syncers.
-            let poll = Ending::of(&receipt);
+            let poll = Attempt::of(&receipt, Command::Sync);
             if !(poll.codes.contains(&Code::ACL_LOCKOUT) && zk::is_reader(run.connection.session()).await) {
                 known.record_poll(poll, at);
             }
@@ -307,7 +345,7 @@ impl ClusterService {
 
 /// Returns whether a sync has written since the cluster was read for this status.
 async fn is_overtaken(status: &ClusterStatus, run: &Run<'_>) -> bool {
-    let Some(before) = &status.reading else {
+    let Some(before) = status.reading() else {
         return false;
     };
     let progress = |cluster: &ClusterReading| (cluster.current(), cluster.state.is_applying());

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::action::Overrides;
+use treekeeper_core::action::{Overrides, SyncBody};
 use treekeeper_core::admission::{SyncRequest, Trigger, sync_request};
 use treekeeper_core::controller::{deploy, rollback};
 use treekeeper_core::model::{Intent, Revision, ZnodePath};
@@ -13,7 +13,6 @@ use treekeeper_core::promotion::CommitAction;
 use treekeeper_core::report::Command;
 use treekeeper_core::report::history::{Commits, Deployment};
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
-use treekeeper_core::report::remedies::SyncCommand;
 use treekeeper_core::report::subjects::Subjects;
 
 use super::answer::{Answer, StatusAnswer};
@@ -446,18 +445,19 @@ impl ClusterService {
         // Hints repeat the operator's command with the options that would override its blockers.
         let (command, revision) = match preview {
             Preview::Rollback { target, .. } => (Command::Rollback, Some(target.clone())),
+            _ if mode == Mode::Plan => (Command::Plan, request.revision.clone()),
             _ => (Command::Sync, request.revision.clone()),
         };
-        self.prepare_hints(
-            &mut receipt,
-            SyncCommand {
-                command,
-                revision,
-                overrides: overrides.clone(),
-            },
-            run,
-        )
-        .await;
+        let requested = SyncBody {
+            commit: None,
+            revision,
+            overrides: overrides.clone(),
+        };
+        if trigger == self.operator {
+            self.add_next_steps(&mut receipt, command, requested, run).await;
+        } else {
+            receipt.requested = requested;
+        }
         Ok((receipt, kind))
     }
 
@@ -468,7 +468,7 @@ impl ClusterService {
         let within = within.filter(|path| !path.is_root());
         let job = sync::drift(syncer, self.repository()?, &deployed, within.cloned());
         let mut receipt = self.operate(job, run).await;
-        receipt.later_blockers = self.repair_blockers(&receipt, within, run).await;
+        self.add_repair(&mut receipt, within, run).await;
 
         // An unmanaged path has no differences either, which must not be reported as the absence of drift.
         let is_unmanaged = receipt

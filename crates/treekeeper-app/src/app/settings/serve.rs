@@ -125,7 +125,7 @@ impl ServeSettings {
             return Ok(address);
         }
 
-        let refused = |why: &str, hint: &str| {
+        let refused = |why: &str, hint: &'static str| {
             let message = format!("other machines can reach {address}, and {why}");
             Err(Problem::usage(message).with_hint(hint))
         };

@@ -17,9 +17,8 @@ use crate::plan::acls::AclChange;
 use crate::plan::{Change, Counts, Plan, SpareReason};
 use crate::reconciler::{self, Ending, Event, HealScope};
 use crate::report::drift::{Compared, Drift, UnknownDrift};
-use crate::report::ending::{self, ended};
+use crate::report::ending::ended;
 use crate::report::problem::Problem;
-use crate::report::reply::OutcomeWord;
 use crate::report::status::HEAL_WITHHELD;
 
 use super::{Daemon, Notice};
@@ -147,10 +146,7 @@ impl<P: Process> Daemon<P> {
 
     /// Schedules another poll if a gate blocked the newest commit, since the cause may be gone.
     fn recheck_blockers(&mut self) {
-        let is_gated = |poll: &ending::Ending| {
-            !poll.reasons.is_empty() && matches!(poll.outcome, OutcomeWord::Planned | OutcomeWord::Refused)
-        };
-        if self.known.poll.as_ref().is_some_and(is_gated) {
+        if self.known.poll.as_ref().is_some_and(|poll| poll.is_gated()) {
             self.handle_event(Event::PollBy(self.now()));
         }
     }

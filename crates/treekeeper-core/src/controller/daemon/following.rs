@@ -15,7 +15,7 @@ use crate::operation::Timestamp;
 use crate::promotion::{ClusterDecision, SyncTarget};
 use crate::reconciler::{Event, Role};
 use crate::report::problem::Problem;
-use crate::report::status::GitFailure;
+use crate::report::status::{GitFailure, Observations};
 
 use super::{Daemon, Notice};
 
@@ -120,8 +120,17 @@ impl<P: Process> Daemon<P> {
 
         let fetched = following.fetched.take().clone();
         let in_stage = following.decision.take().clone().unwrap_or_default();
-        let before = (self.known.held_back.clone(), self.known.stage_news.clone());
+        let shown = |known: &Observations| {
+            (
+                known.held_back.clone(),
+                known.stage_news.clone(),
+                known.suspects.clone(),
+                known.is_stop_due,
+            )
+        };
+        let before = shown(&self.known);
         self.known.note_outlook(&in_stage);
+        self.known.is_stop_due = in_stage.is_stop_due;
         let target = if following.membership.stage.is_some() {
             in_stage.next
         } else {
@@ -167,7 +176,7 @@ impl<P: Process> Daemon<P> {
             self.known.behind = self.behind_source();
         }
 
-        if is_fetched || (&self.known.held_back, &self.known.stage_news) != (&before.0, &before.1) {
+        if is_fetched || shown(&self.known) != before {
             self.publish();
         }
     }

@@ -22,7 +22,7 @@ use crate::operation::Timestamp;
 use crate::reconciler::Work;
 use crate::report::drift::{Drift, UnknownDrift};
 use crate::report::problem::Problem;
-use crate::report::reading::ReadingReport;
+use crate::report::reading::Reading;
 use crate::report::status::{Busy, Observations};
 
 use super::publisher::{PublicationId, StatusPublisher};
@@ -164,7 +164,7 @@ impl<P: Process> Observer<P> {
                 // If the pauses have become unreadable, keep their last known value.
                 observation.records.pauses.remember(&earlier.records.pauses);
             }
-            let mut read = ReadingReport::of(
+            let mut read = Reading::of(
                 observation,
                 Drift::Unknown(UnknownDrift::NotCompared),
                 self.runtime().time(),
@@ -277,7 +277,7 @@ impl<P: Process> Observer<P> {
     async fn measure(
         &self,
         connection: &mut Option<ConnectionOf<P>>,
-        before: &ReadingReport,
+        before: &Reading,
         changes: &WatchedChanges,
         ended: &CancelOf<P>,
     ) -> Option<Drift> {

@@ -15,9 +15,9 @@ use crate::model::Revision;
 use crate::model::cluster::ClusterReading;
 use crate::operation::{self, Mode, Outcome, Receipt};
 use crate::reconciler::{Ending, Event, Moment};
-use crate::report::ending;
 use crate::report::problem::Problem;
-use crate::report::status::GitFailure;
+use crate::report::status::{Attempt, GitFailure};
+use crate::report::{Command, ending};
 use futures_util::{FutureExt, StreamExt};
 
 use super::{Daemon, HEARTBEAT, Notice, observer};
@@ -135,7 +135,7 @@ impl<P: Process> Daemon<P> {
     }
 
     async fn record_poll(&mut self, receipt: &Receipt, cancel: &CancelOf<P>) {
-        let poll = ending::Ending::of(receipt);
+        let poll = Attempt::of(receipt, Command::Serve);
         let is_refused = poll.needs_another_commit || matches!(receipt.outcome, Outcome::Refused(_));
         if receipt.revision.is_some() {
             self.git_answered();
@@ -152,7 +152,8 @@ impl<P: Process> Daemon<P> {
         if matches!(receipt.outcome, Outcome::LockHeld(_)) {
             self.handle_event(Event::PollBy(self.now() + LOCK_RETRY));
         }
-        self.known.record_poll(ending::Ending::of(receipt), self.time());
+        self.known
+            .record_poll(Attempt::of(receipt, Command::Serve), self.time());
     }
 
     /// Resolves the newest commit with git. An operator can abort this.

@@ -13,7 +13,7 @@ use crate::operation::Receipt;
 use crate::reconciler::{Ending, Role, Schedule, Work};
 use crate::report::audit::AuditEntry;
 use crate::report::problem::Problem;
-use crate::report::reading::ReadingReport;
+use crate::report::reading::Reading;
 use crate::report::status::Observations;
 
 pub(super) type RuntimeOf<P> = <<P as Process>::Service as Service>::Runtime;
@@ -87,7 +87,7 @@ pub enum Progress<'a> {
     Healed(&'a Receipt, Duration),
     /// The daemon starts to read the cluster.
     Reading,
-    Read(&'a ReadingReport),
+    Read(&'a Reading),
     /// One of the cluster's records cannot be read.
     Unreadable(&'a Problem),
     /// The audit log has a new entry.

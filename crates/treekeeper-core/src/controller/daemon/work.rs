@@ -1,25 +1,29 @@
 //! Runs the reconciler's tasks and records their results.
 
+use std::future::pending;
 use std::sync::Arc;
 
 use super::process::{CancelOf, ConnectionOf, Process, Progress, WatchesOf};
 use crate::controller::connection::{Connection, WatchedChanges, Watches};
+use crate::controller::foresight;
 use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
-use crate::controller::service::Service;
+use crate::controller::service::{Run, Service};
 use crate::controller::store::records;
 use crate::exchange::Replica;
+use crate::exchange::agent::first;
 use crate::observation::ClusterObservation;
 use crate::operation::{Mode, Timestamp};
 use crate::reconciler::{Ending, Event, HealScope, Work};
 use crate::report::drift::Compared;
 use crate::report::problem::Problem;
-use crate::report::reading::ReadingReport;
+use crate::report::reading::Reading;
+use crate::report::status::ClusterStatus;
 
 use super::drift::HealMode;
 use super::observer::Observer;
 use super::replicas::no_session;
-use super::{Daemon, Notice};
+use super::{Daemon, Notice, observer};
 
 impl<P: Process> Daemon<P> {
     /// Runs a task to completion, and then reads the cluster unless the task only checked changes in the managed tree.
@@ -27,13 +31,41 @@ impl<P: Process> Daemon<P> {
         self.was_aborted = false;
         match self.attempt(work, cancel).await {
             _ if self.was_aborted => Ending::Aborted,
-            Ok(ending) => ending,
+            Ok(ending) => {
+                Box::pin(self.plan_recovery(work, cancel)).await;
+                ending
+            }
             Err(_) if self.runtime.is_cancelled(cancel) => Ending::Failed,
             Err(problem) => {
                 self.note_outage(problem).await;
                 Ending::Failed
             }
         }
+    }
+
+    /// Plans the rollback that the status offers over a failed tree, after a poll or a change of the cluster.
+    async fn plan_recovery(&mut self, work: Work, cancel: &CancelOf<P>) {
+        let status = ClusterStatus::of(&self.known);
+        let is_due = status
+            .failed_tree()
+            .is_some_and(|failed| failed.rollback.is_none() || work.is_poll());
+        let (Some(connection), true) = (&mut self.connection, is_due) else {
+            return;
+        };
+
+        // A slow plan must not delay the news of the failure.
+        let meanwhile = async {
+            self.runtime.sleep(observer::PAUSE).await;
+            self.publisher
+                .amend(self.publisher.known().1, |known| known.clone_from(&status.known));
+            pending().await
+        };
+        let mut run = Run {
+            connection,
+            updates: &P::Service::unread_updates(),
+            cancel,
+        };
+        self.known.rollback = first(foresight::rollback(&self.service, &status, &mut run), meanwhile).await;
     }
 
     pub(super) fn observer(&self, work: Work) -> Observer<P> {
@@ -311,7 +343,7 @@ impl<P: Process> Daemon<P> {
             self.handle_event(Event::CompareBy(self.now()));
         }
 
-        let report = ReadingReport::of(observation, self.drift(), self.runtime.time())
+        let report = Reading::of(observation, self.drift(), self.runtime.time())
             .with_files(self.service.meaning().as_ref());
         self.process.record(Progress::Read(&report));
         let before = self.known.cluster.as_ref().map(|(before, _)| &before.commit);

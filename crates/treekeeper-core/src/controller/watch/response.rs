@@ -14,11 +14,11 @@ use crate::controller::store::audit;
 use crate::intervention::{self, Ending};
 use crate::model::{Intent, Revision};
 use crate::operation::{Outcome, Receipt};
-use crate::promotion::{OnFailure, Verdict};
+use crate::promotion::{HEALTH_CHECK, OnFailure, Verdict};
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
 use crate::report::problem::Problem;
-use crate::report::{Command, ending};
+use crate::report::{Command, reasons};
 
 use super::undone::Undone;
 use super::{Watch, WatchState};
@@ -87,7 +87,7 @@ impl<S: Service> Watch<'_, S> {
         // The next step retries a failed rollback, unless that cannot help or this was the last attempt.
         let seen = self.unless(self.record(session, |_, _| {})).await?;
         let is_final =
-            matches!(receipt.outcome, Outcome::Refused(_)) || ending::needs_another_commit(&receipt.outcome);
+            matches!(receipt.outcome, Outcome::Refused(_)) || reasons::needs_another_commit(&receipt.outcome);
         match seen.ledger.current_verdict() {
             _ if receipt.outcome.is_success() => Ok(WatchState {
                 rollback: Some(Box::new(receipt)),
@@ -233,7 +233,7 @@ impl<S: Service> Watch<'_, S> {
                 .unwrap_or_default();
             let request = ActionRequest {
                 action: Action::Stop,
-                by: "the health check".to_owned(),
+                by: HEALTH_CHECK.to_owned(),
                 reason: None,
             };
             let ending = self

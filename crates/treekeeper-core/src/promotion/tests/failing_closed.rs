@@ -27,7 +27,10 @@ fn forget(facts: &mut Facts, member: usize) {
 }
 
 fn held_back(facts: &Facts, stage: usize, cluster: &str) -> String {
-    let held = facts.decide(stage, at(0)).outlook(cluster).held_back;
+    let held = facts
+        .view(stage, at(0))
+        .outlook(facts.member(cluster).unwrap())
+        .held_back;
     held.iter()
         .filter_map(|target| target.wait.as_ref())
         .map(Wait::to_string)

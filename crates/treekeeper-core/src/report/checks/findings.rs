@@ -4,6 +4,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use strum::IntoStaticStr;
 
+use crate::model::Phrase;
 use crate::report::counted;
 
 /// The severity of a finding.
@@ -25,7 +26,7 @@ pub struct Finding {
     pub subject: &'static str,
     pub level: Level,
     pub text: String,
-    pub fix: Option<String>,
+    pub fix: Option<Phrase>,
 }
 
 impl Finding {
@@ -40,7 +41,7 @@ impl Finding {
     }
 
     /// Returns a warning with its fix.
-    pub fn warning(subject: &'static str, text: impl Into<String>, fix: impl Into<String>) -> Finding {
+    pub fn warning(subject: &'static str, text: impl Into<String>, fix: impl Into<Phrase>) -> Finding {
         Finding {
             subject,
             level: Level::Warning,
@@ -50,7 +51,7 @@ impl Finding {
     }
 
     /// Returns a failure with its fix.
-    pub fn fail(subject: &'static str, text: impl Into<String>, fix: impl Into<String>) -> Finding {
+    pub fn fail(subject: &'static str, text: impl Into<String>, fix: impl Into<Phrase>) -> Finding {
         Finding {
             level: Level::Fail,
             ..Finding::warning(subject, text, fix)

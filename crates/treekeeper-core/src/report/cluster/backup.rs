@@ -1,5 +1,6 @@
 //! The messages about an operation's backup.
 
+use crate::model::phrase;
 use crate::operation::Receipt;
 use crate::report::counted;
 use crate::report::line::Line;
@@ -11,21 +12,30 @@ pub fn backup(receipt: &Receipt) -> Option<Line> {
     let has_acls = receipt.plan.as_ref().is_some_and(|plan| plan.counts().acl > 0);
     let saved = match backup.number {
         Some(number) if has_acls => {
-            format!(
-                "Saved {znodes} in backup {number}; `treekeeper restore {number}` undoes the changes to them."
+            phrase!(
+                "Saved {} in backup {}; `treekeeper restore {}` undoes the changes to them.",
+                znodes,
+                number,
+                number
             )
         }
-        None if has_acls => format!("note: {znodes} would be backed up first, for the old ACLs"),
+        None if has_acls => phrase!("note: {} would be backed up first, for the old ACLs", znodes),
         Some(number) => {
-            format!(
-                "Saved {znodes} in backup {number}; `treekeeper restore {number}` restores the \
-                 data."
+            phrase!(
+                "Saved {} in backup {}; `treekeeper restore {}` restores the \
+                 data.",
+                znodes,
+                number,
+                number
             )
         }
-        None => format!("note: {znodes} would be backed up first, because the data is not in git"),
+        None => phrase!(
+            "note: {} would be backed up first, because the data is not in git",
+            znodes
+        ),
     };
     let evicted = evictions(&backup.evicted).map(|evicted| format!(" It {evicted}."));
-    Some(Line::Text(saved + &evicted.unwrap_or_default()))
+    Some(Line::Note(saved.words(&evicted.unwrap_or_default())))
 }
 
 /// Describes the backups that an operation evicted.

@@ -4,8 +4,9 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use crate::model::{OwnershipRule, Revision, RuleSource, Share, printable};
+use crate::model::{OwnershipRule, Phrase, Revision, RuleSource, Share, phrase, printable};
 use crate::plan::text_view::NumberedLine;
+use crate::report::hint::Invocation;
 
 /// The result of `blame`.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -241,16 +242,18 @@ impl UndefinedProperty {
 
 impl BlameReport {
     /// Returns the report as text for people.
-    pub fn text(&self) -> String {
+    pub fn text(&self, reader: &Invocation) -> String {
         match self {
-            BlameReport::Defined(report) => report.text(),
-            BlameReport::UndefinedZnode(report) => report.text(),
+            BlameReport::Defined(report) => report.text(reader),
+            BlameReport::UndefinedZnode(report) => report.text(reader),
             BlameReport::UndefinedProperty(report) => format!(
-                "No file in {:.12} sets {} of {}. It was set outside git, and `treekeeper plan` \
-                 shows whether the next sync removes it.\n",
+                "No file in {:.12} sets {} of {}. It was set outside git, and {}.\n",
                 report.commit,
                 printable(&report.key),
-                printable(&report.path)
+                printable(&report.path),
+                reader.complete(&phrase!(
+                    "`treekeeper plan` shows whether the next sync removes it"
+                ))
             ),
         }
     }
@@ -258,22 +261,24 @@ impl BlameReport {
 
 impl UndefinedZnode {
     /// Returns the sentence that explains why a znode exists although no file defines it.
-    fn text(&self) -> String {
+    fn text(&self, reader: &Invocation) -> String {
         let explanation = match self.why {
             UndefinedWord::Ephemeral => format!(
                 "it is an ephemeral znode of session 0x{:x}, and disappears with that session",
                 self.session.unwrap_or(0)
             ),
             UndefinedWord::Reserved => "it is reserved for treekeeper, hosts or locks".to_owned(),
-            UndefinedWord::Orphan => {
-                "an earlier commit defined it: `treekeeper plan --prune-roots` shows how to delete it"
-                    .to_owned()
-            }
-            UndefinedWord::Extra => {
-                "it was created outside git: `treekeeper plan` shows whether the next sync \
+            UndefinedWord::Orphan => reader
+                .complete(&phrase!(
+                    "an earlier commit defined it: `treekeeper plan --prune-roots` shows how to delete it"
+                ))
+                .to_string(),
+            UndefinedWord::Extra => reader
+                .complete(&phrase!(
+                    "it was created outside git: `treekeeper plan` shows whether the next sync \
                  deletes it"
-                    .to_owned()
-            }
+                ))
+                .to_string(),
             UndefinedWord::Application => {
                 let rule = self.owner.as_ref().map_or("", |owner| &owner.text);
                 format!("it belongs to an application, and {rule}")
@@ -290,7 +295,7 @@ impl UndefinedZnode {
 
 impl DefinedReport {
     /// Returns the rows that trace a znode or a property to its file, its commit and its sync.
-    fn text(&self) -> String {
+    fn text(&self, reader: &Invocation) -> String {
         let mut out = printable(&self.path).into_owned();
         if let Some(text) = &self.property_text {
             out.push_str(&format!("  {text}"));
@@ -321,7 +326,7 @@ impl DefinedReport {
         if let Some(owner) = &self.owner {
             out.push_str(&format!("owner   an application: {}\n", owner.text));
         }
-        out.push_str(match self.live {
+        let live = Phrase::from(match self.live {
             // An application may change its own znode, so no comparison is shown.
             _ if self.owner.is_some() => "",
             LiveWord::Same => "live    matches the files\n",
@@ -331,6 +336,7 @@ impl DefinedReport {
             LiveWord::Differs => "live    differs: `treekeeper diff` shows the drift, and how to repair it\n",
             LiveWord::Missing => "live    missing: `treekeeper diff` shows how to repair it\n",
         });
+        out.push_str(&reader.complete(&live));
 
         for property in &self.properties {
             out.push_str(&format!("  {}  ({})\n", property.text, property.place.reported()));

@@ -10,7 +10,6 @@ use crate::model::cluster::{ClusterReading, Meaning};
 use crate::operation::{Outcome, Receipt};
 use crate::plan::Counts;
 use crate::report::and_acls;
-use crate::report::remedies::SyncCommand;
 
 /// The measured drift of the live tree from the deployed commit.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
@@ -115,26 +114,12 @@ impl Drift {
         }
     }
 
-    /// Describes the drift and the command that repairs it. `repairable` is the deployed commit, unless the
-    /// cluster's state would refuse its repair.
-    pub(crate) fn reported(&self, repairable: Option<&Revision>) -> String {
-        let repair = match self {
-            Drift::Known(_) if !self.is_found() => return "none".to_owned(),
-            Drift::Unknown(_) => String::new(),
-            // Whether a sync changes ACLs depends on the machine that runs it.
-            Drift::Known(counts) if counts.create + counts.set + counts.delete == 0 => {
-                "; `treekeeper diff` shows the ACLs".to_owned()
-            }
-            Drift::Known(counts) => match repairable {
-                // Deletions have gates of their own, which `diff` checks.
-                Some(deployed) if counts.delete == 0 => format!(
-                    "; `treekeeper diff` shows it, and `{}` reverts it",
-                    SyncCommand::repair(deployed)
-                ),
-                _ => "; `treekeeper diff` shows it".to_owned(),
-            },
-        };
-        self.counted() + &repair
+    /// Returns the counts, or that there is no drift.
+    pub fn reported(&self) -> String {
+        match self {
+            Drift::Known(_) if !self.is_found() => "none".to_owned(),
+            _ => self.counted(),
+        }
     }
 }
 

@@ -7,7 +7,8 @@ use serde::Serialize;
 
 use crate::model::follow_up::FailureLog;
 use crate::model::history::{Entry, HistoryRecord, Kind};
-use crate::model::{listed, printable};
+use crate::model::{listed, phrase, printable};
+use crate::report::hint::Invocation;
 use crate::report::subjects::quoted_subject;
 use crate::report::{and_acls, counted};
 
@@ -160,12 +161,12 @@ impl HistoryReport {
     }
 
     /// Returns the report as text for people; `None` without deployments.
-    pub fn text(&self, commits: &Commits) -> Option<String> {
-        (!self.deployments.is_empty()).then(|| self.table(commits))
+    pub fn text(&self, commits: &Commits, reader: &Invocation) -> Option<String> {
+        (!self.deployments.is_empty()).then(|| self.table(commits, reader))
     }
 
     /// Returns the table of deployments, followed by notes on failures and backups.
-    fn table(&self, commits: &Commits) -> String {
+    fn table(&self, commits: &Commits, reader: &Invocation) -> String {
         let known = self.deployments.iter().filter_map(|deployment| match deployment {
             Deployment::Known(known) => Some(known),
             Deployment::Unreadable { .. } => None,
@@ -213,7 +214,9 @@ impl HistoryReport {
                 listed(&numbers, OLDER_SHOWN_MAX)
             ));
         }
-        text + "To roll back, name a commit by its id: `treekeeper rollback COMMIT`\n"
+        text + &reader.complete(&phrase!(
+            "To roll back, name a commit by its id: `treekeeper rollback COMMIT`\n"
+        ))
     }
 }
 
@@ -296,7 +299,7 @@ impl KnownDeployment {
     }
 
     /// Returns the lines below the changes.
-    pub fn closing_lines(&self) -> String {
+    pub fn closing_lines(&self, reader: &Invocation) -> String {
         [self.sum()]
             .into_iter()
             .chain(self.failures.iter().map(|why| format!("Afterwards, {why}.")))
@@ -306,7 +309,7 @@ impl KnownDeployment {
                     .map(|why| format!("Failed reloads are not listed: {why}.")),
             )
             .chain(self.losses().map(|loss| format!("It {loss}.")))
-            .chain(self.backup_lines())
+            .chain(self.backup_lines(reader))
             .map(|line| line + "\n")
             .collect()
     }
@@ -335,13 +338,19 @@ impl KnownDeployment {
     }
 
     /// Returns the lines about the backup; safe to print.
-    fn backup_lines(&self) -> Vec<String> {
+    fn backup_lines(&self, reader: &Invocation) -> Vec<String> {
         let number = self.number;
         let znodes = counted(self.saved, "znode");
         let head = match (self.saved, self.backup.is_empty()) {
             (0, _) => return Vec::new(),
             (_, true) => format!("Its backup of {znodes} is no longer stored."),
-            (_, false) => format!("It backed up {znodes}, which `treekeeper restore {number}` restores:"),
+            (_, false) => reader
+                .complete(&phrase!(
+                    "It backed up {}, which `treekeeper restore {}` restores:",
+                    znodes,
+                    number
+                ))
+                .to_string(),
         };
         let lines = self.backup.iter().map(|it| {
             let path = printable(&it.path);
@@ -450,11 +459,14 @@ mod tests {
             entry: Err("its schema is 9, but this release reads 1".to_owned()),
         };
         let report = HistoryReport::of(&[strange], None);
-        insta::assert_snapshot!(report.text(&Commits::new()).unwrap(), @"
+        insta::assert_snapshot!(report.text(&Commits::new(), &Invocation::default()).unwrap(), @"
         (#7 cannot be read: its schema is 9, but this release reads 1)
         To roll back, name a commit by its id: `treekeeper rollback COMMIT`
         ");
         insta::assert_snapshot!(serde_json::to_value(&report).unwrap(), @r#"{"deployments":[{"number":7,"unreadable":"its schema is 9, but this release reads 1"}]}"#);
-        assert_eq!(HistoryReport::of(&[], None).text(&Commits::new()), None);
+        assert_eq!(
+            HistoryReport::of(&[], None).text(&Commits::new(), &Invocation::default()),
+            None
+        );
     }
 }

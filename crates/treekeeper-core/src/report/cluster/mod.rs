@@ -9,7 +9,6 @@ pub mod hosts;
 pub mod lock;
 pub mod owed;
 pub mod reading;
-pub mod recovery;
 pub mod snapshot;
 pub mod times;
 pub mod znode;

@@ -1,8 +1,7 @@
-//! The report of one read of a cluster: versions, drift, hosts and the lock. `status` evaluates it.
+//! One read of a cluster: versions, drift, hosts and the lock. `status` evaluates it.
 
 mod sentence;
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use jiff::Timestamp;
@@ -15,9 +14,6 @@ use super::hosts::HostState;
 use super::hosts::{MissingReport, RolloutReport, missing, skipped_canaries, skipped_text};
 use super::lock::CandidateReport;
 use super::owed::FollowUpReport;
-use super::recovery::{FailedDeployReport, HoldReport};
-use crate::gate::Blocker;
-use crate::model::cluster::FailedDeploy;
 use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase};
 use crate::model::lock_queue::Queue;
 use crate::model::pauses::Pause;
@@ -25,73 +21,36 @@ use crate::model::rewind::REWOUND;
 use crate::model::{ClusterVersion, RecordFault, Revision, Zxid, printable};
 use crate::observation::ClusterObservation;
 use crate::promotion::{Ledger, Verdict, VerdictState};
-use crate::report::remedies::Command;
 use crate::report::subjects::Subjects;
 
 /// The most rows for hosts, and for denied znodes.
 const ROWS_MAX: usize = 10;
 
-/// The state of a cluster at one read.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct ReadingReport {
-    /// One sentence.
-    pub status: String,
+/// The state of a cluster at one read, with the facts that several views derive from it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reading {
+    pub observation: Arc<ClusterObservation>,
     /// The deployed commit.
-    #[schemars(with = "Option<String>")]
     pub commit: Option<Revision>,
-    /// The version that hosts should run, if `/hosts` can be read.
-    pub version: Option<String>,
     /// Whether ALL STOP is set.
     pub stopped: bool,
-    /// The record of the stop, if there is one.
-    pub stop: Option<StopReport>,
-    /// Whether host deploys are paused until the next sync.
+    /// Whether hosts deploy nothing until the next sync has ended.
     pub paused: bool,
-    /// The temporary pauses of automatic syncs and self-healing.
+    /// The pauses of automatic syncs and self-healing that have not expired.
     pub pauses: Vec<Pause>,
-    /// Every stop, pause and pin, with the command that lifts it.
-    pub holds: Vec<HoldReport>,
-    /// The deployed commit, if it has failed on hosts.
-    pub failed_deploy: Option<FailedDeployReport>,
-    /// The verdict on the newest deployment, if health checks or stages are configured.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// The verdict on the newest deployment.
     pub verdict: Option<Verdict>,
-    /// The reloads and `[[after_sync]]` commands that are owed or have failed.
-    #[serde(skip_serializing_if = "FollowUpReport::is_empty")]
     pub after_sync: FollowUpReport,
-    /// Treekeeper's state znode, if it can be read.
-    pub state: Option<ClusterState>,
-    /// Top-level znodes that no file defines any more.
-    pub orphans: Option<BTreeSet<String>>,
     pub drift: Drift,
-    /// How far the branch is ahead of the deployed commit, if that is known.
     pub ahead: Option<AheadReport>,
     /// How the configuration reads the files, if the tree was deployed from them in another way.
     pub files: Option<String>,
     /// Sorted by name.
     pub hosts: Vec<HostReport>,
-    /// Why it is unknown whether the hosts have converged, if ACLs hide a host or the roster.
-    #[serde(skip_serializing_if = "Option::is_none")]
+    /// Why it is unknown whether the hosts have converged.
     pub hosts_unknown: Option<String>,
     /// The hosts in the roster that are offline and not drained.
     pub missing: Vec<MissingReport>,
-    /// The progress of the rollout, if canaries deploy the version first and some hosts lack it.
-    pub rollout: Option<RolloutReport>,
-    /// The canaries that were offline when the version was synced.
-    #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub skipped_canaries: Vec<String>,
-    /// The holder of the lock.
-    pub holder: Option<CandidateReport>,
-    /// The candidates that wait for the lock.
-    pub waiters: Vec<CandidateReport>,
-    /// Deprecated: the holder and the waiters in one list, as 0.1.0 had them.
-    #[schemars(extend("deprecated" = true))]
-    pub lock: Vec<CandidateReport>,
-    /// The znodes that ACLs forbid reading, and that the other fields therefore omit.
-    pub denied: Vec<String>,
-    /// The observation that the report is based on.
-    #[serde(skip)]
-    pub observation: Arc<ClusterObservation>,
 }
 
 /// How far the branch is ahead of the deployed commit.
@@ -103,15 +62,6 @@ pub struct AheadReport {
     pub target: Revision,
     /// When the branch was last fetched, in milliseconds since 1970.
     pub asked_ms: i64,
-}
-
-/// The actor, the time and the reason of a stop.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct StopReport {
-    pub by: String,
-    /// RFC 3339.
-    pub at: String,
-    pub reason: Option<String>,
 }
 
 /// A host.
@@ -131,12 +81,11 @@ pub struct HostReport {
     pub repair_error: Option<String>,
 }
 
-impl ReadingReport {
+impl Reading {
     /// Returns the report of a cluster.
-    pub fn of(observation: ClusterObservation, drift: Drift, now: Timestamp) -> ReadingReport {
+    pub fn of(observation: ClusterObservation, drift: Drift, now: Timestamp) -> Reading {
         let ClusterObservation {
             cluster,
-            contenders,
             records,
             follow_ups,
             ..
@@ -150,77 +99,66 @@ impl ReadingReport {
             error: host.error.clone(),
             repair_error: host.truncated_repair_error(),
         };
-        // The first contender holds the lock, and the others wait for it.
-        let mut lock = contenders.iter().map(CandidateReport::of);
         let pauses = records
             .pauses
             .partial()
             .into_iter()
             .flat_map(|pauses| pauses.lasting(now));
         let pauses: Vec<Pause> = pauses.cloned().collect();
-        let denied = observation
-            .record_faults()
-            .into_iter()
-            .filter(|fault| fault.is_denied());
-        let denied = cluster.denied.iter().chain(denied.map(RecordFault::path));
 
-        let failed = failed_deploy(&observation, None);
-        ReadingReport {
-            status: sentence(cluster, failed.as_ref()),
+        Reading {
             commit: cluster.deployed(),
-            version: version.as_ref().ok().map(ToString::to_string),
             stopped: version == Ok(ClusterVersion::Stop),
-            stop: cluster.stop_note().map(|note| StopReport {
-                by: note.by.clone(),
-                at: note.at.clone(),
-                reason: note.reason.clone(),
-            }),
             paused: version == Ok(ClusterVersion::Paused),
-            holds: HoldReport::all(cluster, &pauses),
             pauses,
             verdict: shown_verdict(&observation),
             after_sync: FollowUpReport::of(follow_ups, cluster.current().as_ref()),
-            failed_deploy: failed,
-            state: cluster.state.state().cloned(),
-            orphans: cluster
-                .state
-                .state()
-                .map(|state| state.orphans.iter().map(|root| format!("/{root}")).collect()),
             drift,
             ahead: None,
             files: None,
             hosts: cluster.hosts.iter().map(host).collect(),
             hosts_unknown: cluster.host_fault_summary(),
             missing: missing(cluster),
-            rollout: RolloutReport::of(cluster),
-            skipped_canaries: skipped_canaries(cluster),
-            holder: lock.next(),
-            waiters: lock.collect(),
-            lock: contenders.iter().map(CandidateReport::of).collect(),
-            denied: denied.map(|path| path.as_str().to_owned()).collect(),
             observation: Arc::new(observation),
         }
     }
 
-    /// Adds how far the branch is ahead.
-    pub fn with_ahead(self, ahead: Option<AheadReport>) -> ReadingReport {
-        let newer = ahead.as_ref().filter(|ahead| ahead.commits > 0);
-        let failed_deploy = self.failed_deploy_before(newer.map(|ahead| &ahead.target));
-        ReadingReport {
-            ahead,
-            failed_deploy,
-            ..self
-        }
+    /// Returns the version that hosts should run, if `/hosts` can be read.
+    pub fn version(&self) -> Option<String> {
+        self.reading().version().ok().map(|version| version.to_string())
     }
 
-    /// Returns the failed deploy, where `newest` is the tip of the branch.
-    pub(crate) fn failed_deploy_before(&self, newest: Option<&Revision>) -> Option<FailedDeployReport> {
-        failed_deploy(&self.observation, newest.map(Revision::as_str))
+    /// Returns the znodes that ACLs forbid reading.
+    pub(crate) fn denied(&self) -> Vec<String> {
+        let records = self
+            .observation
+            .record_faults()
+            .into_iter()
+            .filter(|fault| fault.is_denied());
+        self.reading()
+            .denied
+            .iter()
+            .chain(records.map(RecordFault::path))
+            .map(|path| path.as_str().to_owned())
+            .collect()
+    }
+
+    /// Summarizes the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
+    pub(crate) fn sentence(&self) -> String {
+        sentence(self.reading())
+    }
+
+    /// Returns whether an online host is not known to run the version that it should.
+    pub fn has_late_hosts(&self) -> bool {
+        self.reading()
+            .hosts
+            .iter()
+            .any(|host| is_behind(host, self.reading()))
     }
 
     /// Returns whether a host went offline while it deployed the current version.
     pub(crate) fn has_vanished_hosts(&self) -> bool {
-        let Some(version) = &self.version else {
+        let Some(version) = &self.version() else {
             return false;
         };
         self.reading().vanished_hosts(version).next().is_some()
@@ -242,14 +180,14 @@ impl ReadingReport {
 
     /// Adds how this configuration reads the files of a commit, if the tree was deployed from them in another way: a
     /// sync of it is refused, also at the same commit.
-    pub fn with_files(self, ours: Option<&Meaning>) -> ReadingReport {
+    pub fn with_files(self, ours: Option<&Meaning>) -> Reading {
         let state = self.observation.cluster.state.state();
         let differs = ours.and_then(|ours| Some((state?.other_meaning(ours)?, ours)));
         let files = differs.map(|(recorded, ours)| {
             let (recorded, ours) = recorded.against(ours);
             format!("the tree was deployed from {recorded}, but this configuration reads {ours}")
         });
-        ReadingReport { files, ..self }
+        Reading { files, ..self }
     }
 
     /// Returns a transaction that the reading includes; it may include later ones.
@@ -266,11 +204,6 @@ impl ReadingReport {
         verdict.filter(|it| {
             Some(&it.commit) == self.observation.cluster.current().as_ref() || it.still_unhealthy.is_some()
         })
-    }
-
-    /// Returns whether the deployed commit has failed its reload or its health check.
-    pub(crate) fn is_unhealthy(&self) -> bool {
-        self.failure().is_some() || self.after_sync.refusal().is_some()
     }
 
     /// Returns whether a sync has batches left.
@@ -300,13 +233,7 @@ impl ReadingReport {
     }
 
     /// Returns the report's rows in a status, with the row of the `branch`.
-    pub(crate) fn rows(
-        &self,
-        branch: Option<String>,
-        pauses: &[Pause],
-        subjects: &Subjects,
-        now: Timestamp,
-    ) -> Vec<String> {
+    pub(crate) fn rows(&self, branch: Option<String>, subjects: &Subjects, now: Timestamp) -> Vec<String> {
         let cluster = &self.observation.cluster;
         let mut lines = Vec::new();
         lines.extend(
@@ -336,36 +263,32 @@ impl ReadingReport {
         }
 
         if cluster.deployed().is_some() {
-            // Suggest a repair only if it could run. `files` is set if the configuration now reads the files
-            // differently than the last sync did.
-            let is_refused = self.stopped
-                || self.files.is_some()
-                || self.holder.is_some()
-                || self
-                    .ledger()
-                    .is_some_and(|ledger| ledger.why_unrepairable().is_some());
-            let repairable = if is_refused { None } else { cluster.current() };
-            lines.push(format!("drift     {}", self.drift.reported(repairable.as_ref())));
+            lines.push(format!("drift     {}", self.drift.reported()));
         }
 
         lines.extend(branch);
         lines.extend(self.files.iter().map(|files| format!("files     {files}")));
-        lines.extend(pauses.iter().map(|pause| HoldReport::of(pause).row()));
-        let is_denied = |queue: &Queue| self.denied.iter().any(|path| path == queue.directory());
-        lines.push(match &self.holder {
+        lines.extend(
+            self.pauses
+                .iter()
+                .map(|pause| format!("paused    {}", pause.line())),
+        );
+        let denied = self.denied();
+        let is_denied = |queue: &Queue| denied.iter().any(|path| path == queue.directory());
+        lines.push(match self.observation.contenders.first() {
             None if Queue::of(LockStyle::Both).iter().any(is_denied) => "lock      unknown".to_owned(),
             None => "lock      free".to_owned(),
-            Some(holder) => format!("lock      {}", holder.line()),
+            Some(holder) => format!("lock      {}", CandidateReport::of(holder).line()),
         });
 
-        let rollout = self.rollout.iter();
+        let rollout = RolloutReport::of(cluster);
         lines.extend(rollout.map(|rollout| format!("rollout   {}", rollout.text(now))));
-        lines.extend(skipped_text(&self.skipped_canaries).map(|text| format!("rollout   {text}")));
+        lines.extend(skipped_text(&skipped_canaries(cluster)).map(|text| format!("rollout   {text}")));
         lines.extend(self.host_lines());
 
-        let denied = self.denied.iter().take(ROWS_MAX).map(|path| plain(path));
-        lines.extend(denied.map(|path| format!("denied    no permission to read {path}")));
-        let more = self.denied.len().saturating_sub(ROWS_MAX);
+        let listed = denied.iter().take(ROWS_MAX).map(|path| plain(path));
+        lines.extend(listed.map(|path| format!("denied    no permission to read {path}")));
+        let more = denied.len().saturating_sub(ROWS_MAX);
         if more > 0 {
             lines.push(format!("denied    and {more} more; `--json` lists them"));
         }
@@ -396,7 +319,7 @@ impl ReadingReport {
             .count();
         let unknown = (unread > 0).then(|| format!(", {unread} unknown"));
         let summary = format!(
-            "hosts     {all} total: {} failed, {} behind, {} missing{}; `treekeeper hosts` lists them",
+            "hosts     {all} total: {} failed, {} behind, {} missing{}; `hosts` lists them",
             failed.len(),
             behind.len() - unread,
             self.missing.len(),
@@ -422,28 +345,6 @@ fn shown_verdict(observation: &ClusterObservation) -> Option<Verdict> {
         verdict.differs = observation.cluster.host_fault_summary();
     }
     Some(verdict)
-}
-
-fn failed_deploy(observation: &ClusterObservation, newest: Option<&str>) -> Option<FailedDeployReport> {
-    let cluster = &observation.cluster;
-    let failed = match FailedDeploy::of(cluster) {
-        Some(failed) => failed,
-        None if cluster.version() == Ok(ClusterVersion::Stop) => {
-            observation.known_verdicts()?.failed_deploy()?
-        }
-        None => return None,
-    };
-    let mut report = FailedDeployReport::of(&failed, newest).with_denials(cluster);
-    if let Some(pin) = cluster.pin() {
-        report.respect_blockers(Command::Sync, &[Blocker::Pinned { pin: pin.clone() }]);
-    }
-    if observation
-        .known_verdicts()
-        .is_some_and(|ledger| ledger.stage.is_some())
-    {
-        report.await_fix();
-    }
-    Some(report)
 }
 
 fn plain(text: &str) -> String {
@@ -499,10 +400,7 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjec
         lines.push(format!("seen      {seen:.12}, which has the same tree"));
     }
     if let Some(pin) = &state.pinned {
-        lines.push(format!(
-            "pinned    {}; `treekeeper unpin` lifts it",
-            pin.reported()
-        ));
+        lines.push(format!("pinned    {}", pin.reported()));
     }
     if !state.orphans.is_empty() {
         let roots = state.orphans.iter().map(|root| format!("/{}", plain(root)));

@@ -4,7 +4,7 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::reading::ReadingReport;
+use super::reading::Reading;
 use crate::model::{printable, whole_seconds};
 
 /// The times of a commit's milestones, as far as they are known; RFC 3339.
@@ -22,9 +22,9 @@ pub struct Times {
 
 impl Times {
     /// Returns the times of a cluster whose newest commit was first seen at `seen`.
-    pub(crate) fn of(seen: Option<Timestamp>, cluster: Option<&ReadingReport>) -> Times {
+    pub(crate) fn of(seen: Option<Timestamp>, cluster: Option<&Reading>) -> Times {
         let deployed = cluster.filter(|cluster| cluster.commit.is_some());
-        let deployed = deployed.and_then(|cluster| cluster.state.as_ref());
+        let deployed = deployed.and_then(|cluster| cluster.reading().state.state());
         Times {
             seen,
             deployed: deployed.map(|state| printable(&state.at).into_owned()),
@@ -33,7 +33,7 @@ impl Times {
     }
 }
 
-fn converged_at(cluster: &ReadingReport) -> Option<Timestamp> {
+fn converged_at(cluster: &Reading) -> Option<Timestamp> {
     let is_unproven = cluster.hosts_unknown.is_some() || cluster.hosts.iter().any(|host| host.behind);
     if cluster.stopped || cluster.paused || is_unproven {
         return None;

@@ -7,9 +7,10 @@ use super::conclusion::{ActionState, Conclusion};
 use crate::action::ActionRequest;
 use crate::code::Code;
 use crate::model::secret::masked_text;
-use crate::model::{printable, utc};
+use crate::model::{CommandSpan, Phrase, printable, utc};
 use crate::operation::Timestamp;
 use crate::report::exit::Exit;
+use crate::report::hint::Invocation;
 use crate::report::reply::{Messages, OutcomeWord, Reply};
 use crate::report::{Line, Word, counted};
 
@@ -51,6 +52,9 @@ pub struct Message {
     pub kind: String,
     pub code: Option<String>,
     pub text: String,
+    /// The commands in the text, to which a client adds its own options.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub commands: Vec<CommandSpan>,
 }
 
 /// The audit log.
@@ -120,17 +124,14 @@ impl AuditEntry {
 
     /// Adds the outcome of the action.
     pub fn concluded(self, conclusion: &Conclusion, at: Timestamp) -> AuditEntry {
-        let mut bytes = 0;
+        // Hints have a budget of their own, since they come last.
+        let mut bytes = [0, 0];
         let fits = |message: &Message| {
-            bytes += message.text.len();
-            bytes <= MESSAGES_BYTES_MAX
+            let used = &mut bytes[usize::from(message.kind == "hint")];
+            *used += message.text.len();
+            *used <= MESSAGES_BYTES_MAX
         };
-        let mut messages: Vec<Message> = conclusion
-            .lines
-            .iter()
-            .map(Message::of)
-            .take_while(fits)
-            .collect();
+        let mut messages: Vec<Message> = conclusion.lines.iter().map(Message::of).filter(fits).collect();
         if let more @ 1.. = conclusion.lines.len() - messages.len() {
             messages.push(Message::of(&Line::Text(format!("and {more} more messages"))));
         }
@@ -154,7 +155,7 @@ impl AuditEntry {
                 code: Some(Code::OUTCOME_UNKNOWN),
                 text: text.to_owned(),
             },
-            Line::Hint("check `treekeeper status` and `treekeeper history`".to_owned()),
+            Line::hint("check `treekeeper status` and `treekeeper history`"),
         ];
         AuditEntry {
             finished_at: None,
@@ -208,14 +209,17 @@ impl AuditEntry {
     }
 
     /// Formats the entry with its messages; safe to print.
-    pub fn details(&self) -> String {
-        let lines = self.lines();
-        let others = lines.iter().map(Line::text).filter(|text| *text != self.result);
-        self.text()
-            + &others
-                .flat_map(str::lines)
-                .map(|line| format!("  {line}\n"))
-                .collect::<String>()
+    pub fn details(&self, reader: &Invocation) -> String {
+        let mut text = self.text();
+        for message in self.lines().iter().filter(|line| line.text() != self.result) {
+            text.extend(
+                reader
+                    .complete(&message.phrase())
+                    .lines()
+                    .map(|line| format!("  {line}\n")),
+            );
+        }
+        text
     }
 
     /// Formats the entry as two lines of the log; safe to print.
@@ -248,10 +252,12 @@ impl AuditReport {
 
 impl Message {
     fn of(line: &Line) -> Message {
-        Message {
-            text: cut(line.text()),
-            ..Message::whole(line)
+        let mut message = Message::whole(line);
+        // A command that is cut could do something else.
+        if message.commands.is_empty() {
+            message.text = cut(&message.text);
         }
+        message
     }
 
     /// Returns the message of a line, without truncating it.
@@ -260,12 +266,13 @@ impl Message {
             Line::Problem { word, code, .. } => (word.into_str(), *code),
             Line::Warning(_) => ("warning", None),
             Line::Hint(_) => ("hint", None),
-            Line::Text(_) => ("note", None),
+            Line::Text(_) | Line::Note(_) => ("note", None),
         };
         Message {
             kind: kind.to_owned(),
             code: code.map(|code| code.as_str().to_owned()),
             text: line.text().to_owned(),
+            commands: line.phrase().spans().to_vec(),
         }
     }
 
@@ -290,8 +297,9 @@ impl Message {
                 text,
             },
             "warning" => Line::Warning(text),
-            "hint" => Line::Hint(text),
-            _ => Line::Text(text),
+            "hint" => Line::Hint(Phrase::with_spans(text, self.commands.clone())),
+            _ if self.commands.is_empty() => Line::Text(text),
+            _ => Line::Note(Phrase::with_spans(text, self.commands.clone())),
         }
     }
 }

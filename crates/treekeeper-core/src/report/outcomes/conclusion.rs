@@ -8,7 +8,7 @@ use crate::intervention::Ending;
 use crate::model::Revision;
 use crate::operation::{Outcome, Receipt};
 use crate::report::exit::Exit;
-use crate::report::{Command, Line, ending, follow_up, interventions, summary};
+use crate::report::{Command, Line, ending, follow_up, interventions, reasons, summary};
 
 /// The state of an action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]
@@ -40,7 +40,11 @@ impl Conclusion {
     /// Returns an outcome whose result is the first error in `lines`, or else the first sentence.
     pub fn new(exit: Exit, lines: Vec<Line>) -> Conclusion {
         let error = lines.iter().find(|line| matches!(line, Line::Problem { .. }));
-        let result = error.or_else(|| lines.iter().find(|line| matches!(line, Line::Text(_))));
+        let result = error.or_else(|| {
+            lines
+                .iter()
+                .find(|line| matches!(line, Line::Text(_) | Line::Note(_)))
+        });
         Conclusion {
             state: match exit {
                 Exit::Done => ActionState::Succeeded,
@@ -92,8 +96,7 @@ impl Conclusion {
         let mut ended = Conclusion::new(Exit::of_receipt(receipt), lines);
         match &receipt.outcome {
             Outcome::Invalid(_) => {
-                let mut reasons = ending::Ending::of(receipt).reasons.into_iter();
-                ended.result = reasons.next().unwrap_or_default();
+                ended.result = reasons::sentences(receipt).into_iter().next().unwrap_or_default();
             }
             _ if ended.exit == Exit::Done => ended.result = last,
             _ => {}

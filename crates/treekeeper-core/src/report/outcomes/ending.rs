@@ -3,23 +3,27 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::blockers::{Reason, reasons, reasons_with_hosts_counted, remedies};
 use super::check::ServerCheck;
 use super::follow_up;
+use crate::action::Step;
 use crate::code::Code;
-use crate::gate::{Blocker, Conflicts};
+use crate::gate::Blocker;
 use crate::model::Revision;
-use crate::operation::{Backup, LockHeld, Outcome, Receipt, Refusal, Restricted, Stale};
+use crate::model::remedy::{Remedy, Retry};
+use crate::operation::{Backup, LockHeld, Outcome, Receipt, Restricted, Stale};
 use crate::plan::saved::StaleItem;
 use crate::reconciler;
+use crate::report::blockers::{Reason, reasons, reasons_with_hosts_counted};
 pub use crate::report::cluster::backup::backup;
 use crate::report::diagnostics::{self, NOTHING_WRITTEN};
 use crate::report::exit::Exit;
 use crate::report::line::{self, Line, Word};
 use crate::report::lock::CandidateReport;
+use crate::report::reasons::{codes, needs_another_commit, sentences, word};
 use crate::report::remedies::{Command, sentence};
 use crate::report::reply::{OutcomeWord, SCHEMA};
 use crate::report::snapshot::SnapshotReport;
+use crate::report::status::{Attempt, next};
 use crate::solr::{NeededReload, SchemaFinding};
 
 /// The most stale items that are listed; more would hide the first.
@@ -36,21 +40,6 @@ pub struct Ending {
     pub reasons: Vec<String>,
     /// The codes of the reasons for `explain`, each once, sorted.
     pub codes: Vec<Code>,
-    /// The conflicts among the reasons.
-    #[serde(skip)]
-    pub conflicts: Option<Conflicts>,
-    /// Every blocker of a sync, if all are known.
-    #[serde(skip)]
-    pub blockers: Option<Vec<Blocker>>,
-    /// The hints for the blockers.
-    #[serde(skip)]
-    pub hints: Vec<String>,
-    /// Whether unconverged hosts are the only reason.
-    #[serde(skip)]
-    pub waits_for_hosts: bool,
-    /// Whether only another commit can fix the problem.
-    #[serde(skip)]
-    pub needs_another_commit: bool,
     /// Warnings, which do not make the operation fail.
     pub warnings: Vec<String>,
     /// The Solr collections that need a reload, by configset.
@@ -85,9 +74,6 @@ pub struct Ending {
     /// The commit's branch, unless the commit was named.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub branch: Option<String>,
-    /// See [`Receipt::unfollowed`].
-    #[serde(skip)]
-    pub unfollowed: Option<String>,
     /// The result of the server check, if there was one.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub check: Option<ServerCheck>,
@@ -131,11 +117,6 @@ impl Ending {
             outcome: word(&receipt.outcome),
             reasons: sentences(receipt),
             codes: codes(receipt),
-            conflicts: conflicts(receipt),
-            blockers: receipt.all_blockers(),
-            hints: remedies(receipt, Command::Serve),
-            waits_for_hosts: matches!(&receipt.outcome, Outcome::Refused(blockers) if wait_for_hosts(blockers)),
-            needs_another_commit: needs_another_commit(&receipt.outcome),
             warnings: [&receipt.warnings, &receipt.notes]
                 .into_iter()
                 .flatten()
@@ -157,7 +138,6 @@ impl Ending {
             // This is the name that release 0.1.0 had for `commit`.
             revision: receipt.revision.clone(),
             branch: receipt.branch.clone(),
-            unfollowed: receipt.unfollowed.clone(),
             stays_at: receipt.stays_at.clone(),
             check: receipt.server_check.as_ref().map(ServerCheck::of),
             holder: match &receipt.outcome {
@@ -208,89 +188,6 @@ pub fn ended(receipt: &Receipt) -> reconciler::Ending {
     }
 }
 
-/// Returns whether the content of the commit caused the outcome, so that a retry cannot help.
-pub fn needs_another_commit(outcome: &Outcome) -> bool {
-    const OF_COMMITS: [Code; 9] = [
-        Code::CONFIGURATION,
-        Code::NOT_A_FILE,
-        Code::NO_DIRECTORY,
-        Code::NO_TREE_FILES,
-        Code::OBSTACLE,
-        Code::RESERVED,
-        Code::RUN_TIME_ROOT,
-        Code::TOO_LARGE,
-        Code::TOO_MUCH_TEXT,
-    ];
-    match outcome {
-        Outcome::Invalid(_) => true,
-        Outcome::Failed(failure) => failure.code.is_some_and(|code| OF_COMMITS.contains(&code)),
-        _ => false,
-    }
-}
-
-fn wait_for_hosts(blockers: &[Blocker]) -> bool {
-    let is_a_host = |blocker: &Blocker| matches!(blocker, Blocker::NotConverged { .. });
-    !blockers.is_empty() && blockers.iter().all(is_a_host)
-}
-
-fn word(outcome: &Outcome) -> OutcomeWord {
-    match outcome {
-        Outcome::InSync => OutcomeWord::SameVersion,
-        Outcome::Planned => OutcomeWord::Planned,
-        Outcome::Applied => OutcomeWord::Applied,
-        Outcome::Refused(_) => OutcomeWord::Refused,
-        Outcome::Stale(_) => OutcomeWord::Stale,
-        Outcome::LockHeld(_) => OutcomeWord::LockHeld,
-        Outcome::Invalid(_) => OutcomeWord::Invalid,
-        Outcome::Failed(_) => OutcomeWord::Failed,
-        Outcome::Unknown(_) => OutcomeWord::Unknown,
-    }
-}
-
-/// Returns the reasons for the outcome; for a plan, the blockers of a sync.
-fn sentences(receipt: &Receipt) -> Vec<String> {
-    let reported = |blockers: &[Blocker]| {
-        let reported = |reason: Reason| [vec![reason.text], reason.details].concat();
-        reasons(blockers).into_iter().flat_map(reported).collect()
-    };
-    match &receipt.outcome {
-        Outcome::InSync | Outcome::Applied => Vec::new(),
-        Outcome::Planned => reported(&receipt.blockers),
-        Outcome::Refused(blockers) => reported(blockers),
-        Outcome::Stale(stale) => vec![stale.message()],
-        Outcome::LockHeld(held) => vec![held.to_string()],
-        Outcome::Invalid(found) => {
-            let one_line = |found| diagnostics::in_one_line(found, &receipt.secrets);
-            found.iter().map(one_line).collect()
-        }
-        Outcome::Failed(failure) | Outcome::Unknown(failure) => vec![failure.message.clone()],
-    }
-}
-
-/// Returns the codes of the reasons, each once.
-fn codes(receipt: &Receipt) -> Vec<Code> {
-    let mut codes: Vec<Code> = match &receipt.outcome {
-        Outcome::InSync | Outcome::Applied => Vec::new(),
-        Outcome::Planned => {
-            let refusal = receipt
-                .server_check
-                .as_ref()
-                .and_then(|found| found.refusal.as_ref());
-            let refused = refusal.map(|_| Refusal::CODE);
-            let blockers = receipt.blockers.iter().map(Blocker::code);
-            blockers.chain(refused).collect()
-        }
-        Outcome::Stale(_) => vec![Stale::CODE],
-        Outcome::Refused(blockers) => blockers.iter().map(Blocker::code).collect(),
-        Outcome::Invalid(found) => found.iter().map(|found| found.code).collect(),
-        Outcome::LockHeld(_) => vec![LockHeld::CODE],
-        Outcome::Failed(failure) | Outcome::Unknown(failure) => failure.code.into_iter().collect(),
-    };
-    codes.sort();
-    codes.dedup();
-    codes
-}
-
 /// Returns the messages about an operation's outcome, worded for `command`.
 pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
     let mut lines: Vec<Line> = receipt.warnings.iter().cloned().map(Line::Warning).collect();
@@ -312,7 +209,14 @@ pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
         ],
         Outcome::Invalid(found) => diagnostics::lines(found, &receipt.secrets, NOTHING_WRITTEN),
         Outcome::Failed(failure) | Outcome::Unknown(failure) => {
-            line::of_failure(Word::Error, failure, command)
+            let mut failure = failure.clone();
+            if let Some(step) = next::after_interruption(receipt, command) {
+                failure
+                    .remedies
+                    .retain(|remedy| !matches!(remedy, Remedy::Retry(Retry::ForTheRest | Retry::BySync)));
+                failure.remedies.push(Remedy::custom(step.phrase()));
+            }
+            line::of_failure(Word::Error, &failure, command)
         }
     });
     lines
@@ -325,11 +229,20 @@ fn refused(receipt: &Receipt, command: Command) -> Vec<Line> {
         lines.push(Line::refused(code, text));
         lines.extend(details.iter().map(|line| Line::Text(format!("  {line}"))));
     }
-    if let Some(later @ [_, ..]) = receipt.later_blockers.as_deref() {
-        lines.extend(listing("It would also be blocked by:", later));
+    if !receipt.later_blockers.is_empty() {
+        lines.extend(listing("It would also be blocked by:", &receipt.later_blockers));
     }
-    lines.extend(remedies(receipt, command).into_iter().map(Line::Hint));
+    lines.extend(steps(receipt, command).iter().map(Line::of_step));
     lines
+}
+
+/// Returns the next steps for a receipt's blockers.
+pub fn steps(receipt: &Receipt, command: Command) -> Vec<Step> {
+    match &receipt.next_steps {
+        Some(steps) => steps.clone(),
+        None if receipt.found_blockers().is_empty() => Vec::new(),
+        None => next::after_refusal(Attempt::of(receipt, command), &[]),
+    }
 }
 
 /// Returns the messages about the changes since a plan was saved.
@@ -362,9 +275,7 @@ pub fn would_be_refused(receipt: &Receipt, command: Command) -> Vec<Line> {
         Command::Rollback => "The rollback would be blocked now:",
         _ => "A sync would be blocked now:",
     };
-    let mut lines = listing(heading, &receipt.blockers);
-    lines.extend(remedies(receipt, command).into_iter().map(Line::Hint));
-    lines
+    listing(heading, &receipt.blockers)
 }
 
 /// Returns a heading and a list of blockers.
@@ -375,11 +286,4 @@ pub(crate) fn listing(heading: &str, blockers: &[Blocker]) -> Vec<Line> {
         lines.extend(details.iter().map(|line| Line::Text(format!("    {line}"))));
     }
     lines
-}
-
-fn conflicts(receipt: &Receipt) -> Option<Conflicts> {
-    receipt.found_blockers().iter().find_map(|blocker| match blocker {
-        Blocker::Conflict(conflicts) => Some(conflicts.clone()),
-        _ => None,
-    })
 }

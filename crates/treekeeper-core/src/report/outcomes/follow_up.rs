@@ -1,13 +1,13 @@
 //! The messages of plans and syncs about reloads and `[[after_sync]]` commands.
 
 use crate::model::printable;
-use crate::operation::{FollowUpEnd, Outcome, Receipt};
+use crate::operation::{FollowUpEnd, Receipt};
 use crate::report::exit::follow_up_failure;
 use crate::report::line::{Line, Word};
 use crate::solr::{NeededReload, named};
 
 const OWED_HINT: &str =
-    "the daemon or the next `treekeeper sync` tries again; `treekeeper sync --drop-reload` gives up";
+    "the daemon or the next `treekeeper sync` tries again; with `--drop-reload` it gives up";
 
 /// Returns the warnings about reloads that a plan needs and that treekeeper does not do.
 pub fn manual_reloads(receipt: &Receipt) -> impl Iterator<Item = String> {
@@ -63,28 +63,16 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
         }
     }
 
-    lines.extend(match (end, &receipt.outcome) {
-        (FollowUpEnd::Owed(_), _) => Some(Line::Hint(OWED_HINT.to_owned())),
-        (FollowUpEnd::Refused(_), _) if receipt.is_rollback => Some(Line::Hint(
+    lines.extend(match end {
+        FollowUpEnd::Owed(_) => Some(Line::hint(OWED_HINT)),
+        FollowUpEnd::Refused(_) if receipt.is_rollback => Some(Line::hint(
             "the application has not loaded the earlier files: the daemon retries, and so does a repeated \
-             rollback to the same commit id"
-                .to_owned(),
+             rollback to the same commit id",
         )),
-        (FollowUpEnd::Refused(_), Outcome::InSync) => Some(Line::Hint(
-            "push a fix, or try this commit again with `treekeeper sync --force`".to_owned(),
-        )),
-        (FollowUpEnd::Refused(_), Outcome::Applied)
-            if !receipt.is_restore && receipt.follow_up.rollback.is_none() =>
-        {
-            // A number of steps would go too far once the cluster has been rolled back automatically.
-            let before = receipt.from.as_ref().and_then(|version| version.revision());
-            let rollback = before.map(|commit| format!(", or run `treekeeper rollback {commit:.12}`"));
-            Some(Line::Hint(format!(
-                "the application may not start with these files: push a fix{}",
-                rollback.unwrap_or_default()
-            )))
-        }
         _ => None,
     });
+    if receipt.outcome.is_success() && matches!(receipt.follow_up.end, FollowUpEnd::Refused(_)) {
+        lines.extend(receipt.next_steps.iter().flatten().map(Line::of_step));
+    }
     lines
 }

@@ -5,12 +5,11 @@ use serde::Serialize;
 
 use crate::intervention::{Ending, Refusal};
 use crate::model::cluster::FailedDeploy;
-use crate::model::cluster::{ClusterReading, Host, Phase, Pin};
-use crate::model::{ClusterVersion, RecordFault, Revision};
+use crate::model::cluster::{ClusterReading, Host, Phase};
+use crate::model::{ClusterVersion, CommandLine, NAMED_MAX, Phrase, RecordFault, Revision, listed, phrase};
 use crate::operation::Failure;
 use crate::report::counted;
 use crate::report::line::{self, Line, Word};
-use crate::report::recovery::{FailedDeployReport, NextStep};
 use crate::report::remedies::Command;
 use crate::report::reply::{Messages, OutcomeWord, Reply};
 
@@ -85,7 +84,6 @@ pub fn failure_lines(ending: &Ending) -> Option<Vec<Line>> {
 
 /// Returns the messages about the result of an intervention.
 pub fn lines(ending: &Ending) -> Vec<Line> {
-    let texts = |texts: Vec<String>| texts.into_iter().map(Line::Text).collect();
     match ending {
         Ending::Stopped {
             already,
@@ -120,17 +118,22 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
                  {tree_at:.12}, not at {}.",
                 wanted.short()
             )),
-            Line::Hint(format!(
-                "`treekeeper sync --revision {wanted}` deploys it; to let hosts run it with the \
-                 current tree, use `treekeeper resume {wanted} --force`"
+            Line::Hint(phrase!(
+                "`treekeeper sync --revision {}` deploys it; to let hosts run it with the current tree, \
+                 use `treekeeper resume {} --force`",
+                wanted,
+                wanted
             )),
         ],
-        Ending::Paused => vec![Line::Text(PAUSED.to_owned())],
+        Ending::Paused => vec![Line::Note(PAUSED.into())],
         Ending::Repinned => vec![Line::Text("The cluster is pinned again.".to_owned())],
         Ending::Unpinned { pin: None } => vec![Line::Text("The cluster is not pinned.".to_owned())],
         Ending::Unpinned {
             pin: Some((pin, cluster)),
-        } => texts(unpinned(pin, cluster)),
+        } => vec![
+            Line::Text(format!("Unpinned: it was pinned {}.", pin.reported())),
+            Line::Note(after_unpin(cluster)),
+        ],
         // The caller reports these as errors.
         Ending::Refused(_) | Ending::Failed(_) | Ending::Unknown(_) => Vec::new(),
     }
@@ -138,12 +141,16 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
 
 /// Returns the warning that hosts redeploy a commit that has failed.
 fn redeploying(failed: &FailedDeploy) -> [Line; 2] {
-    let mut failed = FailedDeployReport::of(failed, None);
-    failed.await_fix();
-    let steps: Vec<String> = failed.next_steps.iter().map(NextStep::sentence).collect();
+    let place = match &failed.hosts[..] {
+        [] => "after its sync".to_owned(),
+        hosts => format!("on {}", listed(hosts, NAMED_MAX)),
+    };
     [
-        Line::Warning(format!("this redeploys {}", failed.sentence())),
-        Line::Hint(format!("if the commit is the cause, {}", steps.join("; or "))),
+        Line::Warning(format!(
+            "this redeploys {:.12}, which failed {place}",
+            failed.commit
+        )),
+        Line::hint("if the commit is the cause, `treekeeper status` shows how to roll it back"),
     ]
 }
 
@@ -163,12 +170,12 @@ fn stopped(
         None => "the reason was not recorded, because the cluster has never been synced".to_owned(),
     };
     // If no state stores the previous version, the operator needs it in order to resume.
-    let version = unkept.map(|version| format!(" {version}")).unwrap_or_default();
+    let resume = Phrase::default().command(CommandLine::new("resume").with_all(unkept));
     let mut lines = vec![Line::Text(done.to_owned())];
     if !is_reason_kept {
         lines.push(Line::Warning(warning));
     }
-    lines.push(Line::Hint(format!("`treekeeper resume{version}` lifts the stop")));
+    lines.push(Line::Hint(resume.words(" lifts the stop")));
     lines
 }
 
@@ -186,26 +193,19 @@ fn resumed(version: &ClusterVersion, is_incomplete: bool) -> String {
     }
 }
 
-fn unpinned(pin: &Pin, cluster: &ClusterReading) -> Vec<String> {
-    vec![
-        format!("Unpinned: it was pinned {}.", pin.reported()),
-        after_unpin(cluster),
-    ]
-}
-
 /// Describes the consequences of removing a pin.
-fn after_unpin(cluster: &ClusterReading) -> String {
+fn after_unpin(cluster: &ClusterReading) -> Phrase {
     if cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Stop) {
-        return "The cluster is still stopped; after `treekeeper resume`, syncs follow the branch again."
-            .to_owned();
+        return "The cluster is still stopped; once it is resumed, syncs follow the branch again.".into();
     }
     match cluster.state.state() {
         Some(state) if cluster.state.is_applying() => format!(
             "The rollback to {:.12} is incomplete: the next sync continues from there to the \
              newest commit.",
             state.applying_commit()
-        ),
-        _ => "Syncs follow the branch again; `treekeeper plan` shows what the next one does.".to_owned(),
+        )
+        .into(),
+        _ => "Syncs follow the branch again; `treekeeper plan` shows what the next one does.".into(),
     }
 }
 
@@ -213,31 +213,34 @@ fn after_unpin(cluster: &ClusterReading) -> String {
 /// intervention.
 pub fn next_steps(after: &Result<ClusterReading, Failure>) -> Vec<Line> {
     match after {
-        Ok(cluster) => steps(cluster).into_iter().map(Line::Text).collect(),
+        Ok(cluster) => steps(cluster),
         Err(failure) => vec![Line::Warning(format!("the hosts could not be read: {failure}"))],
     }
 }
 
-fn steps(cluster: &ClusterReading) -> Vec<String> {
-    let mut lines = hosts_that_follow(cluster);
-    let state = cluster.state.state();
-    if let Some(state) = state.filter(|state| state.phase == Phase::Applying) {
-        let to = state.applying_commit();
-        let command = match state.pinned {
-            Some(_) => format!("rollback {to:.12}"),
-            None => "sync".to_owned(),
-        };
-        lines.push(format!(
-            "{} of {} batches of {to:.12} were applied: `treekeeper {command}` finishes it.",
-            state.step, state.steps
-        ));
+fn steps(cluster: &ClusterReading) -> Vec<Line> {
+    let mut lines: Vec<Line> = hosts_that_follow(cluster).into_iter().map(Line::Text).collect();
+    if let Some(state) = cluster
+        .state
+        .state()
+        .filter(|state| state.phase == Phase::Applying)
+    {
+        let applied = format!(
+            "{} of {} batches of {:.12}",
+            state.step,
+            state.steps,
+            state.applying_commit()
+        );
+        lines.push(Line::Note(phrase!(
+            "{} were applied: `treekeeper status` shows how to finish it.",
+            applied
+        )));
     }
     if let Some(pin) = cluster.pin() {
-        lines.push(format!(
-            "The cluster is pinned {}: syncs of other commits are blocked until `treekeeper \
-             unpin`.",
+        lines.push(Line::Note(phrase!(
+            "The cluster is pinned {}: syncs of other commits are blocked until `treekeeper unpin`.",
             pin.reported()
-        ));
+        )));
     }
     lines
 }
@@ -265,7 +268,7 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
                 format!("{lagging} of {count} must still deploy it before another commit can be synced:");
             let shown = behind.iter().take(HOSTS_LISTED_MAX).map(|host| behind_line(host));
             let rest = lagging.saturating_sub(HOSTS_LISTED_MAX);
-            let rest = (rest > 0).then(|| format!("  and {rest} more: `treekeeper status` lists them all"));
+            let rest = (rest > 0).then(|| format!("  and {rest} more: `status` lists them all"));
             [head].into_iter().chain(shown).chain(rest).collect()
         }
     }

@@ -1,7 +1,6 @@
 //! The outcomes of operations and actions: refusals, errors, summaries and audit entries.
 
 pub mod audit;
-pub mod blockers;
 pub mod check;
 pub mod conclusion;
 pub mod ending;

@@ -4,18 +4,19 @@ use std::error::Error;
 use std::fmt;
 
 use crate::code::Code;
-use crate::model::RecordFault;
 use crate::model::cluster::ROLLOUT_PATH;
 use crate::model::follow_up::{FAILURES_PATH, OWED_PREFIX};
 use crate::model::pauses::PAUSES_PATH;
 use crate::model::remedy::Remedy;
 use crate::model::rewind::REWIND_PATH;
 use crate::model::skipped::SKIPPED_PATH;
+use crate::model::{Phrase, RecordFault};
 use crate::operation::Failure;
 use crate::promotion::LEDGER_PATH;
 use crate::reconciler::HEALS_PATH;
 use crate::report::conclusion::Conclusion;
 use crate::report::exit::Exit;
+use crate::report::hint::Invocation;
 use crate::report::line::{Word, of_failure};
 use crate::report::remedies::{Command, sentences};
 use crate::report::reply::{Messages, OutcomeWord, Reply};
@@ -127,7 +128,7 @@ impl Problem {
     }
 
     /// Adds a next step in the caller's own words.
-    pub fn with_hint(self, words: impl Into<String>) -> Problem {
+    pub fn with_hint(self, words: impl Into<Phrase>) -> Problem {
         self.with_remedy(Remedy::custom(words))
     }
 
@@ -160,6 +161,11 @@ impl Problem {
 
     /// Returns the problem as JSON output.
     pub fn reply(&self) -> Reply<Messages> {
+        self.reply_for(&Invocation::default())
+    }
+
+    /// Returns the problem as JSON output, with a reader's options in its hints.
+    pub fn reply_for(&self, reader: &Invocation) -> Reply<Messages> {
         let outcome = match self.kind {
             Kind::Error | Kind::Absent | Kind::Denied => OutcomeWord::Failed,
             Kind::Usage => OutcomeWord::Usage,
@@ -169,7 +175,10 @@ impl Problem {
         };
         let messages = Messages {
             reasons: vec![self.message().to_owned()],
-            hints: sentences(self.remedies(), Command::Sync).into_iter().collect(),
+            hints: sentences(self.remedies(), Command::Sync)
+                .iter()
+                .map(|hint| reader.complete(hint).to_string())
+                .collect(),
             ..Messages::default()
         };
         Reply::new(outcome, self.code().into_iter().collect(), messages)
@@ -273,7 +282,7 @@ impl From<&RecordFault> for Problem {
             }
             FAILURES_PATH => format!("delete {FAILURES_PATH}; the cluster then forgets its failed reloads"),
             path if path.starts_with(OWED_PREFIX) => {
-                "use the release that wrote it, or run `treekeeper sync --drop-reload`".to_owned()
+                "use the release that wrote it, or sync with `--drop-reload`".to_owned()
             }
             // Any other record is taken to be the znode of a host.
             _ => "restart the agent of that host, or delete the znode".to_owned(),

@@ -1,11 +1,11 @@
 //! The summary that a command prints when it finishes.
 
-use crate::model::{NAMED_MAX, listed, printable};
+use crate::model::{NAMED_MAX, Phrase, listed, phrase, printable, short_version};
 use crate::operation::{Outcome, Receipt};
 use crate::plan::display::{conflict_texts, escaped, kept_text};
 use crate::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
 use crate::report::line::Line;
-use crate::report::remedies::{Command, SyncCommand};
+use crate::report::remedies::safe_steps;
 use crate::report::subjects::quoted_subject;
 use crate::report::{and_acls, counted, follow_up};
 
@@ -67,8 +67,8 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
     }
     lines.extend(
         same_tree(receipt)
-            .or_else(|| not_compared(receipt))
-            .map(Line::Text),
+            .map(Line::Text)
+            .or_else(|| not_compared(receipt).map(Line::Note)),
     );
 
     if !matches!(receipt.outcome, Outcome::Applied) {
@@ -95,8 +95,9 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
     lines.extend(restricted(receipt).into_iter().map(Line::Text));
     if let count @ 1.. = plan.acls.reported.len() {
         let acls = counted(count, "ACL");
-        lines.push(Line::Text(format!(
-            "note: the rules are not enforced for {acls}; `treekeeper diff` shows the differences"
+        lines.push(Line::Note(phrase!(
+            "note: the rules are not enforced for {}; `treekeeper diff` shows the differences",
+            acls
         )));
     }
 
@@ -130,9 +131,17 @@ fn orphans(orphans: &[Orphan]) -> Vec<Line> {
     };
     let prune_note = (!prunable.is_empty()).then(|| {
         let named = listed(&prunable, NAMED_MAX);
-        format!("note: {named} {verb}; `treekeeper plan --prune-roots` shows how to delete {them}")
+        phrase!(
+            "note: {} {}; `treekeeper plan --prune-roots` shows how to delete {}",
+            named,
+            verb,
+            them
+        )
     });
-    reasons.chain(prune_note).map(Line::Text).collect()
+    reasons
+        .map(Line::Text)
+        .chain(prune_note.map(Line::Note))
+        .collect()
 }
 
 /// Returns who can read the new znodes that are not open to everybody.
@@ -164,7 +173,7 @@ pub fn pin(receipt: &Receipt) -> Vec<Line> {
         Line::Text(format!(
             "The cluster is pinned at {revision:.12}, which blocks a plain sync."
         )),
-        Line::Hint("`treekeeper unpin` lets the next sync deploy the newest commit".to_owned()),
+        Line::of_step(&safe_steps::unpin()),
     ]
 }
 
@@ -181,34 +190,25 @@ pub fn notes(receipt: &Receipt) -> Vec<Line> {
 }
 
 /// Returns the note that a sync did not compare the tree because the version was equal, if that was the outcome.
-fn not_compared(receipt: &Receipt) -> Option<String> {
+fn not_compared(receipt: &Receipt) -> Option<Phrase> {
     let revision = receipt.revision.as_ref()?;
     matches!(receipt.outcome, Outcome::InSync).then(|| {
-        format!(
-            "Already at {revision:.12}{}. The live tree was not compared; `treekeeper diff` does that, \
-             and `--repair` reverts drift.",
+        phrase!(
+            "Already at {}{}. The live tree was not compared; `treekeeper diff` does that.",
+            short_version(revision.as_str()),
             branch(receipt)
         )
     })
 }
 
-/// Returns the hint that a sync would not make the changes of a plan, if that is so.
+/// Returns the note that a sync would not make the changes of a plan, if that is so.
 pub fn needs_repair(receipt: &Receipt) -> Option<Line> {
-    let at = receipt.stays_at.as_ref().or(receipt.revision.as_ref());
-    if !receipt.needs_repair {
-        return None;
-    }
-    let mut hint = format!(
-        "the cluster is already at {:.12}, so a plain sync changes nothing",
-        at?
-    );
-    if receipt.blockers.is_empty() {
-        hint += &format!(
-            "; `{}` applies this plan and reverts all drift",
-            SyncCommand::of(receipt, Command::Plan)
-        );
-    }
-    Some(Line::Hint(hint))
+    let at = receipt.stays_at.as_ref().or(receipt.revision.as_ref())?;
+    receipt.needs_repair.then(|| {
+        Line::Text(format!(
+            "note: the cluster is already at {at:.12}, so these changes are drift, which a plain sync leaves"
+        ))
+    })
 }
 
 /// Returns the sentence that a commit leaves the tree as deployed, if it does.

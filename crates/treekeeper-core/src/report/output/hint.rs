@@ -1,11 +1,11 @@
 //! The rendering of commands in hints, so that the reader can run them exactly as printed.
 //!
-//! Reports, the audit log and the outbox store a command without context, as a code span such as `treekeeper resume`.
-//! The front end that shows the hint adds the options that the reader needs to reach the same cluster.
+//! Reports, the audit log and the outbox store a command without context. The front end that shows it adds the options
+//! that the reader needs to reach the same cluster.
 
-use std::borrow::Cow;
+use serde::{Deserialize, Serialize};
 
-use crate::model::{printable, shell_word};
+use crate::model::{CommandLine, Phrase};
 
 /// The commands that a daemon can run.
 const REMOTE: &str = "activity approve audit blame diff fleet history hosts lock monitor pause plan promote reject restore \
@@ -20,15 +20,15 @@ const FLEET_ACTIONS: &str = "approve fleet promote reject retry";
 const LOCAL_OPTIONS: [&str; 4] = ["--out", "--worktree", "--against", "--show-secrets"];
 
 /// The options that a reader needs in the commands of hints.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 pub struct Invocation {
-    options: Vec<(Scope, &'static str, Option<String>)>,
+    options: Vec<(Scope, String, Option<String>)>,
     /// The saved plan that is being applied.
     plan_file: Option<String>,
 }
 
 /// The commands that an option is added to.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
 pub enum Scope {
     /// The commands that a daemon can run.
     Server,
@@ -38,8 +38,11 @@ pub enum Scope {
     Machine,
     /// The commands that read the repository.
     Repository,
-    /// One command, to repeat the reader's own arguments.
-    Command(&'static str),
+    /// `sync` alone; like the next scopes, it repeats the reader's own arguments.
+    Sync,
+    Rollback,
+    Apply,
+    Plan,
 }
 
 impl Invocation {
@@ -52,7 +55,7 @@ impl Invocation {
 
     /// Adds an option, if it has a value.
     pub fn add(&mut self, scope: Scope, flag: &'static str, value: Option<impl ToString>) {
-        let option = value.map(|value| (scope, flag, Some(value.to_string())));
+        let option = value.map(|value| (scope, flag.to_owned(), Some(value.to_string())));
         let option = option.filter(|option| !self.options.contains(option));
         self.options.extend(option);
     }
@@ -60,7 +63,7 @@ impl Invocation {
     /// Adds an option without a value, if it is set.
     pub fn add_switch(&mut self, scope: Scope, flag: &'static str, is_set: bool) {
         if is_set {
-            self.options.push((scope, flag, None));
+            self.options.push((scope, flag.to_owned(), None));
         }
     }
 
@@ -69,60 +72,63 @@ impl Invocation {
         self.plan_file = Some(file);
     }
 
-    /// Returns a command with the options that apply to it. Text that is not a treekeeper command stays unchanged.
-    pub fn command(&self, line: &str) -> String {
-        let words: Vec<&str> = line.split(' ').collect();
-        let ["treekeeper", name, arguments @ ..] = &words[..] else {
-            return line.to_owned();
-        };
-
-        // The lists are command names, separated by spaces. A daemon can run the `REMOTE` commands, and
-        // `LOCAL` has the other commands for one cluster. An option's scope says which commands accept it.
-        let is_in = |names: &str| names.split(' ').any(|it| it == *name);
+    /// Returns a command with the options that apply to it.
+    pub fn command(&self, bare: &CommandLine) -> CommandLine {
+        let is_in = |names: &str| names.split(' ').any(|name| name == bare.name());
+        let has_any = |flags: &[&str]| flags.iter().any(|flag| bare.has(flag));
         let takes = |scope: Scope| match scope {
-            Scope::Server => is_in(REMOTE) && !arguments.iter().any(|it| LOCAL_OPTIONS.contains(it)),
+            Scope::Server => is_in(REMOTE) && !has_any(&LOCAL_OPTIONS),
             Scope::Cluster => {
                 (is_in(REMOTE) || is_in(LOCAL))
                     && !is_in(FLEET_ACTIONS)
-                    && !arguments
-                        .iter()
-                        .any(|it| ["--fleet", "--stage", "--all"].contains(it))
+                    && !has_any(&["--fleet", "--stage", "--all"])
             }
             Scope::Machine => is_in(REMOTE) || is_in(LOCAL) || is_in("config serve"),
             Scope::Repository => is_in(READS_GIT),
-            Scope::Command(own) => own == *name,
+            Scope::Sync => is_in("sync"),
+            Scope::Rollback => is_in("rollback"),
+            Scope::Apply => is_in("apply"),
+            Scope::Plan => is_in("plan") && !bare.has("--worktree"),
         };
 
-        let word = |value: &str| shell_word(&printable(value));
-        // Hints use `FILE` as a placeholder for the saved plan.
-        let mut line = match &self.plan_file {
-            Some(file) if is_in("apply plan") => line.replacen(" FILE", &format!(" {}", word(file)), 1),
-            _ => line.to_owned(),
-        };
+        let mut line = bare.clone();
+        if let Some(file) = &self.plan_file
+            && is_in("apply plan")
+            && let Some(placeholder) = line.0.iter_mut().find(|word| *word == "FILE")
+        {
+            placeholder.clone_from(file);
+        }
         for (scope, flag, value) in &self.options {
-            if takes(*scope) && !arguments.contains(flag) {
-                line += &format!(" {flag}");
-                if let Some(value) = value {
-                    line += &format!(" {}", word(value));
-                }
+            if takes(*scope) && !bare.has(flag) {
+                line = line.with(flag).with_all(value);
             }
         }
         line
     }
 
-    /// Returns a text with each command in backticks rendered.
-    pub fn text<'a>(&self, text: &'a str) -> Cow<'a, str> {
-        if *self == Invocation::default() || !text.contains("`treekeeper ") {
-            return Cow::Borrowed(text);
+    /// Returns a phrase with the options added to each of its commands.
+    pub fn complete(&self, phrase: &Phrase) -> Phrase {
+        Phrase::default().then_mapped(phrase, |command| self.command(command))
+    }
+
+    /// Returns only the options of these scopes.
+    pub fn within(&self, scopes: &[Scope]) -> Invocation {
+        Invocation {
+            options: self
+                .options
+                .iter()
+                .filter(|(scope, ..)| scopes.contains(scope))
+                .cloned()
+                .collect(),
+            plan_file: None,
         }
-        let mut parts = text.split("`treekeeper ");
-        let first = parts.next().unwrap_or_default().to_owned();
-        Cow::Owned(parts.fold(first, |text, part| match part.split_once('`') {
-            Some((command, rest)) => {
-                format!("{text}`{}`{rest}", self.command(&format!("treekeeper {command}")))
-            }
-            None => format!("{text}`treekeeper {part}"),
-        }))
+    }
+
+    /// Limits an option to another scope.
+    pub fn narrow(&mut self, flag: &str, narrower: Scope) {
+        for (scope, ..) in self.options.iter_mut().filter(|(_, own, _)| own == flag) {
+            *scope = narrower;
+        }
     }
 }
 
@@ -135,11 +141,11 @@ mod tests {
         let mut reader = Invocation::default();
         reader.add(Scope::Server, "--server", Some("http://tk"));
         reader.add(Scope::Cluster, "--cluster", Some("eu 1"));
-        reader.add(Scope::Command("sync"), "--revision", Some("v1"));
+        reader.add(Scope::Sync, "--revision", Some("v1"));
         reader.set_plan_file("a.json".to_owned());
         let text = "`treekeeper resume`, `--force`, `treekeeper fleet`, `treekeeper explain TK1`, `treekeeper sync --adopt`,\n\
                     `treekeeper sync --revision v2`, `treekeeper plan --out FILE`, a stray ` and `treekeeper ";
-        insta::assert_snapshot!(reader.text(text), @"
+        insta::assert_snapshot!(reader.complete(&text.into()), @"
         `treekeeper resume --server http://tk --cluster 'eu 1'`, `--force`, `treekeeper fleet --server http://tk`, `treekeeper explain TK1`, `treekeeper sync --adopt --server http://tk --cluster 'eu 1' --revision v1`,
         `treekeeper sync --revision v2 --server http://tk --cluster 'eu 1'`, `treekeeper plan --out a.json --cluster 'eu 1'`, a stray ` and `treekeeper
         ");

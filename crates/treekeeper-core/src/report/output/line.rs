@@ -2,7 +2,9 @@
 
 use strum::IntoStaticStr;
 
+use crate::action::Step;
 use crate::code::Code;
+use crate::model::Phrase;
 use crate::operation::Failure;
 use crate::report::remedies::{Command, sentences};
 
@@ -17,8 +19,10 @@ pub enum Line {
     },
     /// A warning, which does not make the command fail.
     Warning(String),
-    Hint(String),
+    Hint(Phrase),
     Text(String),
+    /// A text that names a command.
+    Note(Phrase),
 }
 
 /// The label that starts the message of a problem.
@@ -33,16 +37,28 @@ pub enum Word {
 impl Line {
     /// Returns the text of the message.
     pub fn text(&self) -> &str {
-        let (Line::Problem { text, .. } | Line::Warning(text) | Line::Hint(text) | Line::Text(text)) = self;
-        text
+        match self {
+            Line::Problem { text, .. } | Line::Warning(text) | Line::Text(text) => text,
+            Line::Hint(phrase) | Line::Note(phrase) => phrase,
+        }
     }
 
-    /// Returns the message with `change` applied to its text.
-    pub fn map(mut self, change: impl FnOnce(&str) -> String) -> Line {
-        let (Line::Problem { text, .. } | Line::Warning(text) | Line::Hint(text) | Line::Text(text)) =
-            &mut self;
-        *text = change(text);
-        self
+    /// Returns the text of the message with its commands.
+    pub fn phrase(&self) -> Phrase {
+        match self {
+            Line::Hint(phrase) | Line::Note(phrase) => phrase.clone(),
+            _ => self.text().to_owned().into(),
+        }
+    }
+
+    /// Returns a hint.
+    pub fn hint(phrase: impl Into<Phrase>) -> Line {
+        Line::Hint(phrase.into())
+    }
+
+    /// Returns the hint that offers a step.
+    pub fn of_step(step: &Step) -> Line {
+        Line::Hint(step.phrase())
     }
 
     /// Returns a refusal.

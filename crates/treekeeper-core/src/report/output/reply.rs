@@ -102,16 +102,16 @@ impl Messages {
         let mut messages = Messages::default();
         let mut codes = Vec::new();
         for line in lines {
-            let (list, text) = match line {
-                Line::Problem { code, text, .. } => {
+            let list = match line {
+                Line::Problem { code, .. } => {
                     codes.extend(code);
-                    (&mut messages.reasons, text)
+                    &mut messages.reasons
                 }
-                Line::Warning(text) => (&mut messages.warnings, text),
-                Line::Hint(text) => (&mut messages.hints, text),
-                Line::Text(text) => (&mut messages.notes, text),
+                Line::Warning(_) => &mut messages.warnings,
+                Line::Hint(_) => &mut messages.hints,
+                Line::Text(_) | Line::Note(_) => &mut messages.notes,
             };
-            list.push(text.clone());
+            list.push(line.text().to_owned());
         }
         (messages, codes)
     }
@@ -133,7 +133,7 @@ mod tests {
     fn every_reply_begins_the_same_way() {
         let (messages, codes) = Messages::of(&[
             Line::refused(Code::STOPPED, "the cluster is stopped"),
-            Line::Hint("resume it".to_owned()),
+            Line::hint("resume it"),
         ]);
         let reply = Reply::new(OutcomeWord::Refused, codes, messages);
         insta::assert_snapshot!(reply.with("tree", "{}"), @r#"{"codes":["TK1001"],"hints":["resume it"],"notes":[],"outcome":"refused","reasons":["the cluster is stopped"],"schema":2,"warnings":[],"tree":{}}"#);

@@ -33,7 +33,7 @@ pub(crate) fn named_commit(id: &str, subject: Option<&str>) -> String {
 }
 
 /// Returns the start of a subject in quotes; safe to print.
-pub(crate) fn quoted_subject(subject: &str) -> String {
+pub fn quoted_subject(subject: &str) -> String {
     let mut shown: String = subject.chars().take(SUBJECT_CHARACTERS_MAX).collect();
     if shown.len() < subject.len() {
         shown += "...";

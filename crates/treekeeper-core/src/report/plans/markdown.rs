@@ -6,13 +6,15 @@
 use std::fmt::{self, Write};
 
 use super::plan::PlanView;
-use crate::model::printable;
+use crate::model::{Phrase, printable};
 use crate::operation::{Failure, LockHeld, Outcome, Receipt, Refusal};
 use crate::plan::display::{escaped, summary, without_middle, write_plan};
 use crate::plan::{Change, DisplayOptions, Plan};
 use crate::report::check::accepted;
+use crate::report::hint::{Invocation, Scope};
 use crate::report::remedies::{Command, ORPHANS_GO_BY, REST_SHOWN_BY, sentences};
 use crate::report::snapshot::SnapshotReport;
+use crate::report::status::next;
 use crate::report::subjects::named_commit;
 use crate::report::summary::restricted;
 use crate::report::{blockers, counted, follow_up};
@@ -23,6 +25,8 @@ use crate::treefile::Diagnostic;
 const FENCE_BYTES_MAX: usize = 32_000;
 /// Bytes of a code span: a path or a key can be as long as a file.
 const SPAN_BYTES_MAX: usize = 300;
+/// Bytes of a hint with its command.
+const HINT_BYTES_MAX: usize = 1_000;
 /// Characters of a line in the fence: an old and a new value that were cut already, and the key before them.
 const LINE_CHARACTERS_MAX: usize = 400;
 /// The same limit when values are shown in full.
@@ -35,16 +39,16 @@ const DELETES_MAX: usize = 30;
 const REASONS_MAX: usize = 20;
 
 /// Renders the plan as a pull request comment.
-pub fn comment(receipt: &Receipt, view: &PlanView<'_>) -> String {
+pub fn comment(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> String {
     let mut out = String::new();
     match &receipt.outcome {
         Outcome::Planned | Outcome::InSync | Outcome::Applied => {
             let plan = receipt.plan.clone().unwrap_or_default();
             out.push_str(&format!("**{}**\n", summary(&plan, &receipt.batches)));
-            about(receipt, view, &mut out);
+            about(receipt, view, reader, &mut out);
             // The blockers of the newest commit are irrelevant to drift.
             if !view.is_drift {
-                reasons("A sync would be blocked now:", receipt, view.command, &mut out);
+                reasons("A sync would be blocked now:", receipt, reader, &mut out);
             }
             warnings(receipt, &mut out);
             deletes(&plan, &mut out);
@@ -54,43 +58,49 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>) -> String {
             let plan = receipt.plan.as_deref();
             let sum = plan.map(|plan| format!(" {}", summary(plan, &receipt.batches)));
             out.push_str(&format!("**Refused.{}**\n", sum.unwrap_or_default()));
-            about(receipt, view, &mut out);
-            reasons("Why:", receipt, view.command, &mut out);
+            about(receipt, view, reader, &mut out);
+            reasons("Why:", receipt, reader, &mut out);
             warnings(receipt, &mut out);
             if let Some(plan) = plan {
                 deletes(plan, &mut out);
                 details(receipt, plan, view, &mut out);
             }
         }
-        Outcome::Invalid(found) => invalid(receipt, found, view, &mut out),
+        Outcome::Invalid(found) => invalid(receipt, found, view, reader, &mut out),
         Outcome::LockHeld(held) => {
             let failure = Failure::new(held.to_string())
                 .with_code(LockHeld::CODE)
                 .with_remedy(held.remedy());
-            failed("Refused.", &failure, view.command, &mut out);
+            failed("Refused.", &failure, reader, &mut out);
         }
         Outcome::Stale(stale) => {
             let failure = Failure::new(stale.message()).with_remedy(stale.remedy());
-            failed("Refused.", &failure, view.command, &mut out);
+            failed("Refused.", &failure, reader, &mut out);
         }
         Outcome::Failed(failure) | Outcome::Unknown(failure) => {
-            failed("There is no plan.", failure, view.command, &mut out)
+            failed("There is no plan.", failure, reader, &mut out)
         }
     }
     out
 }
 
 /// Returns the comment for a plan that could not be started.
-pub(crate) fn without_plan(failure: &Failure) -> String {
+pub(crate) fn without_plan(failure: &Failure, reader: &Invocation) -> String {
     let mut out = String::new();
-    failed("There is no plan.", failure, Command::Plan, &mut out);
+    failed("There is no plan.", failure, reader, &mut out);
     out
 }
 
-fn invalid(receipt: &Receipt, found: &[Diagnostic], view: &PlanView<'_>, out: &mut String) {
+fn invalid(
+    receipt: &Receipt,
+    found: &[Diagnostic],
+    view: &PlanView<'_>,
+    reader: &Invocation,
+    out: &mut String,
+) {
     let what = format!("Found {} in the files.", counted(found.len(), "error"));
     out.push_str(&format!("**{what}**\n"));
-    about(receipt, view, out);
+    about(receipt, view, reader, out);
     let mut fence = BoundedText::default();
     for diagnostic in found {
         // Writing to a bounded text cannot fail.
@@ -105,7 +115,7 @@ fn invalid(receipt: &Receipt, found: &[Diagnostic], view: &PlanView<'_>, out: &m
 }
 
 /// Writes the planned commit, the state that it was planned against, and the result of any server check.
-fn about(receipt: &Receipt, view: &PlanView<'_>, out: &mut String) {
+fn about(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation, out: &mut String) {
     let subject = match (view.directory, &receipt.revision) {
         (Some(directory), _) => format!("The files in {}", code(&crate::model::printable(directory))),
         (None, Some(revision)) => {
@@ -136,12 +146,12 @@ fn about(receipt: &Receipt, view: &PlanView<'_>, out: &mut String) {
             let failure = Failure::new(refusal.message())
                 .with_code(Refusal::CODE)
                 .with_remedy(refusal.remedy());
-            failed("It cannot be applied.", &failure, view.command, out);
+            failed("It cannot be applied.", &failure, reader, out);
         }
     }
 }
 
-fn reasons(title: &str, receipt: &Receipt, command: Command, out: &mut String) {
+fn reasons(title: &str, receipt: &Receipt, reader: &Invocation, out: &mut String) {
     let found = receipt.found_blockers();
     if found.is_empty() {
         return;
@@ -155,8 +165,9 @@ fn reasons(title: &str, receipt: &Receipt, command: Command, out: &mut String) {
         ));
     }
     left_out(found.len(), REASONS_MAX, "reason", out);
-    for hint in blockers::remedies(receipt, command) {
-        out.push_str(&format!("\nHint: {}\n", span(&hint)));
+    // Whoever reads a comment must not deploy the commit before its merge.
+    for step in next::in_review(found) {
+        hint(&step.phrase(), reader, out);
     }
 }
 
@@ -239,7 +250,7 @@ fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String
     out.push_str("\n</details>\n");
 }
 
-fn failed(title: &str, failure: &Failure, command: Command, out: &mut String) {
+fn failed(title: &str, failure: &Failure, reader: &Invocation, out: &mut String) {
     let code_of = failure.code.map(|code| format!("{} ", self::code(code.as_str())));
     let apart = if out.is_empty() { "" } else { "\n" };
     out.push_str(&format!(
@@ -247,9 +258,21 @@ fn failed(title: &str, failure: &Failure, command: Command, out: &mut String) {
         code_of.unwrap_or_default(),
         span(&failure.message)
     ));
-    if let Some(hint) = &sentences(&failure.remedies, command) {
-        out.push_str(&format!("\nHint: {}\n", span(hint)));
+    if let Some(text) = &sentences(&failure.remedies, Command::Plan) {
+        hint(text, reader, out);
     }
+}
+
+/// Writes a hint. Its commands are whole, or left out if they do not fit.
+fn hint(phrase: &Phrase, reader: &Invocation, out: &mut String) {
+    // The paths and addresses of a CI job are of no use to a reviewer.
+    let phrase = reader.within(&[Scope::Cluster]).complete(phrase);
+    let text = if phrase.len() <= HINT_BYTES_MAX {
+        whole_span(&printable(&phrase))
+    } else {
+        span(phrase.parts()[0].0.trim_end_matches([':', ' ']))
+    };
+    out.push_str(&format!("\nHint: {text}\n"));
 }
 
 /// Returns a code span that safely holds any name.
@@ -259,8 +282,11 @@ pub(crate) fn code(text: &str) -> String {
 
 /// Returns a code span that holds a sentence, in which names are already escaped.
 fn span(text: &str) -> String {
-    let text = cut(&printable(text));
-    let ticks = "`".repeat(longest_run(&text) + 1);
+    whole_span(&cut(&printable(text)))
+}
+
+fn whole_span(text: &str) -> String {
+    let ticks = "`".repeat(longest_run(text) + 1);
     let blank = if text.starts_with('`') || text.ends_with('`') || text.trim().is_empty() {
         " "
     } else {

@@ -4,6 +4,7 @@ use std::fmt::{self, Write};
 use std::sync::Arc;
 
 use super::plan::{PlanView, write_done, write_json, write_text};
+use crate::action::Step;
 use crate::gate::Blocker;
 use crate::model::secret::SecretNames;
 use crate::model::{HashKey, ZnodePath};
@@ -11,10 +12,11 @@ use crate::operation::{Failure, Outcome, Receipt};
 use crate::plan::display::{Colour, change_lines, rest_lines, summary};
 use crate::plan::json::{PlanAnnotations, write_plan_with};
 use crate::plan::{Change, DisplayOptions, Origin, Plan, Secrets, Style};
-use crate::report::Command;
 use crate::report::ending::Ending;
-use crate::report::remedies::{Override, SyncCommand};
+use crate::report::hint::Invocation;
 use crate::report::snapshot::SnapshotReport;
+use crate::report::status::{Attempt, next};
+use crate::report::{Command, ending, reasons};
 
 /// The kind of changes that a plan shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -39,6 +41,8 @@ pub struct MaskedPlan {
     is_revealed: bool,
     /// Whether the server check was requested, so that the exit code is that of a sync.
     pub is_checked: bool,
+    /// Whether the operator has named a branch.
+    pub names_branch: bool,
     /// The snapshot that was planned against instead of the live tree.
     pub against: Option<SnapshotReport>,
     /// The working tree that was planned instead of a commit.
@@ -62,6 +66,8 @@ pub struct ListedChange<'a> {
 pub struct MessageOptions {
     /// Whether the plan is printed as text.
     pub is_text: bool,
+    /// Whether it is printed as a comment, which has its own hints.
+    pub is_markdown: bool,
     /// Whether summaries are left out.
     pub quiet: bool,
 }
@@ -77,6 +83,7 @@ impl MaskedPlan {
             key,
             is_revealed: false,
             is_checked: false,
+            names_branch: false,
             against: None,
             directory: None,
         }
@@ -141,27 +148,28 @@ impl MaskedPlan {
         }
     }
 
-    /// Returns the hints for the blockers.
-    pub fn remedies(&self) -> Vec<String> {
-        if self.kind == PlanKind::Drift {
-            return Vec::new();
-        }
-        crate::report::blockers::remedies(&self.receipt, self.command())
+    /// Returns the facts of the operation.
+    pub fn attempt(&self) -> Attempt {
+        Attempt::of(&self.receipt, self.command())
     }
 
-    /// Returns the command that applies the plan, with every override that it needs; `None` if none would be accepted.
-    pub fn accepted_command(&self) -> Option<Override> {
-        if self.kind == PlanKind::Drift {
-            let repair = SyncCommand::repair(self.receipt.revision.as_ref()?);
-            let repair = repair.overriding(self.receipt.later_blockers.as_ref()?)?;
-            // Drift is no reason to lift a stop, or to deploy a failed commit again.
-            return if repair.command.overrides.force {
-                None
-            } else {
-                Some(repair)
-            };
+    /// Returns whether the plan is of files that the cluster is not meant to deploy yet.
+    fn is_review(&self) -> bool {
+        let is_named =
+            self.names_branch || self.receipt.is_of_other_branch || self.receipt.requested.revision.is_some();
+        self.kind == PlanKind::Pending && (is_named || self.against.is_some() || self.directory.is_some())
+    }
+
+    /// Returns the next steps after the plan.
+    pub fn steps(&self) -> Vec<Step> {
+        match self.kind {
+            _ if self.is_review() => next::in_review(self.blockers()),
+            PlanKind::Drift | PlanKind::Done => self.receipt.next_steps.clone().unwrap_or_default(),
+            PlanKind::Run(Command::Rollback) if self.blockers().is_empty() => {
+                Vec::from_iter(next::after_preview(&self.attempt()))
+            }
+            PlanKind::Pending | PlanKind::Run(_) => ending::steps(&self.receipt, self.command()),
         }
-        SyncCommand::of(&self.receipt, self.command()).overriding(&self.receipt.all_blockers()?)
     }
 
     /// Returns the summary line; `None` if no plan was made.
@@ -226,7 +234,7 @@ impl MaskedPlan {
     }
 
     /// Returns the plan as a pull request comment.
-    pub fn markdown(&self) -> String {
+    pub fn markdown(&self, reader: &Invocation) -> String {
         // A comment is not shown on the user's own terminal.
         let secrets = Secrets::Hashed(&self.receipt.secrets, &self.key);
         super::markdown::comment(
@@ -235,6 +243,7 @@ impl MaskedPlan {
                 secrets,
                 ..self.view(None)
             },
+            reader,
         )
     }
 
@@ -246,7 +255,13 @@ impl MaskedPlan {
                 (one.path(), one.action(), one.data()) == (other.path(), other.action(), other.data())
             }
         };
-        let rest = |it: &MaskedPlan| (it.ending().reasons, it.ending().commit, it.rest_lines());
+        let rest = |it: &MaskedPlan| {
+            (
+                reasons::sentences(&it.receipt),
+                it.receipt.revision.clone(),
+                it.rest_lines(),
+            )
+        };
         self.plan.changes.len() == other.plan.changes.len()
             && self.plan.changes.iter().zip(&other.plan.changes).all(is_same)
             && rest(self) == rest(other)
@@ -263,7 +278,6 @@ impl MaskedPlan {
             is_drift: self.kind == PlanKind::Drift,
             snapshot: self.against.as_ref(),
             directory: self.directory.as_deref(),
-            command: self.command(),
             items_max,
         }
     }

@@ -11,7 +11,7 @@ use crate::plan::json::{PlanAnnotations, write_plan_with};
 use crate::plan::{Batch, DisplayOptions, LastWrite, Plan, Secrets, Style};
 use crate::report::ending::Ending;
 use crate::report::follow_up::planned_reloads;
-use crate::report::remedies::{Command, ORPHANS_GO_BY, REST_SHOWN_BY};
+use crate::report::remedies::{ORPHANS_GO_BY, REST_SHOWN_BY};
 use crate::report::snapshot::SnapshotReport;
 
 /// The options for rendering the plan of a receipt.
@@ -27,8 +27,6 @@ pub struct PlanView<'a> {
     pub snapshot: Option<&'a SnapshotReport>,
     /// The working tree that was planned instead of a commit.
     pub directory: Option<&'a str>,
-    /// The command whose wording the next steps use.
-    pub command: Command,
     /// How many items of each list are in the JSON; `None` for all.
     pub items_max: Option<usize>,
 }

@@ -5,7 +5,6 @@ use crate::model::{Revision, printable};
 use crate::operation::Outcome;
 use crate::report::exit::Exit;
 use crate::report::follow_up::manual_reloads;
-use crate::report::remedies::sentence;
 use crate::report::subjects::named_commit;
 use crate::report::{Command, Line, check, ending, summary};
 
@@ -49,7 +48,11 @@ impl MaskedPlan {
 
     /// Returns the messages after the plan.
     pub fn messages(&self, options: MessageOptions) -> Vec<Line> {
-        let MessageOptions { is_text, quiet } = options;
+        let MessageOptions {
+            is_text,
+            is_markdown,
+            quiet,
+        } = options;
         let receipt = &self.receipt;
         let command = self.command();
         let mut lines = Vec::new();
@@ -65,7 +68,7 @@ impl MaskedPlan {
             PlanKind::Done => return receipt.warnings.iter().cloned().map(Line::Warning).collect(),
             // There is no plan, so the messages say why.
             _ if !self.is_made() => return ending::lines(receipt, command),
-            PlanKind::Drift if quiet || self.plan.is_empty() => return lines,
+            PlanKind::Drift if quiet || is_markdown || self.plan.is_empty() => return lines,
             PlanKind::Drift => return self.repair_hints(),
             // The plan shows the changes that a sync would make.
             PlanKind::Pending => {
@@ -102,6 +105,10 @@ impl MaskedPlan {
             .filter_map(|found| found.refusal.as_ref());
         lines.extend(refusal.flat_map(|refusal| check::refused(refusal, command)));
         lines.extend(ending::would_be_refused(receipt, command));
+        if matches!(receipt.outcome, Outcome::Planned) {
+            lines.extend(self.steps().iter().map(Line::of_step));
+        }
+        lines.retain(|line| !(is_markdown && matches!(line, Line::Hint(_))));
         lines
     }
 
@@ -132,27 +139,10 @@ impl MaskedPlan {
 
     fn repair_hints(&self) -> Vec<Line> {
         let mut lines = Vec::new();
-        let blockers = self.receipt.later_blockers.as_deref().unwrap_or_default();
-        if !blockers.is_empty() {
-            lines = ending::listing("A repair would be blocked now:", blockers);
-            lines.extend(
-                blockers
-                    .iter()
-                    .map(|blocker| Line::Hint(sentence(&blocker.remedy(), Command::Plan))),
-            );
+        if !self.receipt.later_blockers.is_empty() {
+            lines = ending::listing("A repair would be blocked now:", &self.receipt.later_blockers);
         }
-
-        if let Some(repair) = self.accepted_command() {
-            let also = if blockers.is_empty() {
-                String::new()
-            } else {
-                format!(" and {}", repair.consequences())
-            };
-            lines.push(Line::Hint(format!(
-                "to revert all drift{also}, run `{}`",
-                repair.command
-            )));
-        }
+        lines.extend(self.steps().iter().map(Line::of_step));
         lines
     }
 }

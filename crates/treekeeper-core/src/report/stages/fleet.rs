@@ -6,19 +6,17 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
-use crate::model::{NAMED_BRIEF_MAX, Revision, listed, printable};
-use crate::promotion::{
-    ClusterBlocker, Decision, Facts, Member, StageView, SyncTarget, Unavailable, VerdictState, Wait,
-};
+use crate::model::{NAMED_BRIEF_MAX, Phrase, Revision, listed, phrase, printable, short_version};
+use crate::promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
 use crate::report::counted;
 use crate::report::exit::Exit;
 use crate::report::hint::Invocation;
 pub use crate::report::status::ClusterCondition;
-use crate::report::status::{ClusterStatus, Health, HealthReason, SyncStatus};
+use crate::report::status::{ClusterStatus, Condition, Health, HealthReason, Kind, NextStep, SyncStatus};
 use crate::report::subjects::Subjects;
 
-/// The note about a cluster that a fleet-wide stop has not reached yet.
-pub(crate) const STOP_DUE: &str = "a stop is stored for it, which is applied before its next sync";
+/// A cluster with its status.
+type MemberStatus<'a> = (&'a Member, ClusterStatus);
 
 /// All stages and clusters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
@@ -62,45 +60,44 @@ pub struct ClusterReport {
     pub commit: Option<Revision>,
     /// The reason for the state; empty if there is nothing to add.
     pub detail: String,
+    /// The next steps, the safest first.
+    #[serde(default)]
+    pub next_steps: Vec<NextStep>,
 }
 
 impl FleetReport {
     /// Returns the view; `statuses` are by cluster.
     pub fn of(facts: &Facts, statuses: &BTreeMap<String, ClusterStatus>, now: Timestamp) -> FleetReport {
-        let cell = |member: &Member, view: Option<&StageView>| {
-            let mut cell = ClusterReport::of(member, view, statuses.get(&member.name)?);
-            // Other clusters store a stop that this one has not applied yet. `min` keeps a more troubled
-            // state.
-            if cell.state != ClusterCondition::Stopped && facts.stop_due(member).is_some() {
-                cell.state = cell.state.min(ClusterCondition::Blocked);
-                cell.detail = [&cell.detail, STOP_DUE]
-                    .join("; ")
-                    .trim_start_matches("; ")
-                    .to_owned();
-            }
-            Some(cell)
+        let statuses_of = |view: Option<&StageView>| {
+            let members = facts
+                .members
+                .iter()
+                .filter(|member| view.is_none_or(|view| member.stage == Some(view.index)));
+            let mut all: Vec<MemberStatus> = members
+                .filter_map(|member| {
+                    Some((member, in_fleet(statuses.get(&member.name)?, facts, member, view)))
+                })
+                .collect();
+            all.sort_by_key(|(_, status)| status.word().rank());
+            all
         };
 
         let stage = |view: StageView| {
-            let clusters = sorted(
-                facts
-                    .members_of(view.index)
-                    .filter_map(|it| cell(it, Some(&view))),
-            );
+            let clusters = statuses_of(Some(&view));
             StageReport {
                 name: Some(facts.stages[view.index].name.clone()),
                 sentence: sentence(facts, view.index, &view.decision, &clusters) + ".",
                 commit: view.decision.commit,
                 unapproved: view.decision.unapproved,
                 stuck: false,
-                clusters,
+                clusters: clusters.iter().map(ClusterReport::of).collect(),
             }
         };
         let mut stages: Vec<StageReport> = facts.views(now).into_iter().map(stage).collect();
 
         // A fleet without stages is shown as one unnamed stage.
         if stages.is_empty() {
-            let clusters = sorted(facts.members.iter().filter_map(|member| cell(member, None)));
+            let clusters = statuses_of(None);
             let sentence = waiting_for(&clusters)
                 .map_or("Up to date.".to_owned(), |open| format!("Waiting for {open}."));
             stages.push(StageReport {
@@ -109,7 +106,7 @@ impl FleetReport {
                 unapproved: None,
                 stuck: false,
                 sentence,
-                clusters,
+                clusters: clusters.iter().map(ClusterReport::of).collect(),
             });
         }
 
@@ -189,6 +186,14 @@ impl FleetReport {
         order.find(|exit| all.contains(exit)).unwrap_or(Exit::Done)
     }
 
+    /// Adds a reader's options to the commands of the next steps.
+    pub fn complete(&mut self, reader: &Invocation) {
+        let clusters = self.stages.iter_mut().flat_map(|stage| &mut stage.clusters);
+        for step in clusters.flat_map(|cluster| &mut cluster.next_steps) {
+            step.complete(reader);
+        }
+    }
+
     /// Returns the view as text; safe to print.
     pub fn text(&self) -> String {
         let width = self
@@ -214,8 +219,14 @@ impl FleetReport {
                 health,
                 commit,
                 detail,
+                next_steps,
             } in &stage.clusters
             {
+                let first_step = if state.is_troubled() {
+                    next_steps.first()
+                } else {
+                    None
+                };
                 let commit = commit.as_ref().map_or("-", Revision::as_str);
                 let state = state.into_str();
                 let sync = sync.status.into_str();
@@ -226,6 +237,7 @@ impl FleetReport {
                 if !detail.is_empty() && !stage.sentence.contains(detail) {
                     lines.push(format!("    {detail}"));
                 }
+                lines.extend(first_step.map(|step| format!("    next: {}", step.phrase())));
             }
             lines.push(String::new());
         }
@@ -242,126 +254,89 @@ impl FleetReport {
 }
 
 impl ClusterReport {
-    /// Returns the cell of a cluster: the most troubled aspect of its status, or its next commit.
-    fn of(member: &Member, view: Option<&StageView>, status: &ClusterStatus) -> ClusterReport {
-        use ClusterCondition as Is;
-        let sync = status.sync.clone();
-        let health = status.health.clone();
-        let (of_sync, of_health) = ClusterCondition::of(status);
-
-        // The sync status and the health have one reason each, which can hide a stop, a pin or a pause.
-        let of_blocker = member
-            .health
-            .trouble
-            .clone()
-            .and_then(|(trouble, why)| match trouble {
-                ClusterBlocker::Stopped => Some((Is::Stopped, why)),
-                ClusterBlocker::Pinned => Some((Is::Pinned, why)),
-                ClusterBlocker::Paused
-                    if health.reason != Some(HealthReason::Paused)
-                        && of_health.is_some_and(Is::is_troubled) =>
-                {
-                    Some((Is::Paused, why))
-                }
-                ClusterBlocker::Blocked
-                | ClusterBlocker::Paused
-                | ClusterBlocker::Unknown
-                | ClusterBlocker::Converging => None,
-            });
-
-        let target = view.and_then(|view| view.decision.targets.get(&member.name).cloned());
-        // A cluster is suspect if it still has a commit that has failed elsewhere, or that an operator has
-        // rejected.
-        let rejection_warning = if let Some(view) = view
-            && let Some(commit) = member.current()
-            && !member
-                .verdict(commit)
-                .is_some_and(|verdict| verdict.state == VerdictState::Failed)
-        {
-            view.rejection_warning(commit)
-        } else {
-            None
-        };
-        let next = target.map(|SyncTarget { commit, wait }| match wait {
-            // An older commit that is already approved can come first.
-            Some(wait @ Wait::Approval { .. }) => (Is::Waiting, format!("{commit:.12} is held back: {wait}")),
-            Some(wait) => (Is::Waiting, format!("{commit:.12} is next, but {wait}")),
-            None => (Is::Pending, format!("{commit:.12} is not deployed yet")),
-        });
-        let drift = status
-            .drift
-            .is_found()
-            .then(|| format!("the tree has drifted: {}", status.drift.counted()));
-        let unavailable = member.unavailable.clone().map(|cause| match cause {
-            Unavailable::Unreachable(why) => (Is::Unreachable, why),
-            Unavailable::Unreadable(why) => (Is::Unknown, why),
-        });
-
+    fn of((member, status): &MemberStatus) -> ClusterReport {
         // Without its ledger, only the status knows a cluster's commit.
-        let commit = match (&member.unavailable, &status.reading) {
+        let commit = match (&member.unavailable, status.reading()) {
             (Some(Unavailable::Unreadable(_)), Some(reading)) => reading.reading().current(),
             _ => member.current().cloned(),
         };
-
-        let all = [
-            ungated(member).map(|why| (Is::Ungated, why)),
-            unavailable,
-            of_blocker,
-            rejection_warning.map(|why| (Is::Suspect, why)),
-            next,
-            drift.map(|drift| (Is::Drifted, drift)),
-            of_health.map(|state| (state, health.message.clone())),
-            of_sync.map(|state| (state, sync.message.clone())),
-        ];
-        let (state, detail) = worst(all.into_iter().flatten().collect());
+        let reader = if member.has_section {
+            Invocation::of_cluster(&member.name)
+        } else {
+            Invocation::default()
+        };
         ClusterReport {
             name: member.name.clone(),
-            state,
-            sync,
-            health,
+            state: status.word(),
+            sync: status.sync(),
+            health: status.health(),
             commit,
-            detail: Invocation::of_cluster(&member.name).text(&detail).into_owned(),
+            detail: detail(status),
+            next_steps: status.next_steps(&reader),
         }
     }
 }
 
+/// Returns a cluster's status with the newest decision of its stage, which a busy daemon has not published yet.
+fn in_fleet(
+    status: &ClusterStatus,
+    facts: &Facts,
+    member: &Member,
+    view: Option<&StageView>,
+) -> ClusterStatus {
+    status.amended(|known| {
+        if let Some(view) = view {
+            known.note_outlook(&view.outlook(member));
+        }
+        known.is_stop_due = facts.stop_due(member).is_some();
+        if let Some(Unavailable::Unreachable(why)) = &member.unavailable {
+            known.outage = Some(why.clone());
+        }
+    })
+}
+
 /// Returns the notification that a commit waits for an approval.
-pub fn approval_required(stage: &str, commit: &Revision) -> String {
-    format!(
-        "{commit:.12} is waiting for an approval for stage {stage}: `treekeeper approve {stage} {commit:.12}`"
+pub fn approval_required(stage: &str, commit: &Revision) -> Phrase {
+    let commit = short_version(commit.as_str());
+    phrase!(
+        "{} is waiting for an approval for stage {}: `treekeeper approve {} {}`",
+        commit,
+        stage,
+        stage,
+        commit
     )
 }
 
 /// Returns the notification that a stage is stuck.
-pub fn stage_stuck(stage: &str, commit: &Revision, cluster: &str) -> String {
-    format!(
-        "Stage {stage} is stuck: {commit:.12} has not passed in {cluster} within the stage's timeout. \
-         `treekeeper fleet --commit {commit:.12}` shows why."
+pub fn stage_stuck(stage: &str, commit: &Revision, cluster: &str) -> Phrase {
+    let commit = short_version(commit.as_str());
+    phrase!(
+        "Stage {} is stuck: {} has not passed in {} within the stage's timeout. \
+         `treekeeper fleet --commit {}` shows why.",
+        stage,
+        commit,
+        cluster,
+        commit
     )
 }
 
-/// Returns the most troubled of a cluster's states, with the reasons of all states that need a separate remedy.
-fn worst(mut all: Vec<(ClusterCondition, String)>) -> (ClusterCondition, String) {
+/// Returns the reason for a cluster's state, and those of the other states that need a step of their own.
+fn detail(status: &ClusterStatus) -> String {
     use ClusterCondition as Is;
-    all.sort_by_key(|(state, _)| state.rank());
-    all.dedup_by_key(|(state, _)| *state);
-    let (state, mut detail) = all.first().cloned().unwrap_or((Is::Ok, String::new()));
-    let is_separate = |it| {
-        matches!(
-            it,
-            Is::Failed | Is::Suspect | Is::Pinned | Is::Paused | Is::Unknown
-        )
+    let mut shown: Vec<&Condition> = status.conditions.iter().collect();
+    shown.sort_by_key(|condition| condition.word().rank());
+    shown.dedup_by_key(|condition| condition.word());
+    shown.retain(|condition| match condition.word() {
+        Is::Ok => false,
+        Is::Failed | Is::Suspect | Is::Pinned | Is::Paused | Is::Unknown => true,
+        word => word == status.word() || condition.kind() == Kind::StopDue,
+    });
+
+    let message = |condition: &Condition| match (condition, status.stop_origin()) {
+        (Condition::Stopped(_), Some(origin)) => format!("{} {origin}", condition.message()),
+        _ => condition.message(),
     };
-    for (_, more) in all
-        .iter()
-        .skip(1)
-        .filter(|it| state != Is::Unreachable && is_separate(it.0))
-    {
-        if !detail.contains(more) {
-            detail = format!("{}; {more}", detail.trim_end_matches('.'));
-        }
-    }
-    (state, detail)
+    shown.into_iter().map(message).collect::<Vec<_>>().join("; ")
 }
 
 fn sorted(clusters: impl Iterator<Item = ClusterReport>) -> Vec<ClusterReport> {
@@ -371,18 +346,31 @@ fn sorted(clusters: impl Iterator<Item = ClusterReport>) -> Vec<ClusterReport> {
 }
 
 /// Returns the sentence about the most troubled of the clusters that are not done.
-fn waiting_for<'a>(clusters: impl IntoIterator<Item = &'a ClusterReport>) -> Option<String> {
-    let mut open = clusters.into_iter().filter(|it| it.state != ClusterCondition::Ok);
-    let first = open.next()?;
+fn waiting_for<'a>(clusters: impl IntoIterator<Item = &'a MemberStatus<'a>>) -> Option<String> {
+    let mut open = clusters
+        .into_iter()
+        .filter(|(_, status)| status.word() != ClusterCondition::Ok);
+    let (first, status) = open.next()?;
     let others = match open.count() {
         0 => String::new(),
         count => format!(" and {}", counted(count, "other cluster")),
     };
-    Some(format!("{}{others}: {}", first.name, first.detail))
+    Some(format!("{}{others}: {}", first.name, detail(status)))
 }
 
 /// Returns the sentence that says what a stage is waiting for, without a full stop.
-fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[ClusterReport]) -> String {
+fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[MemberStatus]) -> String {
+    // No commit is deployed to a stopped or pinned cluster, whatever else the stage waits for.
+    for (kind, word) in [(Kind::Stopped, "Stopped"), (Kind::Pinned, "Pinned")] {
+        let held: Vec<&str> = clusters
+            .iter()
+            .filter(|(_, status)| status.has(kind))
+            .map(|(member, _)| member.name.as_str())
+            .collect();
+        if !held.is_empty() {
+            return format!("{word} in {}", listed(&held, NAMED_BRIEF_MAX));
+        }
+    }
     let Some(tip) = facts.branch.tip() else {
         return "Waiting for the first fetch".to_owned();
     };
@@ -390,8 +378,7 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
     // The stage waits for a cluster where its commit has not passed, unless that cluster only needs an
     // approval, or has a rejected commit and nothing to deploy. Unreachable clusters, and those that were
     // deployed without the gates, are always named.
-    let is_open = |cluster: &&ClusterReport| {
-        let member = facts.member(&cluster.name).zip(decision.commit.as_ref());
+    let is_open = |(member, status): &&MemberStatus| {
         let is_unapproved = |target: &SyncTarget| matches!(target.wait, Some(Wait::Approval { .. }));
         let has_rejected = |member: &Member| {
             member
@@ -400,23 +387,18 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
                 .current_verdict()
                 .is_some_and(|it| it.is_rejected())
         };
-        member.is_some_and(|(member, commit)| {
+        decision.commit.as_ref().is_some_and(|commit| {
             let lacks_approval = member.current() != Some(commit)
                 && decision.targets.get(&member.name).is_some_and(is_unapproved);
             !member.has_passed(commit)
                 && !lacks_approval
                 && (decision.targets.contains_key(&member.name) || !has_rejected(member))
         }) || matches!(
-            cluster.state,
+            status.word(),
             ClusterCondition::Unreachable | ClusterCondition::Ungated
         )
     };
 
-    let stopped: Vec<&str> = clusters
-        .iter()
-        .filter(|cluster| cluster.state == ClusterCondition::Stopped)
-        .map(|cluster| cluster.name.as_str())
-        .collect();
     let rejected = (0..=stage).find_map(|stage| facts.rejection(stage, tip));
     match (
         waiting_for(clusters.iter().filter(is_open)),
@@ -426,7 +408,6 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
         (Some(open), Some(commit), _) => format!("Waiting for an approval of {commit:.12}, and for {open}"),
         (Some(open), ..) => format!("Waiting for {open}"),
         (_, Some(commit), _) => format!("Waiting for an approval of {commit:.12}"),
-        (_, _, None) if !stopped.is_empty() => format!("Stopped in {}", listed(&stopped, NAMED_BRIEF_MAX)),
         _ if decision.commit.as_ref() == Some(tip) => format!("Up to date at {tip:.12}"),
         (_, _, Some(rejection)) => format!("Waiting for a new commit: {tip:.12} {rejection}"),
         _ => match stage.checked_sub(1) {
@@ -437,15 +418,4 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Cluste
             None => "Waiting for a new commit".to_owned(),
         },
     }
-}
-
-/// Returns the sentence about a cluster whose commit did not pass the gates of its stage.
-fn ungated(member: &Member) -> Option<String> {
-    let verdict = member.health.ledger.current_verdict();
-    let commit = &verdict
-        .filter(|it| it.outside_stages && member.stage.is_some())?
-        .commit;
-    Some(format!(
-        "{commit:.12} was deployed outside the stages, without their gates"
-    ))
 }

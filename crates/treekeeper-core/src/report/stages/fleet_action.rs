@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use crate::action::ActionKind;
-use crate::model::{NAMED_MAX, listed, printable};
+use crate::model::{CommandLine, NAMED_MAX, Phrase, listed, printable};
 use crate::report::audit::AuditEntry;
 use crate::report::exit::Exit;
 use crate::report::hint::Invocation;
@@ -70,7 +70,7 @@ impl FleetActionReport {
             .unwrap_or_default();
         let line = |ClusterAction { name, action }: &ClusterAction| {
             let line = format!("{name:width$}  {:9}  {}", action.state.into_str(), action.result);
-            printable(&Invocation::of_cluster(name).text(&line)).into_owned() + "\n"
+            printable(&line).into_owned() + "\n"
         };
         self.clusters.iter().map(line).collect()
     }
@@ -80,10 +80,12 @@ impl FleetActionReport {
         let mut lines = Vec::new();
         let failed: Vec<String> = self.failed().map(|it| printable(&it.name).into_owned()).collect();
         let action = self.clusters.first().map_or("", |it| &it.action.action[..]);
-        let scope = self
-            .stage
-            .as_ref()
-            .map_or("--all".to_owned(), |it| format!("--stage {}", printable(it)));
+        let for_all = |name| {
+            Phrase::default().command(match &self.stage {
+                Some(stage) => CommandLine::new(name).with("--stage").with(stage),
+                None => CommandLine::new(name).with("--all"),
+            })
+        };
         let is = |kind: ActionKind| action == kind.name();
 
         if !failed.is_empty() {
@@ -113,11 +115,9 @@ impl FleetActionReport {
                     counted(count, "other cluster")
                 ))),
                 _ if is(ActionKind::Rollback) => may_have_run.then(|| {
-                    Line::Hint("to repeat it, name the commit: a number would go back further".to_owned())
+                    Line::hint("to repeat it, name the commit: a number would go back further")
                 }),
-                _ => Some(Line::Hint(
-                    "repeat the command when the cause is resolved".to_owned(),
-                )),
+                _ => Some(Line::hint("repeat the command when the cause is resolved")),
             });
         }
 
@@ -127,11 +127,11 @@ impl FleetActionReport {
             .iter()
             .any(|it| it.exit() == Exit::Done && !it.action.is_pending());
         if is(ActionKind::Stop) && is_done {
-            lines.push(Line::Hint(format!("`treekeeper resume {scope}` lifts the stop")));
+            lines.push(Line::Hint(for_all("resume").words(" lifts the stop")));
         } else if is(ActionKind::Rollback) && is_done {
-            lines.push(Line::Hint(format!(
-                "`treekeeper unpin {scope}` lets the clusters deploy again"
-            )));
+            lines.push(Line::Hint(
+                for_all("unpin").words(" lets the clusters deploy again, once the branch has a fix"),
+            ));
         }
         lines
     }
@@ -154,17 +154,19 @@ impl FleetActionReport {
 
         let named = |(line, names): (Line, Vec<&str>)| {
             // Commands in the text get the option that selects the first of these clusters.
-            let text = Invocation::of_cluster(names[0]).text(line.text());
-            let others = if names.len() > 1 && text != line.text() {
+            let text = Invocation::of_cluster(names[0]).complete(&line.phrase());
+            let others = if names.len() > 1 && text != line.phrase() {
                 ", and likewise for the others"
             } else {
                 ""
             };
-            let text = printable(&format!("{}: {text}{others}", listed(&names, NAMED_MAX))).into_owned();
+            let text = Phrase::from(format!("{}: ", printable(&listed(&names, NAMED_MAX))))
+                .then(&text)
+                .words(others);
             if matches!(line, Line::Hint(_)) {
                 Line::Hint(text)
             } else {
-                Line::Warning(text)
+                Line::Warning(text.to_string())
             }
         };
         found.into_iter().map(named).collect()

@@ -92,19 +92,7 @@ impl FleetPlan {
                 "no plan"
             };
             let reasons = group.reasons.iter().map(|reason| format!("{word}: {reason}"));
-            // Commands in hints and reasons get the option that selects the group's first cluster. The other
-            // lines can quote znode data, and stay unchanged.
-            let reader = Invocation::of_cluster(group.clusters.first().map_or("", String::as_str));
-            let is_hint = |line: &str| line.starts_with("hint: ") || line.starts_with("note: ");
-            let line = |line| {
-                if is_hint(line) {
-                    reader.text(line).into_owned()
-                } else {
-                    line.to_owned()
-                }
-            };
-            let reasons = reasons.map(|reason| reader.text(&reason).into_owned());
-            let lines = group.text.lines().map(line).chain(reasons);
+            let lines = group.text.lines().map(str::to_owned).chain(reasons);
             let lines = [heading].into_iter().chain(lines.map(|line| format!("  {line}")));
             lines
                 .map(|line| printable(line.trim_end()).into_owned() + "\n")
@@ -129,7 +117,7 @@ impl FleetPlan {
                 out += &group.markdown;
             } else {
                 out += group.markdown.lines().next().unwrap_or_default();
-                out += " The details are omitted; `treekeeper plan --fleet` shows them.\n";
+                out += " The details are omitted; `plan --fleet` shows them.\n";
             }
             out.push('\n');
         }
@@ -145,7 +133,7 @@ impl PlanGroup {
         let plan = match planned {
             Ok(plan) => plan,
             Err(failure) => {
-                let markdown = markdown::without_plan(&failure);
+                let markdown = markdown::without_plan(&failure, &Invocation::of_cluster(name));
                 return PlanGroup {
                     clusters,
                     commit: None,
@@ -157,7 +145,7 @@ impl PlanGroup {
             }
         };
 
-        let ending = plan.ending();
+        let ending = plan.attempt();
         let is_planned = plan.summary().is_some() && plan.failure().is_none();
         if is_planned {
             // Writing to a string cannot fail.
@@ -173,7 +161,7 @@ impl PlanGroup {
             commit: ending.commit.map(|commit| commit.to_string()),
             changes: is_planned.then(|| plan.count()),
             text,
-            markdown: plan.markdown(),
+            markdown: plan.markdown(&Invocation::of_cluster(name)),
             reasons: ending.reasons,
         }
     }

@@ -4,15 +4,16 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
-use super::fleet::STOP_DUE;
 use crate::code::Code;
-use crate::model::{Revision, printable};
+use crate::model::{Revision, phrase, printable, short_version};
 use crate::promotion::{
     Cause, CheckRun, ClusterBlocker, Facts, Member, StageView, Unavailable, Verdict, VerdictState, Wait,
 };
 use crate::report::conclusion::Conclusion;
 use crate::report::exit::Exit;
+use crate::report::hint::Invocation;
 use crate::report::reply::{Messages, OutcomeWord, Reply};
+use crate::report::status::Condition;
 use crate::report::{Line, Word, counted};
 
 /// The progress of one commit through the stages.
@@ -92,7 +93,7 @@ impl CommitProgress {
     }
 
     /// Returns the progress as text, listing a stage's clusters if they differ; safe to print.
-    pub fn text(&self) -> String {
+    pub fn text(&self, reader: &Invocation) -> String {
         let mut rows: Vec<(String, CommitState, &str)> = Vec::new();
         for stage in &self.stages {
             rows.push((stage.name.clone(), stage.state, &stage.detail));
@@ -116,10 +117,13 @@ impl CommitProgress {
             .map(|(name, state, detail)| format!("{name:width$}  {:11}  {detail}", state.into_str()));
         let approvals = self.stages.iter().filter(|it| it.needs_approval);
         let approvals = approvals.map(|stage| {
-            format!(
-                "`treekeeper approve {} {:.12}` approves it.",
-                stage.name, self.commit
-            )
+            reader
+                .complete(&phrase!(
+                    "`treekeeper approve {} {}` approves it.",
+                    stage.name,
+                    short_version(self.commit.as_str())
+                ))
+                .to_string()
         });
 
         let lines = [format!("commit {}", self.commit)]
@@ -362,7 +366,7 @@ fn without_verdict(
             (CommitState::Stopped, why.clone())
         }
         (None, None | Some((ClusterBlocker::Converging, _)), _) if facts.stop_due(member).is_some() => {
-            (CommitState::Stopped, STOP_DUE.to_owned())
+            (CommitState::Stopped, Condition::StopDue.message())
         }
         (_, _, Some(wait)) => (CommitState::Waiting, wait.to_string()),
         (Some(cause), ..) => of_unavailable(cause),

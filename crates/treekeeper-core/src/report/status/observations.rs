@@ -1,18 +1,19 @@
 //! The facts about a cluster, each with its time: the input of its status.
 
+use std::sync::Arc;
+
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
+use super::attempt::Attempt;
 use crate::code::Code;
-use crate::gate::Blocker;
 use crate::model::Revision;
 use crate::model::cluster::ClusterState;
-use crate::model::pauses::{Hold, Pause};
+use crate::model::pauses::Pause;
 use crate::observation::ClusterObservation;
 use crate::operation::Timestamp;
 use crate::promotion::{ClusterDecision, StageEvents, SyncTarget, Wait};
-use crate::report::ending::Ending;
-use crate::report::reading::ReadingReport;
+use crate::report::reading::Reading;
 
 /// The facts about a cluster, as a command or a daemon has last observed them.
 ///
@@ -20,9 +21,9 @@ use crate::report::reading::ReadingReport;
 #[derive(Clone, Debug, Default)]
 pub struct Observations {
     /// The cluster, and when it was read.
-    pub cluster: Option<(ReadingReport, Timestamp)>,
+    pub cluster: Option<(Reading, Timestamp)>,
     /// The outcome of the last poll of the newest commit.
-    pub poll: Option<Ending>,
+    pub poll: Option<Arc<Attempt>>,
     /// The newest commit, as git last reported it.
     pub newest: Option<Newest>,
     /// The branch of that commit, if it is configured or a poll has named it.
@@ -69,8 +70,34 @@ pub struct Observations {
     pub git_failure: Option<GitFailure>,
     /// The same for the leader, if this replica is a standby.
     pub leader_git_failure: Option<(String, String)>,
-    /// The blockers of a forced rollback from a failed commit, as far as they were checked.
-    pub rollback_blockers: Vec<Blocker>,
+    /// The plan of the rollback from a failed commit that is live.
+    pub rollback: Option<RollbackPlan>,
+    /// The commits of the cluster that its stage has failed or rejected, each with the warning.
+    pub suspects: Vec<(Revision, String)>,
+    /// Whether other clusters store a stop that this one has not applied yet.
+    pub is_stop_due: bool,
+}
+
+/// The plan of a rollback, and the reading that it was made for.
+#[derive(Clone, Debug)]
+pub struct RollbackPlan {
+    pub attempt: Arc<Attempt>,
+    pub reading: Arc<Reading>,
+}
+
+impl RollbackPlan {
+    /// Returns whether the cluster still has the commit, the drift and the blockers that the plan has found.
+    pub(super) fn holds_for(&self, now: &Reading) -> bool {
+        let basis = |reading: &Reading| {
+            (
+                reading.reading().current(),
+                reading.reading().version().ok(),
+                reading.drift.clone(),
+                reading.has_late_hosts(),
+            )
+        };
+        basis(&self.reading) == basis(now)
+    }
 }
 
 /// A series of failed fetches.
@@ -115,7 +142,7 @@ pub struct Busy {
 impl Observations {
     /// Returns treekeeper's state znode, as last read.
     pub fn state(&self) -> Option<&ClusterState> {
-        self.cluster.as_ref()?.0.state.as_ref()
+        self.cluster.as_ref()?.0.reading().state.state()
     }
 
     /// Records the newest commit that git has reported.
@@ -140,7 +167,7 @@ impl Observations {
     }
 
     /// Records the outcome of a poll of the newest commit.
-    pub fn record_poll(&mut self, poll: Ending, at: Timestamp) {
+    pub fn record_poll(&mut self, poll: Attempt, at: Timestamp) {
         if let Some(commit) = &poll.commit {
             self.note_newest(commit, at);
             self.newest
@@ -151,12 +178,12 @@ impl Observations {
             self.branch.clone_from(&poll.branch);
             self.unfollowed.clone_from(&poll.unfollowed);
         }
-        self.poll = Some(poll);
+        self.poll = Some(Arc::new(poll));
     }
 
     /// Returns the outcome of the last poll if it was not a success and its reasons still apply, as far as the cluster
     /// shows.
-    pub fn obstacle(&self) -> Option<&Ending> {
+    pub fn obstacle(&self) -> Option<&Arc<Attempt>> {
         let poll = self.poll.as_ref().filter(|poll| !poll.reasons.is_empty())?;
         let Some((cluster, _)) = &self.cluster else {
             return Some(poll);
@@ -164,8 +191,8 @@ impl Observations {
         let is_gone = |code: &Code| match *code {
             Code::STOPPED => !cluster.stopped,
             Code::PINNED => cluster.reading().pin().is_none(),
-            Code::NOT_CONVERGED => cluster.denied.is_empty() && !cluster.hosts.iter().any(|host| host.behind),
-            Code::LOCK_HELD => cluster.holder.is_none() && cluster.denied.is_empty(),
+            Code::NOT_CONVERGED => cluster.denied().is_empty() && !cluster.has_late_hosts(),
+            Code::LOCK_HELD => cluster.observation.contenders.is_empty() && cluster.denied().is_empty(),
             _ => false,
         };
         (poll.codes.is_empty() || !poll.codes.iter().all(is_gone)).then_some(poll)
@@ -191,6 +218,7 @@ impl Observations {
         let released = outlook.next.as_ref().filter(|next| next.wait.is_none());
         self.released = released.map(|next| next.commit.clone());
         self.stage_news.clone_from(&outlook.news);
+        self.suspects.clone_from(&outlook.suspects);
         let held = |target: &SyncTarget| {
             Some(HeldBack {
                 commit: target.commit.clone(),
@@ -207,7 +235,7 @@ impl Observations {
     }
 
     /// Returns the last reading.
-    pub(crate) fn reading(&self) -> Option<&ReadingReport> {
+    pub fn reading(&self) -> Option<&Reading> {
         self.cluster.as_ref().map(|(reading, _)| reading)
     }
 
@@ -231,11 +259,9 @@ impl Observations {
             && current.is_none_or(|current| current != newest.commit)
     }
 
-    /// Returns the pause of automatic syncs.
-    pub(super) fn sync_pause(&self) -> Option<&Pause> {
-        self.pauses()
-            .iter()
-            .find(|pause| matches!(pause.hold, Hold::Sync { .. }))
+    /// Returns when git last reported the newest commit.
+    pub fn git_at(&self) -> Option<Timestamp> {
+        Some(self.fetched_at.unwrap_or(self.newest.as_ref()?.observed_at))
     }
 
     /// Returns the commit that the stage has released, unless it is deployed.

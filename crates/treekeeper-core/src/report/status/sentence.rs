@@ -1,76 +1,103 @@
 //! The headline of a status.
 
+use super::ClusterStatus;
+use super::condition::{Cause, Condition, Kind};
 use super::observations::Observations;
-use super::parts::{Condition, SyncReason, SyncStatus};
-use crate::promotion::Verdict;
+use crate::promotion::HEALTH_CHECK;
 use crate::report::counted;
-use crate::report::drift::{Drift, UnknownDrift};
-use crate::report::reading::ReadingReport;
+use crate::report::reading::Reading;
 
 /// The reason why a daemon with `drift = "heal"` leaves drift.
-pub const HEAL_WITHHELD: &str = "Self-healing only reports it, because on_drift is \"never-overwrite\"; \
-                                 `treekeeper capture` keeps it, and `treekeeper diff` shows how to revert it.";
+pub const HEAL_WITHHELD: &str = "Self-healing only reports it, because on_drift is \"never-overwrite\".";
 
-/// Returns the cluster's own sentence, or the one about its most serious fault.
-pub(super) fn sentence(known: &Observations, state: Condition, sync: &SyncStatus) -> String {
-    if let Some(why) = &known.outage {
-        let last = known
-            .cluster
-            .as_ref()
-            .map(|(_, at)| format!(" It was last read at {at}."));
-        return format!("The cluster cannot be read: {why}.{}", last.unwrap_or_default());
-    }
-    let Some(cluster) = known.reading() else {
-        return "The daemon is starting.".to_owned();
-    };
-    // A failed deployment, an overdue verdict or an owed reload comes first.
-    if let Some(sentence) = of_deployment(cluster, state) {
-        return sentence;
+impl ClusterStatus {
+    /// Returns the sentence about the leading condition, or else about the state in ZooKeeper.
+    pub fn sentence(&self) -> String {
+        let known = &self.known;
+        if let Some(why) = &known.outage {
+            let last = self.observed_at().map(|at| format!(" It was last read at {at}."));
+            return format!("The cluster cannot be read: {why}.{}", last.unwrap_or_default());
+        }
+        let Some(reading) = self.reading() else {
+            return "The daemon is starting.".to_owned();
+        };
+
+        // This sentence describes only the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
+        let own = reading.sentence();
+        // An unreadable record is also the likely reason why the tree cannot be compared.
+        let leading = match self.leading() {
+            Some(drift @ Condition::Incomparable(_)) => self.find(Kind::UnreadRecord).or(Some(drift)),
+            leading => leading,
+        };
+        match (leading, self.blockers().first()) {
+            (Some(Condition::UnreadRecord(why)), _) => format!("The health is unknown: {why}."),
+            (Some(Condition::ReloadDelayed(owed) | Condition::Reloading(owed)), _) => {
+                format!("The tree is written, but {owed}.")
+            }
+            (Some(Condition::Observing), _) if known.newest.is_some() => {
+                format!("{own} The tree is being compared with the deployed commit.")
+            }
+            (Some(Condition::Observing), Some(reason)) => format!("{own} No commit is known yet: {reason}."),
+            (Some(Condition::Observing), None) => "The daemon is starting.".to_owned(),
+            (None | Some(Condition::HostsConverging), Some(reason)) if self.has(Kind::GitDown) => {
+                format!("{own} Newer commits may be missing: {reason}.")
+            }
+            (Some(Condition::Drifted { .. }), _) => drifted(known, reading),
+            (Some(Condition::Incomparable(why)), _) => format!("Drift is unknown: {why}."),
+            (Some(Condition::SyncsPaused(pause)), _) => pause.reported(),
+            (Some(Condition::Standby), _) => {
+                let leader = known.leader.as_deref().unwrap_or("another replica");
+                format!("{own} This replica is on standby; the leader is {leader}.")
+            }
+            (Some(leading), _) if !SHOWN_BY_READING.contains(&leading.kind()) => {
+                capitalized(leading.message().trim_end_matches('.')) + "."
+            }
+            _ => own,
+        }
     }
 
-    // This sentence describes only the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
-    let own = &cluster.status;
-    let message = &sync.message;
-    if state == Condition::Unknown
-        && !cluster.is_broken()
-        && let Some(why) = known.unread()
-    {
-        return format!("The health is unknown: {why}.");
+    /// Returns the first line of a screen. In an incident it is short, because the commit and the cause follow.
+    pub fn headline(&self) -> String {
+        let Some(failed) = self.failed_tree() else {
+            return self.sentence();
+        };
+        let fate = match failed.cause {
+            Cause::Stage(_) => "has failed elsewhere or was rejected",
+            Cause::Verdict(_) | Cause::Hosts(_) => "has failed",
+        };
+        if self.has(Kind::Stopped) {
+            format!("ALL STOP: the deployed commit {fate}, and is still live.")
+        } else {
+            format!("The deployed commit {fate}, and is still live.")
+        }
     }
 
-    match (state, known.obstacle().and_then(|poll| poll.reasons.first())) {
-        (Condition::Observing, _) if known.newest.is_some() => {
-            format!("{own} The tree is being compared with the deployed commit.")
+    /// Returns who has stopped the cluster and why, without a cause that is shown with the failed commit.
+    pub fn stop_origin(&self) -> Option<String> {
+        let Condition::Stopped(note) = self.find(Kind::Stopped)? else {
+            return None;
+        };
+        let Some(mut note) = note.clone() else {
+            return Some("by a host or by hand".to_owned());
+        };
+        if (note.by == HEALTH_CHECK || note.is_failure) && self.has(Kind::Failed) {
+            note.reason = None;
         }
-        (Condition::Observing, Some(reason)) => format!("{own} No commit is known yet: {reason}."),
-        (Condition::Observing, None) => "The daemon is starting.".to_owned(),
-        (Condition::InSync | Condition::Converging, Some(reason)) if known.git_failure.is_some() => {
-            format!("{own} Newer commits may be missing: {reason}.")
-        }
-        (Condition::Pending, _) if cluster.commit.is_none() && known.newest.is_none() => own.clone(),
-        (Condition::Blocked | Condition::Stalled | Condition::Pending, _) => {
-            capitalized(message.trim_end_matches('.')) + "."
-        }
-        (Condition::Drifted, _) => drifted(known, cluster),
-        (Condition::Unknown, _) if cluster.is_broken() => own.clone(),
-        (Condition::Unknown, _)
-            if sync.reason == Some(SyncReason::Incomparable)
-                && cluster.drift != Drift::Unknown(UnknownDrift::NoRepository) =>
-        {
-            // The comparison has failed, so this reads "Drift is unknown", followed by the cause.
-            format!("Drift is {}.", cluster.drift.counted())
-        }
-        // Automatic syncs are paused, but host deploys are not.
-        (Condition::Paused, _) if !cluster.paused => {
-            known.sync_pause().map_or(own.clone(), |pause| pause.reported())
-        }
-        (Condition::Standby, _) => {
-            let leader = known.leader.as_deref().unwrap_or("another replica");
-            format!("{own} This replica is on standby; the leader is {leader}.")
-        }
-        _ => own.clone(),
+        Some(note.reported())
     }
 }
+
+/// The conditions that the sentence about the state in ZooKeeper already describes.
+const SHOWN_BY_READING: [Kind; 8] = [
+    Kind::Stopped,
+    Kind::HostsPaused,
+    Kind::BetweenBatches,
+    Kind::Applying,
+    Kind::Broken,
+    Kind::Undeployed,
+    Kind::HostsConverging,
+    Kind::NoRepository,
+];
 
 /// Capitalizes a sentence, unless it starts with something other than a plain word, such as a commit id.
 pub fn capitalized(text: &str) -> String {
@@ -82,25 +109,7 @@ pub fn capitalized(text: &str) -> String {
     }
 }
 
-/// Returns the sentence of a state that is due to a failed deployment, or to the steps after a write.
-fn of_deployment(cluster: &ReadingReport, state: Condition) -> Option<String> {
-    let steps = &cluster.after_sync;
-    match state {
-        Condition::Unhealthy => {
-            let failure = cluster.failure().map(Verdict::sentence);
-            Some(failure.or(steps.refusal().map(ToString::to_string))? + ".")
-        }
-        Condition::Unknown if cluster.verdict.as_ref().is_some_and(|it| it.overdue) => {
-            Some(cluster.verdict.as_ref()?.sentence() + ".")
-        }
-        Condition::Unknown | Condition::Converging => {
-            Some(format!("The tree is written, but {}.", steps.owed.as_ref()?))
-        }
-        _ => None,
-    }
-}
-
-fn drifted(known: &Observations, cluster: &ReadingReport) -> String {
+fn drifted(known: &Observations, cluster: &Reading) -> String {
     let contested = match known.contested.len() {
         0 => String::new(),
         count => format!("; {} drifted again after every heal", counted(count, "znode")),

@@ -7,12 +7,12 @@ use crate::model::{DataVersion, Observed, Revision};
 use crate::observation::ClusterObservation;
 use crate::operation::{Failure, Outcome, Receipt, Timestamp};
 use crate::plan::Counts;
-use crate::report::ending::Ending;
+use crate::report::Command;
 
 const DEPLOYED: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEWER: &str = "feed1234feed1234feed1234feed1234feed1234";
 
-fn cluster(version: &str, drift: Drift) -> Option<(ReadingReport, Timestamp)> {
+fn cluster(version: &str, drift: Drift) -> Option<(Reading, Timestamp)> {
     let data = format!("{{\"version\":{version}}}");
     let reading = ClusterReading {
         hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
@@ -23,7 +23,7 @@ fn cluster(version: &str, drift: Drift) -> Option<(ReadingReport, Timestamp)> {
         is_state_gone: false,
         ..ClusterReading::never_synced()
     };
-    let report = ReadingReport::of(
+    let report = Reading::of(
         ClusterObservation::without_records(reading),
         drift,
         Timestamp::UNIX_EPOCH,
@@ -31,18 +31,18 @@ fn cluster(version: &str, drift: Drift) -> Option<(ReadingReport, Timestamp)> {
     Some((report, "2026-01-02T03:04:05Z".parse().unwrap()))
 }
 
-fn poll(revision: &str, outcome: Outcome) -> Ending {
+fn poll(revision: &str, outcome: Outcome) -> Attempt {
     let receipt = Receipt {
         outcome,
         revision: Revision::parse(revision),
         ..Receipt::default()
     };
-    Ending::of(&receipt)
+    Attempt::of(&receipt, Command::Serve)
 }
 
 fn said(known: &Observations) -> String {
     let report = ClusterStatus::of(known);
-    format!("{}: {}", report.state.into_str(), report.sentence)
+    format!("{}: {}", report.summary().into_str(), report.sentence())
 }
 
 fn drift(set: usize) -> Drift {
@@ -56,14 +56,14 @@ fn drift(set: usize) -> Drift {
 fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
     let known = Observations {
         cluster: Some((
-            ReadingReport::of(
+            Reading::of(
                 ClusterObservation::without_records(ClusterReading::never_synced()),
                 drift(0),
                 Timestamp::UNIX_EPOCH,
             ),
             Timestamp::UNIX_EPOCH,
         )),
-        poll: Some(poll("", Outcome::Failed(Failure::new("git is away")))),
+        poll: Some(poll("", Outcome::Failed(Failure::new("git is away"))).into()),
         ..Observations::default()
     };
     insta::assert_snapshot!(said(&known), @"observing: Never synced: /hosts does not exist. No commit is known yet: git is away.");
@@ -79,7 +79,7 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
     known.cluster = cluster(&deployed, drift(0));
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
     assert!(said(&known).starts_with("unknown: The cluster cannot be read: no server answers."));
-    assert!(!ClusterStatus::of(&known).is_leader);
+    assert!(!ClusterStatus::of(&known).is_leader());
     known.outage = None;
     insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def.");
     known.cluster = cluster(&deployed, drift(2));
@@ -99,12 +99,12 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
     };
     known.cluster = cluster(&deployed, drift(0));
     let failed = known.poll.clone();
-    known.record_poll(Ending::of(&unchanged), Timestamp::UNIX_EPOCH);
+    known.record_poll(Attempt::of(&unchanged, Command::Serve), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"in-sync: At version 0defaced0def.");
     (known.poll, known.is_stalled) = (failed, true);
     insta::assert_snapshot!(said(&known), @"stalled: No successful reconciliation for ten minutes: git is away.");
     known.cluster = cluster("null", drift(2));
-    insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or by hand. `treekeeper resume` lifts the stop.");
+    insta::assert_snapshot!(said(&known), @"stopped: ALL STOP, by a host or by hand.");
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn a_tree_that_may_have_changed_unseen_is_not_in_sync() {
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"observing: At version 0defaced0def. The tree is being compared with the deployed commit.");
     known.is_standby = true;
-    assert_eq!(ClusterStatus::of(&known).state, Condition::Observing);
+    assert_eq!(ClusterStatus::of(&known).summary(), Summary::Observing);
 }
 
 #[test]
@@ -146,10 +146,10 @@ fn a_blocker_goes_with_its_cause_and_a_bad_commit_is_blocked() {
     );
     let blockers: Vec<Blocker> = stopped.into_iter().collect();
     known.record_poll(poll(NEWER, Outcome::Refused(blockers)), Timestamp::UNIX_EPOCH);
-    assert_eq!(ClusterStatus::of(&known).codes, [Code::STOPPED]);
+    assert_eq!(ClusterStatus::of(&known).codes(), [Code::STOPPED]);
     known.cluster = cluster(&format!("\"{DEPLOYED}\""), drift(0));
     let report = ClusterStatus::of(&known);
-    assert_eq!((report.state, report.blockers.len()), (Condition::Pending, 0));
+    assert_eq!((report.summary(), report.blockers().len()), (Summary::Pending, 0));
     let too_large = Failure::new("a file is too large").with_code(Code::TOO_MUCH_TEXT);
     known.record_poll(poll(NEWER, Outcome::Failed(too_large)), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"blocked: feed1234feed is not deployed: a file is too large.");
@@ -166,7 +166,7 @@ fn the_sync_status_and_the_health_are_independent() {
         };
         known.note_newest(&Revision::parse(newest).unwrap(), Timestamp::UNIX_EPOCH);
         let status = ClusterStatus::of(&known);
-        (status.sync.status, status.health.status, status.exit() as u8)
+        (status.sync().status, status.health().status, status.exit() as u8)
     };
     assert_eq!(
         judged(&deployed, drift(0), DEPLOYED),
@@ -204,7 +204,8 @@ fn a_released_commit_is_pending_before_a_poll_has_seen_it() {
     };
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
 
-    let text = ClusterStatus::of(&known).text(false, &Default::default(), Timestamp::UNIX_EPOCH);
+    let text =
+        ClusterStatus::of(&known).text(&Default::default(), &Default::default(), Timestamp::UNIX_EPOCH);
     assert!(text.contains("\nstate     pending\n"), "{text}");
     assert!(text.contains("1 commit ahead, at feed1234feed"), "{text}");
 }

@@ -9,6 +9,7 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
+use treekeeper_core::model::Phrase;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::{Activity, ActivityKind};
 use treekeeper_core::report::audit::AuditEntry;
@@ -66,7 +67,7 @@ pub(super) struct Row {
     pub(super) at: String,
     pub(super) tone: &'static str,
     pub(super) word: &'static str,
-    pub(super) text: String,
+    pub(super) text: Phrase,
     pub(super) by: String,
 }
 
@@ -82,7 +83,7 @@ impl Row {
                 _ => PLAIN,
             },
             word: label(activity.kind),
-            text: activity.text.clone(),
+            text: activity.text.clone().into(),
             by: activity.by.clone().unwrap_or_default(),
         }
     }
@@ -96,7 +97,7 @@ impl Row {
                 ActionState::Refused | ActionState::Failed | ActionState::Unknown => BAD,
             },
             word: entry.state.into_str(),
-            text: entry.sentence(),
+            text: entry.sentence().into(),
             by: format!("{}, action {}", entry.by, entry.id),
         }
     }
@@ -104,9 +105,11 @@ impl Row {
     /// Returns the rows of an action and of its warnings and hints.
     pub(super) fn of_outcome(entry: &AuditEntry) -> Vec<Row> {
         let advice = entry.lines().into_iter().filter_map(|line| match line {
-            Line::Warning(text) => Some((WAIT, "warning", text)),
+            Line::Warning(text) => Some((WAIT, "warning", text.into())),
             Line::Hint(text) => Some((PLAIN, "hint", text)),
-            Line::Problem { word, text, .. } if text != entry.result => Some((BAD, word.into_str(), text)),
+            Line::Problem { word, text, .. } if text != entry.result => {
+                Some((BAD, word.into_str(), text.into()))
+            }
             _ => None,
         });
         let row = |(tone, word, text)| Row {

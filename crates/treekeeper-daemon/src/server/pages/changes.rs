@@ -176,7 +176,7 @@ impl Root {
 
 impl ChangeView {
     /// Returns the view of one change, made from the lines that the command line prints for it.
-    fn new(change: &ListedChange<'_>, plan: &MaskedPlan) -> ChangeView {
+    pub(super) fn new(change: &ListedChange<'_>, plan: &MaskedPlan) -> ChangeView {
         let mut lines = plan.lines_of(change).into_iter();
         let path = printable(change.path.as_str()).into_owned();
         let (_, first) = lines.next().unwrap_or((Colour::None, String::new()));

@@ -1,5 +1,6 @@
 //! The forms of the actions on a commit or on a stage. They are handled by the same code as API requests.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use askama::Template;
@@ -10,11 +11,9 @@ use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 use treekeeper_core::access::Role;
 use treekeeper_core::action::ActionKind;
-use treekeeper_core::model::Revision;
+use treekeeper_core::model::{CommandLine, NAMED_MAX, Revision, listed};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::promotion::{ClusterBlocker, Facts, Member};
-use treekeeper_core::report::exit::Exit;
-use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 
 use super::commit::{self, Commit};
@@ -22,7 +21,8 @@ use super::fleet_actions::Form;
 use super::offers::Offers;
 use super::orders::body_of;
 use super::pipeline::Pipeline;
-use super::{Frame, show};
+use super::steps::warning;
+use super::{Frame, fleet_result, show};
 use crate::app::Problem;
 use crate::app::promotion::grant::{UnresolvedCommitRequest, ruling, stage_named, warnings};
 use crate::app::service::SyncPreview;
@@ -63,14 +63,6 @@ struct FormPage {
     needs_force: bool,
     /// Why the caller cannot submit the form.
     denial: Option<String>,
-}
-
-/// The page with the outcome in each cluster.
-#[derive(Template)]
-#[template(path = "fleet_action.html")]
-struct OutcomePage {
-    frame: Frame,
-    report: FleetActionReport,
 }
 
 /// Returns a form, with the plans of its action.
@@ -161,12 +153,13 @@ async fn page(
     }
     page.denial = judged.err().map(|problem| problem.message().to_owned());
 
+    let offers = Offers {
+        context,
+        caller,
+        facts: &facts,
+    };
+    page.warnings.extend(cluster_warnings(&offers, form.kind, stage));
     if let Some(commit) = &commit {
-        let offers = Offers {
-            context,
-            caller,
-            facts: &facts,
-        };
         let reviewed_stage = if needs_stage { stage } else { None };
         page.review(&offers, reviewed_stage, commit).await;
     }
@@ -225,33 +218,22 @@ impl FormPage {
     }
 
     /// Returns the equivalent command.
-    fn command(&self) -> String {
-        let name = self.form.kind.name();
-        let commit = self.commit.short();
-        let scope = match &self.stage {
-            Some(stage) if self.form.admits() => {
-                return format!("treekeeper {name} {stage} {commit}{}", self.options());
-            }
-            Some(stage) => format!("--stage {stage}"),
-            None if self.form.on_commit().is_some() => String::new(),
-            None => "--all".to_owned(),
+    fn command(&self) -> CommandLine {
+        let named = CommandLine::new(self.form.kind.name());
+        let commit = Some(self.commit.short()).filter(|commit| !commit.is_empty());
+        let mut line = match &self.stage {
+            Some(stage) if self.form.admits() => named.with(stage).with_all(commit),
+            Some(stage) => named.with_all(commit).with("--stage").with(stage),
+            None if self.form.on_commit().is_some() => named.with_all(commit),
+            None => named.with("--all"),
         };
-        let words = ["treekeeper", name, &commit, &scope]
-            .into_iter()
-            .filter(|it| !it.is_empty());
-        words.collect::<Vec<_>>().join(" ") + &self.options()
-    }
-
-    fn options(&self) -> String {
-        let options = [
-            (self.needs_force, " --force"),
-            (self.form.needs_reason(), " --reason 'REASON'"),
-        ];
-        options
-            .into_iter()
-            .filter(|(is_needed, _)| *is_needed)
-            .map(|(_, option)| option)
-            .collect()
+        if self.needs_force {
+            line = line.with("--force");
+        }
+        if self.form.needs_reason() {
+            line = line.with_all(["--reason", "REASON"]);
+        }
+        line
     }
 }
 
@@ -265,6 +247,20 @@ fn admitted<'a>(facts: &'a Facts, stage: usize, commit: &Revision) -> &'a [Revis
         .commits()
         .get(newest..behind.unwrap_or(branch.commits().len()))
         .unwrap_or_default()
+}
+
+/// Returns each warning about an action once, with the clusters that it concerns.
+fn cluster_warnings(offers: &Offers, action: ActionKind, stage: Option<usize>) -> Vec<String> {
+    let mut names = BTreeMap::<String, Vec<&str>>::new();
+    for (name, status) in offers.statuses(stage) {
+        if let Some(warning) = warning(action, &status) {
+            names.entry(warning).or_default().push(name);
+        }
+    }
+    names
+        .iter()
+        .map(|(warning, names)| format!("in {}, {warning}", listed(names, NAMED_MAX)))
+        .collect()
 }
 
 /// Submits a form. An action on a commit leads back to the pipeline, and any other to its outcome in each cluster.
@@ -293,16 +289,7 @@ pub(crate) async fn submit(
         body.insert("all".to_owned(), true.into());
     }
     match context.act(&caller, form.kind, body).await {
-        Ok(report) => {
-            let frame = Frame::new(&context, &caller, "/fleet", form.title);
-            show(StatusCode::OK, &OutcomePage { frame, report })
-        }
+        Ok(report) => fleet_result::respond(&context, &caller, form, report),
         Err(problem) => answer::problem(&problem),
-    }
-}
-
-impl OutcomePage {
-    fn is_done(&self) -> bool {
-        self.report.exit() == Exit::Done
     }
 }

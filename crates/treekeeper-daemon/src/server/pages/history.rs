@@ -121,7 +121,7 @@ pub(crate) async fn history(
     };
 
     let status = context.handle.snapshot().report;
-    let mut deployed = status.commit.as_ref().map(Revision::as_str);
+    let mut deployed = status.commit().map(Revision::as_str);
     let mut rows = Vec::new();
     let mut unreadable = Vec::new();
     for deployment in &report.deployments {
@@ -150,7 +150,7 @@ pub(crate) async fn history(
                 .max()
                 .unwrap_or(0)
                 .max(1),
-            is_converging: status.hosts_unknown.is_none() && status.hosts.iter().any(|host| host.behind),
+            is_converging: status.hosts_unknown().is_none() && status.hosts().iter().any(|host| host.behind),
             rows,
             unreadable,
             may_go_back: may(&context, &caller, ActionKind::Rollback.role()),
@@ -210,19 +210,15 @@ pub(crate) async fn deployment(
         from: params.from,
     };
     let status = context.handle.snapshot().report;
-    let row = Row::new(
-        known,
-        commits,
-        &status,
-        status.commit.as_ref().map(Revision::as_str),
-    );
+    let row = Row::new(known, commits, &status, status.commit().map(Revision::as_str));
 
     // Plan the rollback, and hide its button if no override would get it accepted: such a plan has no
     // `Review`. The button stays if the query fails or takes long, because its form plans again.
     let mut may_go_back = may(&context, &caller, ActionKind::Rollback.role());
     if may_go_back && row.is_deployment && !row.is_deployed {
         let planned = read_optional(&context, ClusterQuery::rollback(known.commit.clone())).await;
-        may_go_back = planned.is_none_or(|answer| Review::of_answer(&answer).is_some());
+        may_go_back = planned
+            .is_none_or(|answer| matches!(&*answer, Answer::Plan(plan, _) if Review::of(plan).is_some()));
     }
 
     show(

@@ -11,19 +11,21 @@ pub(super) mod fleet;
 pub(super) mod fleet_actions;
 pub(super) mod fleet_commit;
 pub(super) mod fleet_forms;
+pub(super) mod fleet_result;
 pub(super) mod history;
 pub(super) mod hosts;
+mod incident;
 mod offers;
 pub(super) mod orders;
 pub(super) mod overview;
 mod pipeline;
 pub(super) mod plan;
-mod recovery;
 pub(super) mod refresh;
 pub(super) mod refused;
 mod review;
 mod side_tree;
 mod solr;
+mod steps;
 pub(super) mod tree;
 
 use std::borrow::Cow;
@@ -34,11 +36,11 @@ use axum::response::{Html, IntoResponse, Response};
 use treekeeper_core::access::{Role, judge};
 use treekeeper_core::action::ActionKind;
 use treekeeper_core::code::Code;
-use treekeeper_core::model::{short_version, unprintable};
+use treekeeper_core::model::{CommandLine, Phrase, short_version, unprintable, with_hidden};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::report::status::{
-    ClusterCondition, ClusterStatus, Health, HealthState, SyncState, SyncStatus,
+    ClusterCondition, ClusterStatus, Health, HealthState, Kind, SyncState, SyncStatus,
 };
 
 use super::gate::Caller;
@@ -95,7 +97,7 @@ impl Frame {
         let report = context.handle.published();
         let report = &report.borrow().report;
         let state = report.word();
-        let is_stopped = report.is_stopped;
+        let is_stopped = report.has(Kind::Stopped);
         // Only a page about a single cluster shows a cluster's name and state in its header.
         let is_of_one = context.is_chosen && part != "/fleet";
 
@@ -114,12 +116,12 @@ impl Frame {
                 .as_ref()
                 .map(|holder| (holder.name.clone(), holder.role)),
             word: if is_of_one { state.into_str() } else { "" },
-            tone: if report.health.is_bad() && report.commit.is_some() {
+            tone: if report.health().is_bad() && report.commit().is_some() {
                 BAD
             } else {
                 tone(state)
             },
-            tags: tags(&report.sync, &report.health).into(),
+            tags: tags(&report.sync(), &report.health()).into(),
             invocation: context.invocation(),
             is_stopped,
             // On a stopped cluster, the button resumes it. A visitor who is not signed in sees the button
@@ -158,8 +160,24 @@ impl Frame {
     }
 
     /// Returns a command with the options that its reader needs.
-    pub(crate) fn command(&self, command: impl AsRef<str>) -> String {
-        self.invocation.command(command.as_ref())
+    pub(crate) fn command(&self, command: &CommandLine) -> String {
+        self.invocation.command(command).to_string()
+    }
+
+    /// Like [`Frame::command`], for fixed words and the argument after them, if it is not empty.
+    pub(crate) fn command_with(&self, words: &'static str, argument: impl ToString) -> String {
+        let argument = Some(argument.to_string()).filter(|argument| !argument.is_empty());
+        self.command(&CommandLine::new(words).with_all(argument))
+    }
+
+    /// Like [`Frame::words`], with the reader's options in each command.
+    pub(crate) fn phrase(&self, phrase: &Phrase) -> Vec<(bool, String)> {
+        let mut parts = Vec::new();
+        for (words, command) in phrase.parts() {
+            parts.extend(self.words(words));
+            parts.extend(command.map(|command| (true, self.command(command))));
+        }
+        parts
     }
 
     /// Splits a sentence into parts, each with whether it is code, and formats its commits and times for display.
@@ -170,7 +188,7 @@ impl Frame {
             .enumerate()
             .map(|(place, part)| match place % 2 {
                 0 => (false, readable(part)),
-                _ => (true, self.command(with_short_commits(part))),
+                _ => (true, with_short_commits(part)),
             });
         parts.filter(|(_, part)| !part.is_empty()).collect()
     }
@@ -225,17 +243,17 @@ fn tags(sync: &SyncStatus, health: &Health) -> [Tag; 2] {
 
 /// Returns whether any host is online, in the roster, awaited or unknown.
 fn has_hosts(status: &ClusterStatus) -> bool {
-    let Some(reading) = &status.reading else {
+    let Some(reading) = status.reading() else {
         return true;
     };
 
     let fleet = reading.reading().fleet.as_ref();
     let has_roster = fleet.is_some_and(|fleet| !fleet.roster.known().is_ok_and(|roster| roster.is_empty()));
     has_roster
-        || !status.hosts.is_empty()
-        || !status.missing.is_empty()
-        || status.hosts_unknown.is_some()
-        || status.codes.contains(&Code::MISSING_HOSTS)
+        || !status.hosts().is_empty()
+        || !status.missing().is_empty()
+        || status.hosts_unknown().is_some()
+        || status.codes().contains(&Code::MISSING_HOSTS)
 }
 
 /// Returns a reported version for display.
@@ -316,7 +334,7 @@ fn may(context: &RequestContext, caller: &Caller, role: Role) -> bool {
 
 /// Returns whether a cluster can be rolled back to a commit: one that failed there is never offered.
 fn can_return_to(status: &ClusterStatus, commit: &str) -> bool {
-    let Some(ledger) = status.reading.as_ref().and_then(|it| it.ledger()) else {
+    let Some(ledger) = status.reading().and_then(|it| it.ledger()) else {
         return true;
     };
     let verdict = ledger.verdicts.iter().find(|it| it.commit.as_str() == commit);
@@ -339,8 +357,8 @@ fn shown(page: &str) -> Cow<'_, str> {
         return Cow::Borrowed(page);
     }
     let mut text = String::with_capacity(page.len() + 64);
-    for character in page.chars() {
-        if is_hidden(character) {
+    for (character, is_hidden) in with_hidden(page) {
+        if is_hidden && character != '\n' {
             text.extend(character.escape_unicode())
         } else {
             text.push(character)

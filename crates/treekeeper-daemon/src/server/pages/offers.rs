@@ -1,12 +1,14 @@
 //! The buttons of the fleet's pages. A button appears only if its action would succeed and the caller may request it.
 
-use treekeeper_core::action::ActionKind;
+use treekeeper_core::action::{ActionKind, StepKind};
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::Timestamp;
-use treekeeper_core::promotion::{ClusterBlocker, CommitAction, CommitRequest, Facts, Grant, Member};
+use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts, Grant};
 use treekeeper_core::report::progress::{CommitProgress, CommitState, StageProgress};
+use treekeeper_core::report::status::{ClusterStatus, Kind};
 
 use super::fleet_actions::Form;
+use super::steps::Button;
 use crate::server::RequestContext;
 use crate::server::form::address;
 use crate::server::gate::Caller;
@@ -14,7 +16,7 @@ use crate::server::gate::Caller;
 /// A link to the form of an action.
 pub(super) struct Offer {
     pub(super) kind: ActionKind,
-    pub(super) title: &'static str,
+    pub(super) title: String,
     /// The title with its subject, for screen readers.
     pub(super) label: String,
     pub(super) address: String,
@@ -32,29 +34,84 @@ pub(super) struct Offers<'a> {
 impl Offers<'_> {
     /// Returns the actions on the clusters of a stage, or on all clusters of a fleet without stages.
     pub(super) fn of_stage(&self, stage: Option<usize>) -> Vec<Offer> {
-        let members = || self.facts.members.iter().filter(|it| it.stage == stage);
-        let has = |member: &Member, trouble| {
-            member
-                .health
-                .trouble
-                .as_ref()
-                .is_some_and(|(blocker, _)| *blocker == trouble)
+        let statuses = self.statuses(stage);
+        let count = |kinds: &[Kind]| {
+            statuses
+                .iter()
+                .filter(|(_, status)| kinds.iter().any(|kind| status.has(*kind)))
+                .count()
         };
-        let is_stopped =
-            |member: &Member| has(member, ClusterBlocker::Stopped) || self.facts.stop_due(member).is_some();
+        let stopped = count(&[Kind::Stopped, Kind::StopDue]);
         let all = [
-            (ActionKind::Resume, members().any(is_stopped)),
-            (
-                ActionKind::Unpin,
-                members().any(|it| has(it, ClusterBlocker::Pinned)),
-            ),
-            (ActionKind::Stop, stage.is_some() && !members().all(is_stopped)),
+            (ActionKind::Resume, stopped > 0),
+            (ActionKind::Unpin, count(&[Kind::Pinned]) > 0),
+            (ActionKind::Stop, stage.is_some() && stopped < statuses.len()),
         ];
-        let is_offered = |(kind, works): &(ActionKind, bool)| *works && self.may(*kind, stage);
-        all.into_iter()
-            .filter(is_offered)
-            .map(|(kind, _)| self.offer(kind, stage, None))
+
+        let mut offers = self.recoveries(stage, &statuses);
+        for (kind, is_useful) in all {
+            if is_useful && self.may(kind, stage) {
+                offers.push(self.offer(kind, stage, None));
+            }
+        }
+        offers
+    }
+
+    /// Returns the name and the status of each cluster of a stage, or of all clusters.
+    pub(super) fn statuses(&self, stage: Option<usize>) -> Vec<(&str, ClusterStatus)> {
+        let name = stage.map(|stage| &self.facts.stages[stage].name);
+        let clusters = self
+            .context
+            .fleet
+            .clusters
+            .iter()
+            .filter(|cluster| name.is_none() || cluster.stage.as_ref() == name);
+        clusters
+            .filter(|cluster| self.caller.sees(cluster.stage.as_deref()))
+            .map(|cluster| (cluster.name.as_str(), cluster.handle.snapshot().report))
             .collect()
+    }
+
+    /// Returns the rollback of a stage's failed clusters: one for all if that is safe for each, or else the first one's.
+    fn recoveries(&self, stage: Option<usize>, statuses: &[(&str, ClusterStatus)]) -> Vec<Offer> {
+        let failed = statuses.iter().filter(|(_, status)| {
+            status
+                .failed_tree()
+                .is_some_and(|failed| failed.last_good.is_some())
+        });
+        let steps: Vec<_> = failed
+            .filter_map(|(name, status)| Some((name, status.steps().into_iter().next()?)))
+            .collect();
+        let (Some((name, first)), true) = (steps.first(), self.may(ActionKind::Rollback, stage)) else {
+            return Vec::new();
+        };
+
+        let is_same = steps.len() == statuses.len()
+            && steps
+                .iter()
+                .all(|(_, step)| step.kind == StepKind::Act && step.commit == first.commit);
+        if let Some((stage, commit)) = stage.zip(first.commit.as_ref())
+            && is_same
+            && self.facts.can_roll_back(stage, commit)
+        {
+            return vec![Offer {
+                style: "",
+                ..self.offer(ActionKind::Rollback, Some(stage), Some(commit))
+            }];
+        }
+        // Only a configuration with `[clusters]` has shared git sources.
+        let prefix = if self.context.fleet.sources.is_empty() {
+            String::new()
+        } else {
+            format!("/clusters/{name}")
+        };
+        Vec::from_iter(Button::of_step(first).map(|button| Offer {
+            kind: ActionKind::Rollback,
+            title: format!("{} in {name}", button.title),
+            label: format!("{} in {name}", button.title),
+            address: prefix + &button.address,
+            style: "",
+        }))
     }
 
     /// Returns the rejection of a commit that is still being promoted, in the first stage that the caller may act in.
@@ -77,7 +134,12 @@ impl Offers<'_> {
     pub(super) fn of_cell(&self, progress: &StageProgress, commit: &Revision) -> Vec<Offer> {
         use CommitState::{Blocked, Failed, Rejected, Waiting};
         let stage = self.facts.stage(&progress.name);
-        let is_rejected = matches!(progress.state, Failed | Rejected);
+        // A retry deploys nothing to a pinned cluster.
+        let is_rejected = matches!(progress.state, Failed | Rejected)
+            && !self
+                .statuses(stage)
+                .iter()
+                .any(|(_, status)| status.has(Kind::Pinned));
         let is_promoted = || {
             let mut approvals = self
                 .facts
@@ -152,7 +214,7 @@ impl Offers<'_> {
         let subject = [stage, &format!("{commit:.12}")].join(" ");
         Offer {
             kind,
-            title: form.title,
+            title: form.title.to_owned(),
             label: format!("{} {}", form.title, subject.trim()),
             address: address(form.address, &[("stage", stage), ("commit", commit)]),
             style: if kind == ActionKind::Approve { "" } else { "plain" },

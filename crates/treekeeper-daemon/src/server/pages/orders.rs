@@ -11,20 +11,19 @@ use axum::http::{StatusCode, Uri};
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
 use serde_json::{Map, Value};
-use treekeeper_core::access::Role;
-use treekeeper_core::action::ActionKind;
-use treekeeper_core::model::{Revision, shell_word, short_version};
+use treekeeper_core::action::{ActionKind, Overrides};
+use treekeeper_core::model::{CommandLine, Revision, shell_word, short_version};
 use treekeeper_core::operation::Timestamp;
 
 use super::changes::ChangeRange;
 use super::commit::Commit;
 use super::plan::Outline;
-use super::recovery::Recovery;
 use super::review::Review;
+use super::steps::warning;
 use super::{Frame, can_return_to, may, show};
 use crate::app::Problem;
 use crate::app::duration::until;
-use crate::app::service::{Answer, Query as ClusterQuery};
+use crate::app::service::{Answer, Preview, Query as ClusterQuery};
 use crate::server::form::{address, fields};
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, actions, answer};
@@ -156,39 +155,37 @@ impl ActionForm {
         ACTION_FORMS.into_iter().find(|act| act.name == name)
     }
 
-    /// Returns the equivalent command, given the cluster's API URL and its deployed commit.
-    fn command(&self, api: &str, params: &FormParams, deployed: &str) -> String {
-        // An action without an equivalent command is shown as a request to the API.
+    /// Returns the equivalent command, given the deployed commit; `None` if only the API has the action.
+    fn command(&self, params: &FormParams, deployed: Option<&Revision>) -> Option<CommandLine> {
+        let path = Some(&params.path).filter(|path| !path.is_empty());
+        let for_two_hours = ["--until", "2h", "--reason", "REASON"];
+        let line = match self.name {
+            "stop" => CommandLine::new("stop --reason REASON"),
+            "pause" if path.is_none() => CommandLine::new("pause --sync").with_all(for_two_hours),
+            "pause" => CommandLine::new("pause --heal")
+                .with_all(path)
+                .with_all(for_two_hours),
+            "unpause" if params.what == "sync" => CommandLine::new("resume --sync"),
+            "unpause" => CommandLine::new("resume --heal").with_all(path),
+            "rollback" if params.target.is_empty() => CommandLine::new("rollback COMMIT"),
+            "rollback" => CommandLine::new("rollback").with(short_version(&params.target)),
+            "heal" if path.is_none() => {
+                CommandLine::new("sync --repair --revision").with(short_version(deployed?.as_str()))
+            }
+            "heal" | "abort" => return None,
+            name => CommandLine::new(name),
+        };
+        Some(line)
+    }
+
+    /// Returns the equivalent request to a cluster's API.
+    fn call(&self, api: &str, params: &FormParams) -> String {
         let call = format!("{CALL} {}", shell_word(&format!("{api}/{}", self.name)));
-        match self.name {
-            "stop" => "treekeeper stop --reason 'REASON'".to_owned(),
-            "pause" if params.path.is_empty() => {
-                "treekeeper pause --sync --until 2h --reason 'REASON'".to_owned()
-            }
-            "pause" => {
-                let path = shell_word(&params.path);
-                format!("treekeeper pause --heal {path} --until 2h --reason 'REASON'")
-            }
-            "unpause" if params.what == "sync" => "treekeeper resume --sync".to_owned(),
-            "unpause" if params.path.is_empty() => "treekeeper resume --heal".to_owned(),
-            "unpause" => format!("treekeeper resume --heal {}", shell_word(&params.path)),
-            "rollback" if params.target.is_empty() => "treekeeper rollback 1".to_owned(),
-            "rollback" => {
-                format!(
-                    "treekeeper rollback {}",
-                    shell_word(&short_version(&params.target))
-                )
-            }
-            // No command heals only one path.
-            "heal" if !params.path.is_empty() => {
-                let body = serde_json::json!({ "path": params.path }).to_string();
-                format!("{call} -d {}", shell_word(&body))
-            }
-            "heal" if deployed.is_empty() => "treekeeper sync --repair".to_owned(),
-            "heal" => format!("treekeeper sync --repair --revision {}", short_version(deployed)),
-            "abort" => call,
-            name => format!("treekeeper {name}"),
+        if params.path.is_empty() {
+            return call;
         }
+        let body = serde_json::json!({ "path": params.path }).to_string();
+        format!("{call} -d {}", shell_word(&body))
     }
 }
 
@@ -206,6 +203,7 @@ pub(crate) struct FormParams {
     what: String,
     /// Whether the override is ticked, which recovery from a failed deploy requires.
     force: bool,
+    prune_roots: bool,
     root: String,
     from: usize,
 }
@@ -228,11 +226,9 @@ struct ActionFormPage {
     needs: &'static str,
     /// Whether tokens are configured; without them, the dashboard is read-only.
     has_tokens: bool,
-    may_force: bool,
     /// Whether the commit of a rollback has failed, or was rolled back.
     is_rejected: bool,
-    /// The failed deploy that a resume would repeat.
-    failed: Option<Recovery>,
+    warning: Option<String>,
 }
 
 impl ActionFormPage {
@@ -247,15 +243,6 @@ impl ActionFormPage {
         self.outline
             .as_ref()
             .is_some_and(|outline| outline.review.is_none())
-    }
-
-    /// Returns whether `--force` is a choice, rather than one of the needed overrides.
-    fn offers_force(&self) -> bool {
-        let is_choice = match self.overriding() {
-            Some(review) => self.asked.force && !review.overrides.force,
-            None => self.outline.is_some(),
-        };
-        self.may_force && is_choice
     }
 
     /// Returns whether the commit of a rollback is still to be chosen.
@@ -276,7 +263,13 @@ pub(crate) async fn show_form(
         return answer::refusal(StatusCode::NOT_FOUND, "not found", None);
     };
     let query = match act.name {
-        "rollback" if !params.target.is_empty() => Some(ClusterQuery::rollback(params.target.clone())),
+        "rollback" if !params.target.is_empty() => Some(ClusterQuery::Plan(Preview::Rollback {
+            target: params.target.clone(),
+            overrides: Overrides {
+                prune_roots: params.prune_roots,
+                ..Overrides::default()
+            },
+        })),
         // The plan of a named commit would skip the gates of its stage.
         "sync" => Some(ClusterQuery::plan(None)),
         _ => None,
@@ -299,7 +292,7 @@ pub(crate) async fn show_form(
     {
         let button = review.sync_button();
         act.title = button.title;
-        act.is_grave = button.is_override;
+        act.is_grave = button.is_plain;
         role = button.role;
     }
     let needs = if may(&context, &caller, role) {
@@ -309,39 +302,31 @@ pub(crate) async fn show_form(
     };
 
     let report = context.handle.snapshot().report;
-    // A resume would repeat a failed deploy, so its form shows that failure and the steps to recover.
-    let failed = if act.kind == ActionKind::Resume {
-        Recovery::checked(&context, &caller, &report).await
-    } else {
-        None
-    };
     // Choose the commit that the action would deploy or revert to.
     let id = match act.name {
         "sync" | "heal" if !params.commit.is_empty() => Some(params.commit.as_str()),
-        "sync" | "unpin" => report.target.as_ref().map(Revision::as_str),
-        "heal" => report.commit.as_ref().map(Revision::as_str),
+        "sync" | "unpin" => report.target().map(Revision::as_str),
+        "heal" => report.commit().map(Revision::as_str),
         "rollback" => Some(params.target.as_str()),
         _ => None,
     };
     let cluster = (!context.fleet.sources.is_empty()).then(|| format!("/clusters/{}", context.cluster.name));
     let api = format!("{}/api/v1{}", context.url, cluster.unwrap_or_default());
+    let frame = Frame::new(&context, &caller, "", act.title);
+    let command = match review {
+        Some(review) if review.overrides.overrides_anything() => Some(review.command.clone()),
+        _ => act.command(&params, report.commit()),
+    };
     let page = ActionFormPage {
         commit: Commit::read(&context, id.unwrap_or_default()).await,
-        frame: Frame::new(&context, &caller, "", act.title),
-        command: match review {
-            Some(review) if review.overrides.overrides_anything() => review.command.clone(),
-            _ => {
-                act.command(&api, &params, report.commit.as_ref().map_or("", Revision::as_str))
-                    + if params.force { " --force" } else { "" }
-            }
-        },
-        failed,
+        command: command.map_or_else(|| act.call(&api, &params), |command| frame.command(&command)),
+        frame,
+        warning: warning(act.kind, &report),
         is_replaced: !linked.is_empty() && linked != params.commit,
         is_rejected: act.name == "rollback" && !can_return_to(&report, &params.target),
         outline,
         needs,
         has_tokens: context.oidc().is_some() || !context.server_config.borrow().tokens.is_empty(),
-        may_force: may(&context, &caller, Role::Admin),
         act,
         asked: params,
     };
@@ -360,7 +345,7 @@ async fn planned(
     let Answer::Plan(plan, places) = &*answer else {
         unreachable!("a plan answers a question about one");
     };
-    if let Some(commit) = plan.ending().commit {
+    if let Some(commit) = plan.attempt().commit {
         if act.kind == ActionKind::Rollback {
             params.target = commit.to_string();
         } else {
@@ -373,6 +358,7 @@ async fn planned(
         ("target", &params.target[..]),
         ("commit", &params.commit),
         ("force", force),
+        ("prune_roots", if params.prune_roots { "true" } else { "" }),
     ];
     let part = ChangeRange {
         page: act.address,
@@ -463,9 +449,10 @@ mod tests {
             ..FormParams::default()
         };
         let act = ActionForm::named("rollback").unwrap();
-        let commands = ["", "abc", "a; rm -rf '/'"].map(|name| act.command("", &target(name), ""));
+        let commands =
+            ["", "abc", "a; rm -rf '/'"].map(|name| act.command(&target(name), None).unwrap().to_string());
         insta::assert_snapshot!(commands.join("\n"), @r"
-        treekeeper rollback 1
+        treekeeper rollback COMMIT
         treekeeper rollback abc
         treekeeper rollback 'a; rm -rf '\''/'\'''
         ");
@@ -474,6 +461,6 @@ mod tests {
             ..FormParams::default()
         };
         let act = ActionForm::named("heal").unwrap();
-        insta::assert_snapshot!(act.command("http://tk/api/v1", &heal, "abc"), @r#"curl -X POST -H "Authorization: Bearer $TREEKEEPER_TOKEN" http://tk/api/v1/heal -d '{"path":"/a"}'"#);
+        insta::assert_snapshot!(act.call("http://tk/api/v1", &heal), @r#"curl -X POST -H "Authorization: Bearer $TREEKEEPER_TOKEN" http://tk/api/v1/heal -d '{"path":"/a"}'"#);
     }
 }

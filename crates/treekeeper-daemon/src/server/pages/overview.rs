@@ -9,25 +9,24 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
-use treekeeper_core::access::Role;
+use treekeeper_core::code::Code;
 use treekeeper_core::model::{Revision, printable, short_version, utc};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::counted;
-use treekeeper_core::report::drift::Drift;
-use treekeeper_core::report::hosts::HostState;
+use treekeeper_core::report::history::Commits;
+use treekeeper_core::report::hosts::{HostState, RolloutReport};
 use treekeeper_core::report::reading::HostReport;
-use treekeeper_core::report::status::Busy;
-use treekeeper_core::report::status::{ClusterStatus, Condition, SyncReason, capitalized};
+use treekeeper_core::report::status::{Busy, Condition, Kind};
+use treekeeper_core::report::status::{ClusterStatus, Summary, capitalized};
 
 use super::activity::Row as Note;
 use super::commit::{self, Commit};
 use super::hosts::{rank, since, tone};
+use super::incident::Incident;
 use super::orders::ActionForm;
-use super::recovery::{Recovery, RecoveryStep};
-use super::review::{Button, Review, read_optional};
 use super::solr::Collections;
+use super::steps::StepView;
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, may, show, shown_version};
-use crate::app::service::Query as ClusterQuery;
 use crate::server::RequestContext;
 use crate::server::gate::Caller;
 use crate::supervisor::Snapshot;
@@ -71,17 +70,17 @@ struct Overview {
     blockers: Vec<String>,
     /// Both sides of each conflict.
     conflict_lines: Vec<String>,
-    /// The safe steps for the blockers, and then their override.
-    hints: Vec<String>,
     codes: Vec<&'static str>,
     solr: Option<Collections>,
-    /// The actions that are available to the caller, most useful first.
-    buttons: Vec<Button>,
+    /// The forms that the caller may use besides the next steps.
+    forms: Vec<ActionForm>,
     drift: String,
     is_drifted: bool,
     contested: Vec<String>,
-    failed: Option<Recovery>,
-    holds: Vec<RecoveryStep>,
+    incident: Option<Incident>,
+    steps: Vec<StepView>,
+    /// The pin and the pauses.
+    holds: Vec<String>,
     problems: Vec<String>,
     /// The verdict on the newest deployment.
     health: Option<String>,
@@ -150,61 +149,50 @@ pub(crate) async fn overview(
 
     let report = &snapshot.report;
     let may = |role| may(&context, &caller, role);
-    let (mut buttons, failed, solr) = tokio::join!(
-        buttons(&context, &caller, report),
-        Recovery::checked(&context, &caller, report),
+    let known = commit::read(&context, report.commits()).await;
+    let (incident, solr) = tokio::join!(
+        Incident::read(&context, report, &known),
         Collections::read(&context, report)
     );
-    buttons.retain(|button| may(button.role));
 
     let page = Overview {
-        commits: commits(&context, report).await,
+        commits: commits(report, &known),
         answers: action.iter().flat_map(Note::of_outcome).collect(),
-        failed,
+        incident,
         solr,
-        holds: report
-            .holds
+        steps: report
+            .steps()
             .iter()
-            .map(|hold| RecoveryStep::of_hold(hold, may))
+            .map(|step| StepView::new(step, &known, may))
             .collect(),
+        forms: forms(report).filter(|form| may(form.kind.role())).collect(),
         notes: activities.iter().rev().take(NOTES_MAX).map(Note::new).collect(),
-        ..page(
-            Frame::new(&context, &caller, "/", "Overview").live(),
-            &snapshot,
-            buttons,
-        )
+        ..page(Frame::new(&context, &caller, "/", "Overview").live(), &snapshot)
     };
     show(StatusCode::OK, &page)
 }
 
-async fn commits(context: &RequestContext, report: &ClusterStatus) -> Vec<(&'static str, Commit)> {
-    let newest = if report.target == report.commit {
-        None
-    } else {
-        report.target.clone()
-    };
-    let known = commit::read(
-        context,
-        newest
-            .iter()
-            .chain(&report.commit)
-            .map(ToString::to_string)
-            .collect(),
-    )
-    .await;
-    let labelled = [("newest", &newest), ("deployed", &report.commit)].into_iter();
+/// Returns the newest and the deployed commit, except for the one that an incident shows.
+fn commits(report: &ClusterStatus, known: &Commits) -> Vec<(&'static str, Commit)> {
+    let failed = report.failed_tree().map(|failed| &failed.commit);
+    let newest = report.target().filter(|newest| Some(*newest) != report.commit());
+    let labelled = [("newest", newest), ("deployed", report.commit())].into_iter();
     labelled
-        .filter_map(|(label, id)| Some((label, Commit::new(id.as_ref()?.as_str(), &known))))
+        .filter(|(_, id)| *id != failed)
+        .filter_map(|(label, id)| Some((label, Commit::new(id?.as_str(), known))))
         .collect()
 }
 
 /// Splits the status into a short headline and its details.
 fn headline(report: &ClusterStatus) -> (String, String) {
-    let sentence = &report.sentence;
-    if let Some(details) = sentence.strip_prefix("ALL STOP, ") {
+    let sentence = report.headline();
+    if report.failed_tree().is_some() {
+        return (sentence, String::new());
+    }
+    if let (Summary::Stopped, Some(origin)) = (report.summary(), report.stop_origin()) {
         return (
             "ALL STOP: deploys and syncs are blocked.".to_owned(),
-            format!("Stopped {details}"),
+            format!("Stopped {origin}."),
         );
     }
     let first = sentence.find(". ").map_or(sentence.len(), |at| at + 1);
@@ -220,17 +208,17 @@ fn headline(report: &ClusterStatus) -> (String, String) {
 }
 
 /// Returns the parts of the overview that need only the snapshot.
-fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
+fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
     let report = &snapshot.report;
     // Failed hosts come first and missing ones next, so that truncating the list drops them last.
-    let missing = report.missing.iter().map(|host| HostView {
+    let missing = report.missing().iter().map(|host| HostView {
         name: host.name.clone(),
         tone: BAD,
         word: "missing",
         version: String::new(),
         error: since(&host.absence),
     });
-    let mut there: Vec<&HostReport> = report.hosts.iter().collect();
+    let mut there: Vec<&HostReport> = report.hosts().iter().collect();
     there.sort_by_key(|host| rank(host.state));
     let (failed, others) = there.split_at(there.partition_point(|host| host.state == HostState::Failed));
     let hosts = failed.iter().map(|host| HostView::new(host)).chain(missing);
@@ -240,123 +228,114 @@ fn page(frame: Frame, snapshot: &Snapshot, buttons: Vec<Button>) -> Overview {
         let more = (lines.len() > LINES_MAX).then(|| format!("and {} more", lines.len() - LINES_MAX));
         lines.iter().take(LINES_MAX).cloned().chain(more).collect()
     };
-    // The lines that show both sides of a conflict are displayed apart from the other blockers.
-    let conflict_lines = report
-        .conflicts
-        .as_ref()
-        .map(|conflicts| conflicts.sides.clone())
-        .unwrap_or_default();
-    let reasons: Vec<String> = report
-        .blockers
-        .iter()
-        .filter(|line| !conflict_lines.contains(line))
-        .cloned()
-        .collect();
-
-    let (mut sentence, details) = headline(report);
-    if !frame.has_hosts {
-        sentence = sentence.replace(" (no hosts online)", "");
-    }
+    let (reasons, conflict_lines) = blockers(report);
+    let (sentence, details) = headline(report);
+    let is_shown =
+        |text: &String| report.incident_messages().contains(text) || report.headline().starts_with(text);
+    let hold = |condition: &Condition| match condition {
+        Condition::Pinned(_) => Some(capitalized(&condition.message()) + "."),
+        Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => Some(pause.reported()),
+        _ => None,
+    };
 
     Overview {
         frame,
         sentence,
         details,
         commits: Vec::new(),
-        read_at: report.observed_at.map(utc).unwrap_or_default(),
+        read_at: report.observed_at().map(utc).unwrap_or_default(),
         outage: snapshot.outage.clone().unwrap_or_default(),
         answers: Vec::new(),
         delivery_steps: delivery_steps(report),
         blockers: some(&reasons),
         conflict_lines,
-        hints: report.hints.iter().map(|hint| capitalized(hint)).collect(),
-        codes: report.codes.iter().map(|code| code.as_str()).collect(),
+        codes: report.codes().iter().map(|code| code.as_str()).collect(),
         solr: None,
-        buttons,
-        drift: match &report.drift {
-            Drift::Known(_) if !report.drift.is_found() => "none".to_owned(),
-            drift => drift.counted(),
-        },
-        is_drifted: report.drift.is_found(),
-        contested: some(&report.contested),
-        failed: None,
-        holds: Vec::new(),
-        problems: report
-            .problems
+        forms: Vec::new(),
+        drift: report.drift().reported(),
+        is_drifted: report.drift().is_found(),
+        contested: some(&report.known.contested),
+        incident: None,
+        steps: Vec::new(),
+        holds: report
+            .conditions
             .iter()
-            .chain(&report.unfollowed)
-            .cloned()
+            .filter_map(hold)
+            .filter(|text| !is_shown(text))
             .collect(),
-        health: match &report.verdict {
-            Some(verdict) if report.state != Condition::Unhealthy => Some(verdict.sentence()),
-            _ => None,
-        },
-        busy: report.busy.clone(),
-        drift_at: report.observed.drift.map(utc).unwrap_or_default(),
-        git_at: report.observed.git.map(utc).unwrap_or_default(),
+        problems: report
+            .problems()
+            .into_iter()
+            .chain(report.notes())
+            .filter(|text| !is_shown(text))
+            .collect(),
+        health: report
+            .verdict()
+            .map(|verdict| verdict.sentence())
+            .filter(|text| report.failed_tree().is_none() && !is_shown(text)),
+        busy: report.known.busy.clone(),
+        drift_at: report.known.drift_at.map(utc).unwrap_or_default(),
+        git_at: report.known.git_at().map(utc).unwrap_or_default(),
         rollout: report
-            .rollout
-            .as_ref()
+            .reading()
+            .and_then(|reading| RolloutReport::of(reading.reading()))
             .map(|it| it.text(Timestamp::now()))
             .unwrap_or_default(),
         hosts: hosts.take(HOSTS_MAX).collect(),
-        there: report.hosts.len(),
+        there: report.hosts().len(),
         converged: converged(report),
-        missing: report.missing.len(),
-        are_hosts_unknown: report.hosts_unknown.is_some(),
+        missing: report.missing().len(),
+        are_hosts_unknown: report.hosts_unknown().is_some(),
         notes: Vec::new(),
     }
 }
 
 fn converged(report: &ClusterStatus) -> usize {
     let has_it = |host: &&HostReport| host.state == HostState::Converged;
-    report.hosts.iter().filter(has_it).count()
+    report.hosts().iter().filter(has_it).count()
 }
 
 /// Returns the steps from git to the hosts.
 fn delivery_steps(report: &ClusterStatus) -> [DeliveryStep; 4] {
-    let or_none = |commit: &Option<Revision>| {
-        commit
-            .as_ref()
-            .map(|commit| format!("{commit:.12}"))
-            .unwrap_or_default()
-    };
+    let or_none =
+        |commit: Option<&Revision>| commit.map(|commit| format!("{commit:.12}")).unwrap_or_default();
     let at = |time: Option<Timestamp>| time.map(utc).unwrap_or_default();
     // The newest commit may be one that the stage holds back, and so be later than the sync's target.
     let newest = report
+        .known
         .held_back
         .last()
         .map(|it| short_version(it.commit.as_str()));
-    let target = newest.unwrap_or(or_none(&report.target));
-    let commit = or_none(&report.commit);
-    let is_deployed = report.commit.is_some() && (target == commit || report.behind == Some(0));
+    let target = newest.unwrap_or(or_none(report.target()));
+    let commit = or_none(report.commit());
+    let is_deployed = report.commit().is_some() && (target == commit || report.known.behind == Some(0));
 
-    let planned = match report.state {
-        Condition::Blocked | Condition::Stalled => (BAD, "blocked"),
+    let planned = match report.summary() {
+        Summary::Blocked | Summary::Stalled => (BAD, "blocked"),
         _ if target.is_empty() => (PLAIN, "no commit fetched yet"),
-        _ if !report.held_back.is_empty() => (WAIT, "held back by its stage"),
+        _ if !report.known.held_back.is_empty() => (WAIT, "held back by its stage"),
         _ if is_deployed => (GOOD, "nothing to deploy"),
-        Condition::Stopped => (WAIT, "blocked by ALL STOP"),
+        Summary::Stopped => (WAIT, "blocked by ALL STOP"),
         _ => (WAIT, "waiting for a sync"),
     };
 
-    let applied = match (report.state, &report.commit) {
-        (Condition::Applying, _) => (WAIT, "a sync is incomplete".to_owned()),
+    let applied = match (report.summary(), report.commit()) {
+        (Summary::Applying, _) => (WAIT, "a sync is incomplete".to_owned()),
         (_, None) => (PLAIN, "never synced".to_owned()),
-        (Condition::Unhealthy, _) => (BAD, "unhealthy".to_owned()),
-        (_, Some(_)) if report.drift.is_found() => (WAIT, "drifted".to_owned()),
-        (_, Some(_)) => match report.behind {
+        (Summary::Unhealthy, _) => (BAD, "unhealthy".to_owned()),
+        (_, Some(_)) if report.drift().is_found() => (WAIT, "drifted".to_owned()),
+        (_, Some(_)) => match report.known.behind {
             None | Some(0) => (GOOD, "deployed".to_owned()),
             Some(behind) => (WAIT, format!("{} behind", counted(behind, "commit"))),
         },
     };
 
-    let all = report.hosts.len();
+    let all = report.hosts().len();
     let converged = converged(report);
-    let hosts = match (report.state, all, report.missing.len()) {
-        _ if report.holds.iter().any(|hold| hold.kind == "hosts") => (WAIT, "deploys on hold".to_owned()),
-        (Condition::Stopped, ..) => (BAD, "deploys on hold".to_owned()),
-        _ if report.hosts_unknown.is_some() => (BAD, "unknown".to_owned()),
+    let hosts = match (report.summary(), all, report.missing().len()) {
+        _ if report.has(Kind::HostsPaused) => (WAIT, "deploys on hold".to_owned()),
+        (Summary::Stopped, ..) => (BAD, "deploys on hold".to_owned()),
+        _ if report.hosts_unknown().is_some() => (BAD, "unknown".to_owned()),
         (_, 0, 0) => (PLAIN, "no hosts registered".to_owned()),
         (_, _, 0) if converged == all => (GOOD, format!("all {}", counted(all, "host"))),
         (_, _, 0) => (WAIT, format!("{converged} of {}", counted(all, "host"))),
@@ -375,16 +354,16 @@ fn delivery_steps(report: &ClusterStatus) -> [DeliveryStep; 4] {
         address,
     };
     let seen = if target.is_empty() { PLAIN } else { GOOD };
-    let seen = match &report.branch {
+    let seen = match report.branch() {
         Some(branch) => (seen, format!("branch {}", printable(branch))),
         None => (seen, "newest commit".to_owned()),
     };
-    let version = match report.version.as_deref() {
+    let version = match report.reading().and_then(|reading| reading.version()).as_deref() {
         Some(version) if converged > 0 && converged == all => shown_version(version),
         _ => String::new(),
     };
     [
-        step("Git", seen, target.clone(), at(report.times.seen), "/history"),
+        step("Git", seen, target.clone(), at(report.times().seen), "/history"),
         step(
             "Plan",
             (planned.0, planned.1.to_owned()),
@@ -396,72 +375,56 @@ fn delivery_steps(report: &ClusterStatus) -> [DeliveryStep; 4] {
             "Tree",
             applied,
             commit,
-            report.times.deployed.clone().unwrap_or_default(),
+            report.times().deployed.unwrap_or_default(),
             "/drift",
         ),
-        step("Hosts", hosts, version, at(report.times.converged), "/hosts"),
+        step("Hosts", hosts, version, at(report.times().converged), "/hosts"),
     ]
 }
 
-/// Returns the buttons that are useful in the cluster's state: safe steps first, and then an override.
-async fn buttons(context: &RequestContext, caller: &Caller, report: &ClusterStatus) -> Vec<Button> {
-    let form =
-        |name| ActionForm::named(name).map(|form| Button::new(form.title, form.address, form.kind.role()));
-
-    let mut buttons = Vec::new();
-    match report.state {
-        // Each hold has a button of its own.
-        Condition::Stopped | Condition::Applying => {}
-        Condition::Pending if report.sync.reason == Some(SyncReason::Waiting) => {
-            buttons.extend(form("pause"))
-        }
-        Condition::Paused | Condition::Blocked | Condition::Stalled | Condition::Pending => {
-            // There is a sync button only if a plan shows that the sync would be accepted, if necessary with
-            // overrides.
-            let sync = review(context, caller, Role::Operator, ClusterQuery::plan(None))
-                .await
-                .map(|review| review.sync_button());
-            if sync.as_ref().is_none_or(|sync| sync.is_override) {
-                buttons.push(Button::new("Review the plan", "/plan", Role::Viewer));
-            }
-            buttons.extend(sync);
-            if report.state != Condition::Paused {
-                buttons.extend(form("pause"));
-            }
-        }
-        Condition::Unhealthy => buttons.extend(form("rollback")),
-        Condition::Drifted => {
-            let repair = review(context, caller, Role::Admin, ClusterQuery::Drift(None)).await;
-            buttons.push(Button::new("Review the drift", "/drift", Role::Viewer));
-            buttons.extend(repair.and_then(|review| review.heal_button()));
-            buttons.extend(form("pause"));
-        }
-        _ => buttons.extend(form("pause")),
+/// Returns why the next commit is not deployed, and the lines that show both sides of its conflicts.
+fn blockers(report: &ClusterStatus) -> (Vec<String>, Vec<String>) {
+    let Some(poll) = report.known.obstacle() else {
+        return Default::default();
+    };
+    if !poll.is_gated() {
+        return (poll.reasons.clone(), Vec::new());
     }
 
-    // A standby cannot see whether the leader is working on a pending commit.
-    let may_be_running = report.busy.is_some()
-        || report.state == Condition::Applying
-        || (report.state == Condition::Pending && !report.is_leader);
-    if may_be_running {
-        buttons.extend(form("abort"));
+    let mut texts = Vec::new();
+    let mut sides = Vec::new();
+    for reason in treekeeper_core::report::blockers::reasons(&poll.blockers) {
+        // The page has already shown these.
+        if [Code::STOPPED, Code::PINNED].contains(&reason.code)
+            || (reason.code == Code::FAILED_COMMIT && report.has(Kind::RolledBack))
+        {
+            continue;
+        }
+        texts.push(reason.text);
+        if reason.code == Code::CONFLICT {
+            sides = reason.details;
+        } else {
+            texts.extend(reason.details);
+        }
     }
-    buttons
+    (texts, sides)
 }
 
-/// Returns the action of a plan, if it would be accepted and the caller has the role to use it.
-async fn review(
-    context: &RequestContext,
-    caller: &Caller,
-    role: Role,
-    query: ClusterQuery,
-) -> Option<Review> {
-    // A plan is expensive, so it is not made for a button that would be hidden.
-    if !may(context, caller, role) {
-        return None;
-    }
-    let answer = read_optional(context, query).await?;
-    Review::of_answer(&answer)
+/// Returns the forms that hold back the daemon's own work, if it may have any.
+fn forms(report: &ClusterStatus) -> impl Iterator<Item = ActionForm> {
+    let is_held = matches!(
+        report.summary(),
+        Summary::Stopped | Summary::Paused | Summary::Applying
+    );
+    let may_pause = !is_held && report.failed_tree().is_none();
+    // A standby cannot see whether the leader is working on a pending commit.
+    let may_be_running = report.known.busy.is_some()
+        || report.has(Kind::Applying)
+        || (report.has(Kind::Behind) && !report.is_leader());
+    [may_pause.then_some("pause"), may_be_running.then_some("abort")]
+        .into_iter()
+        .flatten()
+        .filter_map(ActionForm::named)
 }
 
 #[cfg(test)]
@@ -469,7 +432,7 @@ mod tests {
     use super::*;
 
     fn rendered(snapshot: &Snapshot) -> String {
-        let page = page(Frame::bare("x"), snapshot, Vec::new());
+        let page = page(Frame::bare("x"), snapshot);
         page.render().unwrap()
     }
 
@@ -491,16 +454,13 @@ mod tests {
     #[test]
     fn what_others_write_is_text_and_never_markup() {
         let evil = "</td><script>alert(1)</script>\"'";
-        let mut snapshot = Snapshot::default();
-        snapshot.outage = Some(evil.to_owned());
-        snapshot.report.sentence = evil.to_owned();
-        snapshot.report.blockers = vec![evil.to_owned()];
-        snapshot.report.contested = vec![evil.to_owned()];
-        snapshot.report.hosts = vec![
+        let hosts = vec![
             host("a", false, None),
             host("b", true, None),
             host(evil, true, Some(evil)),
         ];
+        let mut snapshot = Snapshot::blocked(vec![evil.to_owned()], |reading| reading.hosts = hosts);
+        snapshot.outage = Some(evil.to_owned());
         let page = rendered(&snapshot);
         assert!(!page.contains("<script>") && !page.contains("\"'"), "{page}");
         assert!(page.matches("alert(1)").count() >= 6);
@@ -510,22 +470,9 @@ mod tests {
 
     #[test]
     fn the_headline_is_one_short_sentence() {
-        let split = |sentence: &str| {
-            let mut report = Snapshot::default().report;
-            report.sentence = sentence.to_owned();
-            let (headline, details) = headline(&report);
-            format!("{headline} | {details}")
-        };
-        let sentences = [
-            "Converged: 2 of 2 hosts at 0defaced0def. More.",
-            "ALL STOP, by ada since noon: disk full. `treekeeper resume` lifts the stop.",
-            "0defaced0def is not deployed: the plan deletes 97% of /jobs (30 of 31 znodes); the limit is 30%.",
-        ];
-        insta::assert_snapshot!(sentences.map(split).join("\n"), @"
-        Converged: 2 of 2 hosts at 0defaced0def. | More.
-        ALL STOP: deploys and syncs are blocked. | Stopped by ada since noon: disk full. `treekeeper resume` lifts the stop.
-        0defaced0def is not deployed. | The plan deletes 97% of /jobs (30 of 31 znodes); the limit is 30%.
-        ");
+        let (headline, details) = headline(&Snapshot::blocked(vec!["failed".to_owned()], |_| {}).report);
+        assert_eq!(headline, "111111111111 is not deployed.");
+        assert_eq!(details, "The [[before_sync]] command check failed.");
     }
 
     #[test]
@@ -538,10 +485,10 @@ mod tests {
 
     #[test]
     fn thousands_of_hosts_fit() {
-        let mut snapshot = Snapshot::default();
         let host = |number| host(&format!("web-{number}"), false, None);
-        snapshot.report.hosts = (0..5_000).map(host).collect();
-        snapshot.report.blockers = vec!["a reason".to_owned(); 25];
+        let snapshot = Snapshot::blocked(vec!["a reason".to_owned(); 24], |reading| {
+            reading.hosts = (0..5_000).map(host).collect()
+        });
         let page = rendered(&snapshot);
         assert!(page.contains("and 15 more"));
         assert!(page.contains("5000") && page.len() < 40_000, "{}", page.len());

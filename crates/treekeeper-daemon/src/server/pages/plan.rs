@@ -8,15 +8,18 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
-use treekeeper_core::model::Revision;
+use treekeeper_core::action::Step;
+use treekeeper_core::model::{Phrase, Revision};
 use treekeeper_core::report::follow_up::planned_reloads;
+use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::status::capitalized;
 use treekeeper_core::report::{blockers, counted};
 
 use super::changes::{ChangeRange, Changes};
 use super::commit::Commit;
-use super::review::{Button, Review};
+use super::review::Review;
+use super::steps::{Button, StepView};
 use super::{Frame, may, show};
 use crate::app::inspect::places::SourceLines;
 use crate::app::service::{Answer, Query as ClusterQuery};
@@ -43,7 +46,9 @@ struct PlanPage {
     outline: Outline,
     /// The link to all changes, if the page shows only some.
     whole: &'static str,
-    /// The sync or the heal, if it would be accepted from the caller.
+    /// The choice between git and the drift.
+    steps: Vec<StepView>,
+    /// The sync, if it would be accepted from the caller.
     button: Option<Button>,
 }
 
@@ -66,7 +71,7 @@ pub(super) struct Outline {
     /// The reasons why the plan cannot be applied now.
     pub(super) reasons: Vec<Reason>,
     /// The remedies for these reasons.
-    pub(super) remedies: Vec<String>,
+    pub(super) remedies: Vec<Phrase>,
     pub(super) warnings: Vec<String>,
     pub(super) changes: Changes,
     /// The action that applies the plan, if any would be accepted.
@@ -102,7 +107,17 @@ impl Outline {
             summary: summary.unwrap_or_else(|| "There is no plan.".to_owned()),
             is_empty: plan.count() == 0,
             reasons,
-            remedies: plan.remedies().iter().map(|hint| capitalized(hint)).collect(),
+            remedies: plan
+                .steps()
+                .into_iter()
+                .map(|step| {
+                    Step {
+                        text: capitalized(&step.text),
+                        ..step
+                    }
+                    .phrase()
+                })
+                .collect(),
             // The review is the command that would apply this plan, with the overrides that it needs.
             review: Review::of(plan),
             warnings: ending
@@ -163,14 +178,14 @@ async fn page(
     };
     let commit = Commit::read(
         context,
-        plan.ending().commit.as_ref().map_or("", Revision::as_str),
+        plan.attempt().commit.as_ref().map_or("", Revision::as_str),
     )
     .await;
     let outline = Outline::of(plan, places, part);
     // A plan that no override would get accepted has no review, and so no button.
     let review = outline.review.as_ref();
     let button = if is_drift {
-        review.and_then(Review::heal_button)
+        None
     } else {
         review.map(Review::sync_button)
     };
@@ -182,6 +197,11 @@ async fn page(
         &PlanPage {
             frame: Frame::new(context, caller, "/plan", title).live(),
             is_drift,
+            steps: plan
+                .steps()
+                .iter()
+                .map(|step| StepView::new(step, &Commits::default(), |role| may(context, caller, role)))
+                .collect(),
             count: counted(plan.count(), "znode"),
             commit,
             outline,

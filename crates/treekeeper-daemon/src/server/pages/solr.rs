@@ -49,7 +49,7 @@ impl Collections {
         let Some(Answer::Collections(clouds)) = answer.as_deref() else {
             return Some(unreadable());
         };
-        let Some(reading) = &status.reading else {
+        let Some(reading) = status.reading() else {
             return Some(unreadable());
         };
 

@@ -1,6 +1,7 @@
 //! Text: its encodings, and its safe forms for terminals and shells.
 
 pub mod file_path;
+pub(super) mod phrase;
 pub(super) mod printable;
 pub(super) mod spelling;
 pub(super) mod text;

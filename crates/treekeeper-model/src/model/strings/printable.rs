@@ -9,16 +9,44 @@ pub fn printable(text: &str) -> Cow<'_, str> {
         return Cow::Borrowed(text);
     }
     let mut shown = String::with_capacity(text.len() + 16);
-    for character in text.chars() {
+    for (character, is_hidden) in with_hidden(text) {
         match character {
             '\n' => shown.push_str("\\n"),
             '\t' => shown.push_str("\\t"),
             '\r' => shown.push_str("\\r"),
-            other if unprintable(other) => shown.extend(other.escape_unicode()),
+            other if is_hidden => shown.extend(other.escape_unicode()),
             other => shown.push(other),
         }
     }
     Cow::Owned(shown)
+}
+
+/// Returns each character with whether it must be escaped here. Within an emoji, invisible characters choose the glyph.
+pub fn with_hidden(text: &str) -> impl Iterator<Item = (char, bool)> {
+    const AS_EMOJI: char = '\u{fe0f}';
+    const JOINER: char = '\u{200d}';
+    const KEYCAP: char = '\u{20e3}';
+    text.char_indices().map(|(at, character)| {
+        let before = &text[..at];
+        let after = &text[at + character.len_utf8()..];
+        let is_of_emoji = match character {
+            AS_EMOJI => before.ends_with(is_pictograph) || after.starts_with(KEYCAP),
+            JOINER => {
+                before
+                    .strip_suffix(AS_EMOJI)
+                    .unwrap_or(before)
+                    .ends_with(is_pictograph)
+                    && after.starts_with(is_pictograph)
+            }
+            _ => false,
+        };
+        (character, unprintable(character) && !is_of_emoji)
+    })
+}
+
+/// Returns whether a character is in one of the ranges of symbols that have an emoji form.
+fn is_pictograph(character: char) -> bool {
+    matches!(u32::from(character), 0xA9 | 0xAE | 0x203C | 0x2049 | 0x2122 | 0x2139 | 0x2194..=0x2BFF | 0x3030 | 0x303D | 0x3297 | 0x3299 | 0x1F000..=0x1FAFF)
 }
 
 /// Returns `text` in quotes, safe to print.
@@ -119,5 +147,25 @@ mod tests {
             );
         }
         assert_eq!(printable("naïve 日本 ᄀ \u{a0}"), "naïve 日本 ᄀ \u{a0}");
+    }
+
+    #[test]
+    fn invisible_characters_stay_only_within_an_emoji() {
+        for emoji in [
+            "\u{267b}\u{fe0f}",
+            "\u{1f9d1}\u{200d}\u{1f4bb}",
+            "1\u{fe0f}\u{20e3}",
+            "\u{2764}\u{fe0f}\u{200d}\u{1f525}",
+        ] {
+            assert_eq!(printable(emoji), emoji);
+        }
+        for hidden in [
+            "a\u{fe0f}",
+            "a\u{200d}b",
+            "\u{267b}\u{fe0f}\u{fe0f}",
+            "\u{267b}\u{200d}a",
+        ] {
+            assert!(printable(hidden).contains("\\u{"), "{hidden:?}");
+        }
     }
 }

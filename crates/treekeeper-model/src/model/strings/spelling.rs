@@ -37,7 +37,7 @@ pub fn whole_seconds(time: Timestamp) -> Timestamp {
 
 /// Quotes a word for a shell, unless it needs no quotes.
 pub fn shell_word(word: &str) -> String {
-    let is_plain = |character: char| character.is_ascii_alphanumeric() || "/._-:".contains(character);
+    let is_plain = |character: char| character.is_ascii_alphanumeric() || "/._-:,".contains(character);
     if !word.is_empty() && word.chars().all(is_plain) {
         word.to_owned()
     } else {

@@ -5,6 +5,7 @@ mod process;
 mod service;
 
 use std::cell::RefCell;
+use std::collections::BTreeMap;
 use std::future::pending;
 use std::rc::Rc;
 use std::sync::Arc;
@@ -22,6 +23,7 @@ use treekeeper_core::notification::Outbox;
 use treekeeper_core::operation::Failure;
 use treekeeper_core::promotion::{Branch, Member, Stage, Unavailable};
 use treekeeper_core::reconciler::Schedule;
+use treekeeper_core::report::status::ClusterStatus;
 
 use self::process::Process;
 use super::Scene;
@@ -47,6 +49,8 @@ pub struct Daemons {
     pub end: Token,
     /// The promoter of the replica that started last, which shows an operator the fleet.
     pub promoter: RefCell<Option<Arc<Promoter>>>,
+    /// The last status that a leader has published, by cluster.
+    pub statuses: RefCell<BTreeMap<usize, ClusterStatus>>,
 }
 
 /// The configuration of all replicas.

@@ -17,8 +17,8 @@ use treekeeper_core::notification::{Content, Event, Sink, Subscription};
 use treekeeper_core::operation::{Outcome, Timestamp};
 use treekeeper_core::reconciler::{Role, Work};
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::reading::ReadingReport;
-use treekeeper_core::report::status::{ClusterStatus, Condition, Observations};
+use treekeeper_core::report::reading::Reading;
+use treekeeper_core::report::status::{ClusterStatus, Observations, Summary};
 
 use super::Fleet;
 use super::service::Service;
@@ -47,7 +47,7 @@ struct Life {
     /// The status, if the notifier is to see it.
     status: Signal<Option<ClusterStatus>>,
     /// A bug's: the first reading.
-    first_reading: RefCell<Option<(ReadingReport, Timestamp)>>,
+    first_reading: RefCell<Option<(Reading, Timestamp)>>,
 }
 
 impl Drop for Life {
@@ -142,9 +142,13 @@ impl Process {
                 ..known.clone()
             });
         }
-        let mut status = ClusterStatus::of(known);
-        status.reading.take_if(|_| self.has_bug(Bug::FailureNotNotified));
-        status
+        ClusterStatus::of(known).amended(|known| {
+            if let Some((reading, _)) = &mut known.cluster
+                && self.has_bug(Bug::FailureNotNotified)
+            {
+                Arc::make_mut(&mut reading.observation).verdicts = None;
+            }
+        })
     }
 
     fn began(&self, work: Work) {
@@ -190,24 +194,32 @@ impl daemon::Process for Process {
 
     fn publish(&self, known: &Observations, _: Option<&Arc<[ZnodePath]>>) {
         let (Life { world, id, clock, .. }, status) = (&*self.0, self.status_of(known));
-        if self.has_bug(Bug::WaitsForHostsAlone) && !status.blockers.is_empty() {
+        if self.has_bug(Bug::WaitsForHostsAlone) && !status.blockers().is_empty() {
             clock.stopped_at.set(clock.stopped_at.get().or(Some(world.now())));
         }
-        let drift_at = status.observed.drift;
+        let drift_at = status.known.drift_at;
         let published = Published {
-            state: status.state.into_str(),
-            commit: status.commit.as_ref().map(ToString::to_string),
-            target: status.target.as_ref().map(ToString::to_string),
-            reasons: status.blockers.clone(),
+            state: status.summary().into_str(),
+            commit: status.commit().map(ToString::to_string),
+            target: status.target().map(ToString::to_string),
+            reasons: status.blockers().to_vec(),
             is_locked_out: known
                 .poll
                 .as_ref()
                 .is_some_and(|poll| poll.codes.contains(&Code::LOCK_HELD)),
             drift_at: drift_at.map(|at| at.as_second() as Micros * DAEMON_SECOND),
         };
-        world.trace(|| format!("daemon {id:?} publishes {published:?}: {}", status.sentence));
+        world.trace(|| format!("daemon {id:?} publishes {published:?}: {}", status.sentence()));
         world.with_checker(|checker| checker.published(*id, published));
-        let is_unknown = known.outage.is_some() && status.state == Condition::Unknown;
+        if status.is_leader() {
+            self.0.fleet.clusters[0]
+                .scene
+                .daemons
+                .statuses
+                .borrow_mut()
+                .insert(self.0.cluster, status.clone());
+        }
+        let is_unknown = known.outage.is_some() && status.summary() == Summary::Unknown;
         self.0
             .status
             .set(Some(status).filter(|_| !known.is_standby && !is_unknown));

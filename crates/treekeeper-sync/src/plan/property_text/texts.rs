@@ -49,7 +49,12 @@ impl PropertyView<'_> {
         } else {
             found.content.join("; ")
         };
-        lines.push(PropertyLine::Changed(format!("{label}: {only}{words}")));
+        let legend = if self.is_drift && !found.lines.is_empty() {
+            " (- live, + git)"
+        } else {
+            ""
+        };
+        lines.push(PropertyLine::Changed(format!("{label}: {only}{words}{legend}")));
 
         let last = found.lines.iter().map(|line| line.number).max();
         let width = last.map_or(0, |number| number.to_string().len());

@@ -84,12 +84,12 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
     }
     let mut lines: Vec<Line> = report.advice.iter().cloned().map(Line::Warning).collect();
     if !apply && !report.is_hardened() {
-        lines.push(Line::Hint("`treekeeper acl harden --apply` sets them".to_owned()));
+        lines.push(Line::hint("`treekeeper acl harden --apply` sets them"));
     }
     if report.changed.is_some_and(|changed| changed > 0) && !global.quiet {
         let hint =
             "if an [[acl.rule]] names a principal that has changed, `treekeeper plan` shows how to apply it";
-        lines.push(Line::Hint(hint.to_owned()));
+        lines.push(Line::hint(hint));
     }
     if !global.json {
         say::lines(&lines);

@@ -50,7 +50,7 @@ impl TakesOverrides for ApplyArgs {
 pub fn run(global: &Global, options: &ApplyArgs) -> Result<Exit, Problem> {
     let overrides = &options.flags.overrides;
     hints::add(|reader| reader.set_plan_file(options.file.display().to_string()));
-    hints::add(|reader| reader.add(Scope::Command("apply"), "--reason", options.why.reason.as_ref()));
+    hints::add(|reader| reader.add(Scope::Apply, "--reason", options.why.reason.as_ref()));
     let service = global
         .service()?
         .waiting(overrides.lock_wait_ms.map(Duration::from_millis));

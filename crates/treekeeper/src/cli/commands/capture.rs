@@ -12,6 +12,7 @@ use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::operation::Outcome;
 use treekeeper_core::plan::Change;
 use treekeeper_core::report::capture::CaptureReport;
+use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::line::Line;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
@@ -92,6 +93,11 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
 
     // The drift is the plan that would restore the deployed commit.
     let service = ClusterService::new(&settings)?.for_reading();
+    let newest = if options.take_live {
+        newer_commit(&service, &compared)
+    } else {
+        None
+    };
     let mut changes = Vec::<Change>::new();
     let mut secret = SecretPaths::default();
     let mut create_only = BTreeSet::new();
@@ -110,15 +116,36 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         }
 
         let plan = receipt.plan.unwrap_or_default();
+        secret.clone_from(&plan.secret);
         // `owned` has the differences that a sync leaves alone because of create-only or ignored znodes. Its
         // `undefined` znodes are live ones that no file defines.
         let owned = receipt.owned;
-        if let Some(within) = within
-            && plan.managed == 0
-            && plan.is_empty()
-            && owned.undefined.is_empty()
-        {
-            return Err(status::unmanaged(&within, compared.revision.as_str()));
+        let is_unmanaged =
+            within.is_some() && plan.managed == 0 && plan.is_empty() && owned.undefined.is_empty();
+        // A refused commit can add a mount over live data, which is no drift of the deployed commit.
+        let mut is_new = false;
+        if let Some(newest) = &newest {
+            let job = sync::drift(service.syncer()?, &repository, newest, within);
+            let pending = client::edit(global, &service, job)?.plan.unwrap_or_default();
+            let is_deployed = |path: &ZnodePath| {
+                !is_unmanaged
+                    && receipt
+                        .roots
+                        .keys()
+                        .any(|root| path.is_within(&ZnodePath::root().join(root)))
+            };
+            changes.extend(
+                pending
+                    .changes
+                    .iter()
+                    .filter(|change| !matches!(change, Change::Create { .. }) && !is_deployed(change.path()))
+                    .cloned(),
+            );
+            is_new = pending.managed > 0;
+            secret.clone_from(&pending.secret);
+        }
+        if is_unmanaged && !is_new {
+            return Err(status::unmanaged(path, compared.revision.as_str()));
         }
 
         changes.extend_from_slice(&plan.changes);
@@ -139,7 +166,6 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
                 .filter(|it| it.is_within(path))
                 .map(ZnodePath::to_string),
         );
-        secret.clone_from(&plan.secret);
     }
 
     // A plan lacks the data of the znodes that it would delete, so read them now.
@@ -170,6 +196,23 @@ pub fn run(global: &Global, options: &CaptureArgs) -> Result<Exit, Problem> {
         }
         Err(found) => print_invalid(global, &found, settings.secret_names()),
     }
+}
+
+/// Returns the newest commit, unless it is deployed or git cannot be reached.
+fn newer_commit(service: &ClusterService, deployed: &Compared) -> Option<Compared> {
+    let newest = block_on(async |cancel| service.resolve(None, &cancel).await);
+    let newest = newest
+        .inspect_err(|problem| {
+            say::warning(&format!(
+                "the mounts of newer commits are not captured: {problem}"
+            ))
+        })
+        .ok()?;
+    (newest != deployed.source).then(|| Compared {
+        revision: newest.clone(),
+        source: newest,
+        meaning: deployed.meaning.clone(),
+    })
 }
 
 fn warn_of_missing_commit(top: &std::path::Path, commit: &str) {
@@ -212,10 +255,10 @@ fn print(global: &Global, report: &CaptureReport) -> Result<Exit, Problem> {
             counted(report.skipped.len(), "znode")
         );
         let problem = Problem::error(message).with_code(Code::CAPTURE_INCOMPLETE);
-        say::problem(
-            &problem
-                .with_hint("`treekeeper diff` shows it; edit the files manually, or let a sync revert it"),
-        );
+        say::problem(&problem.with_hint("`treekeeper diff` shows it; edit the files manually"));
+        if report.skipped.iter().any(|znode| znode.cause == "conflict") {
+            say::hint("`--take-live` replaces the working copy's side of a conflict by the live value");
+        }
         return Ok(Exit::Error);
     }
 

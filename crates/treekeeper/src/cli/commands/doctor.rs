@@ -8,11 +8,11 @@ use treekeeper_core::report::reply::{OutcomeWord, Reply};
 
 use crate::app::Problem;
 use crate::app::doctor::{DoctorOptions, repository, zookeeper};
-use crate::cli::fold;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::{print_json, print_text};
 use crate::cli::terminal::{GREEN, RED, YELLOW};
+use crate::cli::{fold, hints};
 
 /// Check the servers, permissions and repository
 ///
@@ -46,6 +46,9 @@ pub fn run(global: &Global, _: &DoctorArgs) -> Result<Exit, Problem> {
         checked.ok_or_else(|| Failure::interrupted().into())
     })?);
 
+    for fix in findings.iter_mut().filter_map(|finding| finding.fix.as_mut()) {
+        *fix = hints::reader().complete(fix);
+    }
     let report = FindingsReport::of(findings);
     if global.json {
         let outcome = if report.well {

@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::code::Code;
 use treekeeper_core::layer::{ExportedFiles, Rules};
-use treekeeper_core::model::{Layout, RESERVED_ROOTS, ZnodePath, listed, printable};
+use treekeeper_core::model::{Layout, RESERVED_ROOTS, ZnodePath, listed, phrase, printable};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::capture::secret_warning;
 use treekeeper_core::report::counted;
@@ -218,7 +218,7 @@ fn export_files(
             .iter()
             .any(|(_, data)| data.windows(2).any(|pair| pair == b"\r\n"))
         {
-            say::hint(&format!(
+            say::hint(format!(
                 "some files have CRLF line endings, which git may convert: prevent that with \
                  `echo '{}/** -text' >> .gitattributes`",
                 printable(&shown)
@@ -289,7 +289,7 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
 
     let reserved = reserved(text);
     if !reserved.is_empty() && !global.quiet {
-        say::hint(&format!(
+        say::hint(phrase!(
             "a tree file cannot define {}: remove that part, or export one top-level znode at a \
              time, such as `treekeeper export /crm`",
             reserved.join(", ")

@@ -15,9 +15,9 @@ use crate::app::{Problem, duration};
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
-use crate::cli::say;
 use crate::cli::server::ServerArgs;
-use crate::cli::stdout::{print_folded, print_json};
+use crate::cli::stdout::{print_folded, print_reply};
+use crate::cli::{hints, say};
 
 const EXAMPLES: &str = "Examples:
   # Show where a commit is
@@ -57,7 +57,7 @@ pub fn run(global: &Global, options: &FleetArgs) -> Result<Exit, Problem> {
         return follow(global, options, revision);
     }
 
-    let report: FleetReport = match options.server.daemon(global)? {
+    let mut report: FleetReport = match options.server.daemon(global)? {
         Some(daemon) => daemon.report("fleet", &[])?,
         None => {
             let settings = global.fleet()?;
@@ -65,6 +65,7 @@ pub fn run(global: &Global, options: &FleetArgs) -> Result<Exit, Problem> {
         }
     };
 
+    report.complete(&hints::reader());
     report
         .problems
         .iter()
@@ -123,9 +124,12 @@ fn follow(global: &Global, options: &FleetArgs, revision: &str) -> Result<Exit, 
 
     let exit = ended.as_ref().map_or(Exit::Done, |it| it.exit);
     if global.json {
-        print_json(&progress.reply(ended.as_ref()))?;
+        print_reply(
+            &progress.reply(ended.as_ref()),
+            ended.as_ref().map_or(&[], |ended| &ended.lines),
+        )?;
     } else {
-        print_folded(&progress.text())?;
+        print_folded(&progress.text(&hints::reader()))?;
     }
     if let Some(ended) = ended
         && (exit != Exit::Done || !global.quiet)

@@ -4,9 +4,11 @@ use std::path::{Path, PathBuf};
 
 use clap::Args;
 use treekeeper_core::action::Overrides;
-use treekeeper_core::model::printable;
+use treekeeper_core::model::phrase;
+use treekeeper_core::report::Line;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_plan::FleetPlan;
+use treekeeper_core::report::hint::Scope;
 
 use crate::app::Problem;
 use crate::app::authoring::worktree::Worktree;
@@ -18,9 +20,9 @@ use crate::cli::global::Global;
 use crate::cli::output::{self, PlanFormatArg};
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
-use crate::cli::say;
 use crate::cli::server::ServerArgs;
 use crate::cli::stdout::{print_bytes, print_text};
+use crate::cli::{hints, say};
 
 const EXAMPLES: &str = "Examples:
   # Preview the next sync
@@ -101,11 +103,17 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
         ..SyncPreview::default()
     };
 
+    hints::add(|reader| {
+        // The branch under review belongs in no command that could make the cluster follow it.
+        reader.narrow("--branch", Scope::Plan);
+        reader.add(Scope::Plan, "--revision", options.revision.as_ref());
+    });
     if options.fleet {
         return plan_fleet(global, options, &preview, view);
     }
     // A plan that reads and writes no local files is an ordinary query, which a daemon can answer too.
-    if options.out.is_none() && options.worktree.is_none() && options.against.is_none() {
+    let has_files = options.out.is_some() || options.worktree.is_some() || options.against.is_some();
+    if !has_files && (global.branch.is_none() || options.server.is_set()) {
         return show_with(
             global,
             &options.server,
@@ -116,6 +124,9 @@ pub fn run(global: &Global, options: &PlanArgs) -> Result<Exit, Problem> {
     }
 
     let (mut answer, is_saved) = with_local_files(global, options, preview)?;
+    if let Answer::Plan(plan, _) = &mut answer {
+        plan.names_branch = global.branch.is_some();
+    }
     output::reveal(&mut answer, options.show_secrets);
     let exit = output::print_answer(&answer, view)?;
     match (&options.out, &answer) {
@@ -220,14 +231,16 @@ fn plan_fleet(
 
 /// Reports where the plan was saved, and whether it can be applied.
 fn print_file(file: &Path, may_be_applied: bool) {
-    let shown = file.display().to_string();
-    let shown = printable(&shown);
-    say::say(&if may_be_applied {
-        format!(
-            "Saved: `treekeeper apply {shown}` applies exactly this plan, unless the \
-             cluster changes first."
+    let file = file.display();
+    say::line(&Line::Note(if may_be_applied {
+        phrase!(
+            "Saved: `treekeeper apply {}` applies exactly this plan, unless the cluster changes first.",
+            file
         )
     } else {
-        format!("Saved to {shown}, but `treekeeper apply {shown}` would be blocked now, like a sync.")
-    });
+        phrase!(
+            "Saved, but `treekeeper apply {}` would be blocked now, like a sync.",
+            file
+        )
+    }));
 }

@@ -57,13 +57,7 @@ impl TakesOverrides for RollbackArgs {
 /// Goes back to a commit and pins the cluster there.
 pub fn run(global: &Global, options: &RollbackArgs) -> Result<Exit, Problem> {
     // A hint that suggests another `rollback` repeats the user's `--reason`.
-    hints::add(|reader| {
-        reader.add(
-            Scope::Command("rollback"),
-            "--reason",
-            options.action.why.reason.as_ref(),
-        )
-    });
+    hints::add(|reader| reader.add(Scope::Rollback, "--reason", options.action.why.reason.as_ref()));
 
     let rollback = RollbackBody::new(options.target.clone(), options.flags.overrides.clone());
 

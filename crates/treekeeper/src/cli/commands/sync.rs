@@ -58,12 +58,11 @@ pub fn run(global: &Global, options: &SyncArgs) -> Result<Exit, Problem> {
     let server = &options.server;
     // A hint that suggests another `sync` repeats the user's `--reason` and wait options.
     hints::add(|reader| {
-        reader.add(
-            Scope::Command("sync"),
-            "--reason",
-            options.action.why.reason.as_ref(),
-        );
+        reader.add(Scope::Sync, "--reason", options.action.why.reason.as_ref());
         options.wait.add_to(reader);
+        // The clone of a CI job has no branch, so its next command must name the commit too.
+        reader.add(Scope::Sync, "--revision", revision.as_ref());
+        reader.add(Scope::Plan, "--revision", revision.as_ref());
     });
 
     if options.dry_run {

@@ -5,6 +5,7 @@ use std::path::Path;
 
 use clap::Parser;
 use clap::error::ErrorKind;
+use treekeeper_core::model::CommandLine;
 
 use super::*;
 use crate::cli::arguments::Arguments;
@@ -15,7 +16,8 @@ fn fault(line: &str) -> Option<String> {
     reader.add(Scope::Server, "--server", Some("http://localhost"));
     reader.add(Scope::Machine, "--config", Some("file"));
     reader.add(Scope::Repository, "--branch", Some("main"));
-    let error = Arguments::try_parse_from(reader.command(line).split_whitespace()).err()?;
+    let bare = CommandLine::default().with_all(line.split_whitespace().skip(1));
+    let error = Arguments::try_parse_from(reader.command(&bare).to_string().split(' ')).err()?;
     (error.kind() != ErrorKind::DisplayHelp).then(|| format!("{line}: {error}"))
 }
 
@@ -37,6 +39,22 @@ fn collect(path: &Path, commands: &mut Vec<String>) {
         let code = Vec::from_iter(lines.filter(|line| !line.starts_with("//")))
             .join("\n")
             .replace("\\\n", "");
+        // A formatted command is plain text, and would lack the reader's options.
+        for formatted in code
+            .split("format!(")
+            .skip(1)
+            .filter_map(|call| call.split('"').nth(1))
+        {
+            for command in formatted.split("`treekeeper ").skip(1) {
+                let needs_none = ["explain", "help", "config example"]
+                    .iter()
+                    .any(|name| command.starts_with(name));
+                assert!(
+                    needs_none || path.ends_with("demo.rs"),
+                    "use phrase! in {path:?}: {formatted}"
+                );
+            }
+        }
         let spans = code
             .split('`')
             .filter(|span| span.starts_with("treekeeper ") && !span.contains(['\n', '"']));
@@ -68,7 +86,7 @@ fn the_commands_in_messages_parse() {
             &mut commands,
         );
     }
-    assert!(commands.len() > 100, "{commands:?}");
+    assert!(commands.len() > 50, "{commands:?}");
     let faults: Vec<String> = commands
         .iter()
         .filter_map(|command| fault(&filled(command)?))

@@ -96,7 +96,7 @@ fn another_lock_style_is_refused_until_it_is_adopted() {
     insta::assert_snapshot!(talk(&output), @"
     refused[TK1005]: earlier syncs of this tree took the zktools lock, but this one would take the kazoo lock
     hint: use the repository and the settings of the earlier syncs
-    hint: to take over the cluster, run `treekeeper sync --adopt --lock kazoo`
+    hint: or deploy ID, which takes over the cluster: `treekeeper sync --revision ID --adopt --lock kazoo`
     ");
     expect_before(&fixture, &before);
     assert!(!fixture.session().exists(KAZOO_LOCK));

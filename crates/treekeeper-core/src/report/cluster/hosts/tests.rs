@@ -130,7 +130,7 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
     };
     rollout.skipped = vec!["db-1".to_owned()];
     let drift = crate::report::drift::Drift::Known(Default::default());
-    let status = crate::report::reading::ReadingReport::of(
+    let status = crate::report::reading::Reading::of(
         ClusterObservation::without_records(reading.clone()),
         drift,
         Timestamp::UNIX_EPOCH,
@@ -138,7 +138,7 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
     for text in [
         said(&reading),
         status
-            .rows(None, &[], &Default::default(), NOW.parse().unwrap())
+            .rows(None, &Default::default(), NOW.parse().unwrap())
             .join("\n"),
     ] {
         assert!(

@@ -4,11 +4,10 @@ use crate::gate::{self, Blocker, Policy};
 use crate::model::cluster::{ClusterReading, Host, Phase};
 use crate::model::{ClusterVersion, printable};
 use crate::report::hosts::missing;
-use crate::report::recovery::FailedDeployReport;
 
 /// Summarizes the state of a cluster in one sentence.
-pub(super) fn sentence(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> String {
-    let condition = condition(cluster, failed);
+pub(super) fn sentence(cluster: &ClusterReading) -> String {
+    let condition = condition(cluster);
     let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
     match cluster.pin() {
         Some(pin) if !is_stopped => {
@@ -24,7 +23,7 @@ pub(super) fn sentence(cluster: &ClusterReading, failed: Option<&FailedDeployRep
 }
 
 /// Describes the cluster's most serious condition, or else how far its hosts have converged.
-fn condition(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> String {
+fn condition(cluster: &ClusterReading) -> String {
     if cluster.hosts_node.is_none() {
         return format!("Never synced: {} does not exist.", cluster.hosts_path);
     }
@@ -38,22 +37,18 @@ fn condition(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> S
 
     let state = cluster.state.state();
     if version == ClusterVersion::Stop {
-        return stop_sentence(cluster, failed);
+        return stop_sentence(cluster);
     }
     if let Some(state) = state.filter(|state| state.phase == Phase::Applying) {
         let to = state.applying_commit();
-        let finishes = match state.pinned {
-            Some(_) => format!("`treekeeper rollback {to:.12}` finishes it"),
-            None => "the next sync finishes it".to_owned(),
-        };
         return format!(
-            "Incomplete: {} of {} batches of {to:.12} were applied; {finishes}.",
+            "Incomplete: {} of {} batches of {to:.12} were applied.",
             state.step, state.steps
         );
     }
     if version == ClusterVersion::Paused {
         return "Paused: hosts will not deploy, and the next sync does not \
-             wait for them. `treekeeper resume` ends the pause."
+             wait for them."
             .to_owned();
     }
     if let Some(why) = cluster.host_fault_summary() {
@@ -89,7 +84,7 @@ fn condition(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> S
 }
 
 /// Returns the sentence about a stop.
-fn stop_sentence(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) -> String {
+fn stop_sentence(cluster: &ClusterReading) -> String {
     let note = match gate::stopped(cluster, &Policy::default(), None) {
         Some(Blocker::Stopped { note: Some(note), .. }) => note,
         Some(Blocker::Stopped {
@@ -103,11 +98,7 @@ fn stop_sentence(cluster: &ClusterReading, failed: Option<&FailedDeployReport>) 
         1 => " 1 host reports an error.".to_owned(),
         several => format!(" {several} hosts report errors."),
     };
-    let resume = match failed {
-        Some(failed) => format!("Resuming would redeploy {:.12}", failed.commit),
-        None => "`treekeeper resume` lifts the stop".to_owned(),
-    };
-    format!("ALL STOP, {note}.{failing} {resume}.")
+    format!("ALL STOP, {note}.{failing}")
 }
 
 /// Returns the version that hosts should run, unless the cluster is stopped, paused or broken.

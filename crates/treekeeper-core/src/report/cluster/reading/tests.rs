@@ -30,18 +30,18 @@ fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {
 
 #[test]
 fn one_sentence_says_how_the_cluster_is() {
-    let said = |version, hosts: &[_]| sentence(&cluster(version, hosts), None);
+    let said = |version, hosts: &[_]| sentence(&cluster(version, hosts));
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1")), ("b", None)]), @"Converging: 1 of 2 hosts at v1.");
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1"))]), @"Converged: 1 of 1 hosts at v1.");
-    insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or by hand. `treekeeper resume` lifts the stop.");
+    insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or by hand.");
     insta::assert_snapshot!(said("true", &[]), @"Broken: /hosts has the version true, which is not a string, a number, None or False.");
-    insta::assert_snapshot!(said("false", &[]), @"Paused: hosts will not deploy, and the next sync does not wait for them. `treekeeper resume` ends the pause.");
+    insta::assert_snapshot!(said("false", &[]), @"Paused: hosts will not deploy, and the next sync does not wait for them.");
 }
 
 #[test]
 fn a_program_reads_the_counts_of_a_drift_or_nothing() {
     let report = |drift| {
-        ReadingReport::of(
+        Reading::of(
             ClusterObservation::without_records(cluster("\"v1\"", &[("a", None)])),
             drift,
             Timestamp::UNIX_EPOCH,
@@ -53,7 +53,7 @@ fn a_program_reads_the_counts_of_a_drift_or_nothing() {
         set: 2,
         delete: 3,
     }));
-    insta::assert_snapshot!(serde_json::to_value(&known).unwrap(), @r#"{"ahead":null,"commit":null,"denied":[],"drift":{"changed":2,"created":3,"deleted":1,"extra":3,"missing":1},"failed_deploy":null,"files":null,"holder":null,"holds":[],"hosts":[{"behind":true,"error":null,"name":"a","state":"behind","version":null}],"lock":[],"missing":[],"orphans":null,"paused":false,"pauses":[],"rollout":null,"state":null,"status":"Converging: 0 of 1 hosts at v1.","stop":null,"stopped":false,"version":"v1","waiters":[]}"#);
+    insta::assert_snapshot!(serde_json::to_value(&known.drift).unwrap(), @r#"{"changed":2,"created":3,"deleted":1,"extra":3,"missing":1}"#);
     let unknown = report(Drift::Unknown(UnknownDrift::NoRepository));
     assert_eq!(
         serde_json::to_value(&unknown.drift).unwrap(),
@@ -69,7 +69,7 @@ fn many_hosts_are_summarized_and_those_behind_are_named() {
         .iter()
         .map(|name| (name.as_str(), Some(version(name))))
         .collect();
-    let report = ReadingReport::of(
+    let report = Reading::of(
         ClusterObservation::without_records(cluster("\"v1\"", &hosts)),
         Drift::Known(Counts::default()),
         Timestamp::UNIX_EPOCH,
@@ -78,7 +78,7 @@ fn many_hosts_are_summarized_and_those_behind_are_named() {
         report.host_lines(),
         [
             "host      web-7  v0  behind",
-            "hosts     30 total: 0 failed, 1 behind, 0 missing; `treekeeper hosts` lists them",
+            "hosts     30 total: 0 failed, 1 behind, 0 missing; `hosts` lists them",
         ]
     );
 }

@@ -41,8 +41,9 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     refused[TK1018]: 2 hosts are missing
       host web-1 is missing, last seen at TIME
       host web-2 is missing, last seen at TIME
-    hint: start their agents, remove each as with `treekeeper hosts remove web-1`, or `drain` them temporarily
-    hint: to continue without these hosts, run `treekeeper sync --force`
+    hint: start the agents of the missing hosts, or use `hosts remove` or `hosts drain`
+    hint: list them: `treekeeper hosts`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
     ");
     let before = fixture.freeze_tree();
     fixture.treekeeper.run(&["sync"]).expect(4);
@@ -54,8 +55,9 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     refused[TK1018]: 2 hosts are missing
       host web-1 is missing since TIME
       host web-2 is missing since TIME
-    hint: start their agents, remove each as with `treekeeper hosts remove web-1`, or `drain` them temporarily
-    hint: to continue without these hosts, run `treekeeper sync --force`
+    hint: start the agents of the missing hosts, or use `hosts remove` or `hosts drain`
+    hint: list them: `treekeeper hosts`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
     ");
     assert_snapshot!(fixture.said(&["hosts", "drain", "web-1"]), @"Host web-1 is drained: nothing waits for it while it is offline.");
     assert_snapshot!(fixture.said(&["hosts", "remove", "web-2"]), @"Removed host web-2 from the roster.");
@@ -115,7 +117,7 @@ fn hosts_that_are_listed_or_too_few_are_missed_before_they_were_ever_there() {
     refused[TK1018]: host web-1 is missing
     refused[TK1018]: 0 hosts are online, but at least 1 are required
     hint: start their agents, or require fewer hosts in [hosts] (`list`, `min`)
-    hint: to continue without these hosts, run `treekeeper sync --force`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
     ");
     assert_snapshot!(fixture.printed(&["hosts"]), @"
     No host is online, 1 missing.

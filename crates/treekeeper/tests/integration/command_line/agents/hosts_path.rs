@@ -53,8 +53,8 @@ fn the_cluster_says_which_node_it_is() {
     INFO ZK Version: <first>
     ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
     refused[TK1002]: 1 host has not converged
-    hint: wait until the hosts report the version (see `treekeeper status`)
-    hint: to continue without these hosts, run `treekeeper sync --force`
+    hint: wait until the hosts have converged: `treekeeper hosts`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
     ");
     fixture.session().delete("/web-hosts/web-1");
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -67,7 +67,7 @@ fn the_cluster_says_which_node_it_is() {
     INFO ZK Version: <second>
     refused[TK1016]: this cluster keeps its hosts at /web-hosts, but this configuration uses /hosts
     hint: use the repository and the settings of the earlier syncs
-    hint: to take over the cluster, run `treekeeper sync --adopt`
+    hint: or deploy <third short>, which takes over the cluster: `treekeeper sync --revision <third short> --adopt`
     ");
     fixture.treekeeper.run(&["sync", "--adopt"]).expect(0);
     assert_eq!(fixture.session().json("/hosts")["version"], third);

@@ -50,6 +50,7 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Converging: 0 of 2 hosts at <second short>.
     state     converging
+    next      wait until the hosts have converged: `treekeeper hosts`
     sync      synced
     health    progressing: hosts have not converged
     version   <second>
@@ -81,7 +82,7 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     INFO ZK Version: <second>
     refused[TK1018]: no canary is online: web-1
     hint: start the agent on a canary, or change `canary` in [hosts]
-    hint: to sync anyway (hosts still wait for a known canary until it returns or is drained), run `treekeeper sync --force`
+    hint: or deploy <third short>, which continues without a canary (hosts still wait for a known one until it returns or is drained): `treekeeper sync --revision <third short> --force`
     ");
 }
 

@@ -171,7 +171,8 @@ fn what_is_not_captured_is_listed_and_uncommitted_edits_stay() {
     warning: /configs/a.xml was changed, but cannot be captured: /configs/a.xml is not well-formed XML: there is no complete root element
     warning: /configs/b.txt was changed, but cannot be captured: the working copy has a different change to it, which is not deployed
     error[TK1150]: the drift of 4 znodes was not captured
-    hint: `treekeeper diff` shows it; edit the files manually, or let a sync revert it
+    hint: `treekeeper diff` shows it; edit the files manually
+    hint: `--take-live` replaces the working copy's side of a conflict by the live value
     ");
     let text = |name: &str| fs::read_to_string(file(name)).unwrap();
     assert_eq!(text("shop.yaml"), "# Mine\na: 2\nb: mine\n");

@@ -259,17 +259,17 @@ fn an_import_is_refused_like_a_sync() {
     assert_snapshot!(import("/x\n", &[], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: see the cause of the stop, and how to lift it: `treekeeper status`
     ");
     assert_snapshot!(fixture.refusal(&["set", "/app", "n=1"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: see the cause of the stop, and how to lift it: `treekeeper status`
     ");
     assert_snapshot!(fixture.refusal(&["ln", "/db", "/app/l"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: fire
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: see the cause of the stop, and how to lift it: `treekeeper status`
     ");
 }
 

@@ -137,8 +137,8 @@ fn what_would_refuse_a_sync_fails() {
     assert_snapshot!(ill.join("\n"), @r#"
     fail access: ACLs deny setting /a, creating in /a, deleting in /a | grant the permission to treekeeper's identity, or configure an identity that has it in [auth]
     warning open ACLs: anyone can change /, /hosts, /treekeeper, /treekeeper/state, /hosts-lock | if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs
-    fail lock style: earlier syncs took the zktools lock, but this configuration takes the kazoo lock | set `lock = "zktools"`, or switch with `treekeeper sync --adopt` once no other syncer uses the old lock
-    fail syncers: /ZktoolsLocks/,hosts/by-hand--0000000000 was created manually and never expires | `treekeeper lock show` lists it; if it is no longer needed, remove it with `lock break`
+    fail lock style: earlier syncs took the zktools lock, but this configuration takes the kazoo lock | set `lock = "zktools"`, or switch with `treekeeper sync --adopt --lock kazoo` once no other syncer uses the old lock
+    fail syncers: /ZktoolsLocks/,hosts/by-hand--0000000000 was created manually and never expires | `treekeeper lock show --lock kazoo` lists it; if it is no longer needed, remove it with `lock break`
     "#);
 }
 
@@ -208,7 +208,7 @@ fn a_server_that_never_answers_is_a_line_and_no_wait() {
         .collect();
     assert_snapshot!(lines.join("\n"), @"
     warning  repository  not configured: sync, plan and drift detection need a repository
-             fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
+             fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree --config k.toml` needs neither
     warning  server      SERVER accepts connections but does not respond
              fix: check its log, restart it, or remove it from the connection string (--zookeeper)
     fail     session     cannot reach ZooKeeper at SERVER: no response within 1 s

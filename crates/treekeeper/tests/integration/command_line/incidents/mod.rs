@@ -5,6 +5,7 @@ pub(super) mod blame;
 pub(super) mod data;
 pub(super) mod doctor;
 pub(super) mod lock;
+mod next_steps;
 mod offered;
 pub(super) mod operator;
 pub(super) mod rollback;

@@ -1,4 +1,4 @@
-//! The law of hints: in a blocked state, every command that is offered is accepted.
+//! The steps for each blocker: they work, an override is never the first, and it names its commit.
 
 use crate::support::fixture::Fixture;
 
@@ -207,6 +207,13 @@ fn check(context: Context) {
         let deploys = |command: &String| command.starts_with("sync") && !command.contains("--repair");
         let is_overridable = block.has_override && context != Context::Pinned;
         assert_eq!(commands.iter().any(deploys), is_overridable, "{text}");
+        assert!(
+            commands
+                .iter()
+                .filter(|command| deploys(command))
+                .all(|command| command.contains("--revision")),
+            "{text}"
+        );
         let first_hint = text.lines().find(|line| line.starts_with("hint:")).unwrap();
         assert!(!first_hint.contains("`treekeeper sync"), "{text}");
     }
@@ -252,10 +259,10 @@ fn one_command_has_all_overrides_and_the_typed_flags() {
       - [TK1028] git and ZooKeeper differ at /app, and no deployed commit shows which side changed
         /app, from ZooKeeper (-) to git (+):
             ~ n = 7 -> 2
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: check the branch; `treekeeper history` lists the deployed commits
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: restore the branch, or pull and rebase it onto the deployed commit
     hint: to keep the live value, copy it into the repository and commit
-    hint: to lift the stop by deploying and drop the deployed commits that this one lacks and let git win (with a backup), run `treekeeper sync --force --allow-rewind --prune-roots --overwrite /app --lock-wait 60s --reason 'a test'`
+    hint: or deploy <second short>, which deletes the top-level znodes that no file defines, lifts ALL STOP, undoes the deployed commits that it lacks and overwrites the live values (with a backup): `treekeeper sync --revision <second short> --force --allow-rewind --prune-roots --overwrite /app --lock-wait 60s --reason 'a test'`
     ");
 }
 
@@ -278,28 +285,24 @@ fn every_override_of_a_conflict_is_audited() {
 }
 
 #[test]
-fn after_a_failed_check() {
+fn a_rollback_that_exceeds_a_limit_is_previewed_first() {
     for stage in ["", STAGE] {
-        for on_failure in ["stop", "rollback"] {
-            for is_fixed in [false, true] {
-                let (text, _) = assert_all_accepted(|| failed(stage, on_failure, is_fixed));
-                assert_eq!(
-                    text.contains("stopped by the health check"),
-                    on_failure == "stop",
-                    "{text}"
-                );
-            }
-        }
+        let (text, commands) = assert_all_accepted(|| failed(stage));
+        assert!(
+            commands[0].starts_with("rollback") && commands[0].contains("--dry-run"),
+            "{text}"
+        );
+        assert!(commands[1].ends_with("--force --allow-delete 3"), "{text}");
     }
 }
 
 /// Returns a cluster whose failed commit can only be undone by more deletions than the limit allows.
-fn failed(stage: &str, on_failure: &str, is_fixed: bool) -> Fixture {
+fn failed(stage: &str) -> Fixture {
     let fixture = Fixture::new();
     let configure = |check: &str, limit: usize| {
         fixture.configure(&format!(
             "delete.znodes_max = {limit}\n[health]\nrun = ['{check}']\nperiod = '0s'\nfailures = 1\n\
-             on_failure = '{on_failure}'\n{stage}"
+             on_failure = 'stop'\n{stage}"
         ));
     };
     configure("true", 100);
@@ -309,9 +312,6 @@ fn failed(stage: &str, on_failure: &str, is_fixed: bool) -> Fixture {
     fixture.commit("bad", &[("app.zk", APP)]);
     fixture.treekeeper.run(&["sync", "--wait"]).expect(9);
     configure("true", 1);
-    if is_fixed {
-        fixture.commit("fix", &[("app.zk", "/app\n  n = 3\n")]);
-    }
     fixture
 }
 
@@ -396,8 +396,5 @@ fn a_cluster_that_was_never_synced_waits_for_its_approval() {
         change(&fixture);
         fixture
     });
-    assert!(
-        text.contains("next      review the commit, and approve it"),
-        "{text}"
-    );
+    assert!(text.contains("next      review and approve"), "{text}");
 }

@@ -28,8 +28,9 @@ fn a_stop_is_ended_by_resume() {
     ");
     assert_eq!(version(&fixture), json!(null));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, by MACHINE since TIME: fire. `treekeeper resume` lifts the stop.
+    ALL STOP, by MACHINE since TIME: fire.
     state     stopped
+    next      once its cause is resolved, lift the stop: `treekeeper resume`
     sync      synced
     health    suspended: the cluster is stopped
     version   stopped
@@ -83,8 +84,9 @@ fn a_stop_raised_by_an_agent_is_resumed_to_the_deployed_commit() {
         .session()
         .set("/hosts", br#"{"version":null,"why":"disk"}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
+    ALL STOP, since TIME, by a host or by hand.
     state     stopped
+    next      once its cause is resolved, lift the stop: `treekeeper resume`
     sync      synced
     health    suspended: the cluster is stopped
     version   stopped
@@ -119,7 +121,7 @@ fn resume_to_a_named_version() {
     let other = "0123456789012345678901234567890123456789";
     assert_snapshot!(fixture.refusal(&["resume", other], 1), @"
     error[TK1205]: HEX is not a branch, tag or commit of the repository
-    hint: list the branches and tags: git ls-remote URL
+    hint: list the branches and tags: `git ls-remote URL`
     ");
     assert_eq!(version(&fixture), json!(null), "git knows that it is no commit");
     let blind = Treekeeper::without_repository(fixture.connect());
@@ -130,7 +132,9 @@ fn resume_to_a_named_version() {
     assert_eq!(version(&fixture), json!(other));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     The version has been changed manually.
-    state     pending
+    state     unknown
+    next      see what the next sync would do: `treekeeper plan`
+    next      check the repository and the servers: `treekeeper doctor`
     sync      out-of-sync
     health    healthy
     version   HEX
@@ -164,8 +168,9 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
         .set("/treekeeper/state", state.to_string().as_bytes());
     fixture.session().set("/hosts", br#"{"version":null}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
+    ALL STOP, since TIME, by a host or by hand.
     state     stopped
+    next      once its cause is resolved, lift the stop: `treekeeper resume`
     sync      out-of-sync: a sync is incomplete
     health    suspended: the cluster is stopped
     version   stopped
@@ -178,12 +183,13 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
     "#);
     assert_snapshot!(fixture.said(&["resume"]), @"
     Resumed, but paused: the tree is incomplete, so hosts wait until the next sync finishes it.
-    3 of 9 batches of 012345678901 were applied: `treekeeper sync` finishes it.
+    3 of 9 batches of 012345678901 were applied: `treekeeper status` shows how to finish it.
     ");
     assert_eq!(version(&fixture), json!(false));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    Incomplete: 3 of 9 batches of 012345678901 were applied; the next sync finishes it.
+    Incomplete: 3 of 9 batches of 012345678901 were applied.
     state     pending
+    next      finish the sync: `treekeeper sync`
     sync      out-of-sync: a sync is incomplete
     health    progressing: a sync is incomplete
     version   paused
@@ -210,6 +216,7 @@ fn a_stop_before_the_first_sync_holds_it() {
     assert_snapshot!(fixture.printed(&["status"]), @"
     Never synced: /hosts does not exist.
     state     pending
+    next      see what the next sync would do: `treekeeper plan`
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
     lock      free
@@ -222,8 +229,8 @@ fn a_stop_before_the_first_sync_holds_it() {
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: or deploy <first short>, which lifts ALL STOP: `treekeeper sync --revision <first short> --force`
     ");
     assert_snapshot!(fixture.refusal(&["resume"], 1), @"
     error[TK1117]: no previous version is recorded
@@ -240,8 +247,9 @@ fn a_pause_ends_with_the_next_sync() {
     assert_snapshot!(fixture.said(&["pause"]), @"Paused: hosts will not deploy until the next sync or `treekeeper resume`.");
     assert_eq!(version(&fixture), json!(false));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    Paused: hosts will not deploy, and the next sync does not wait for them. `treekeeper resume` ends the pause.
+    Paused: hosts will not deploy, and the next sync does not wait for them.
     state     paused
+    next      end the pause of the hosts: `treekeeper resume`
     sync      synced
     health    suspended: host deploys are paused
     version   paused
@@ -276,9 +284,9 @@ fn a_pause_does_not_lift_a_stop() {
     let before = version(&fixture);
     fixture.said(&["pause"]);
     fixture.said(&["stop"]);
-    assert_snapshot!(fixture.refusal(&["pause"], 5), @r"
+    assert_snapshot!(fixture.refusal(&["pause"], 5), @"
     refused[TK1001]: the cluster is stopped, and pausing would lift the stop
-    hint: `treekeeper resume` lifts the stop
+    hint: `treekeeper status` shows the cause of the stop, and how to lift it
     ");
     assert_snapshot!(fixture.said(&["resume"]), @"Resumed: the cluster was paused before the stop, and is paused again.");
     assert_eq!(

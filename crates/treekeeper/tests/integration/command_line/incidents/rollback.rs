@@ -221,7 +221,7 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     INFO Importing a.zk
     Rolled back to <first short>: 1 created, 1 changed, 1 deleted in 1 transaction ("Edit").
     The cluster is pinned at <first short>, which blocks a plain sync.
-    hint: `treekeeper unpin` lets the next sync deploy the newest commit
+    hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     "#);
     assert_snapshot!(fixture.printed(&["tree", "/a"]), @r"
     /a
@@ -231,11 +231,12 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     <second short> is not deployed: the cluster is pinned at <first short> by MACHINE since TIME.
     state     pinned
+    next      once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     sync      out-of-sync
     health    healthy
     version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
-    pinned    at <first short> by MACHINE since TIME; `treekeeper unpin` lifts it
+    pinned    at <first short> by MACHINE since TIME
     drift     none
     branch    main, 1 commit ahead, at <second short> "Edit" (fetched 0s ago; --fetch refreshes)
     lock      free
@@ -255,7 +256,7 @@ fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
     INFO VCS Version: <second>
     INFO ZK Version: <first>
     refused[TK1006]: the cluster is pinned at <first short> by MACHINE since TIME
-    hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
+    hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     ";
     let lines = |text: &str| {
         text.lines()
@@ -286,7 +287,7 @@ fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
     Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1006] the cluster is pinned at <first short> by MACHINE since TIME
-    hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
+    hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     "#);
     // Drift is repaired while the cluster is pinned.
     let first = fixture.repository.git(&["rev-parse", "HEAD~1"]);
@@ -327,7 +328,7 @@ fn unpin_leads_forward_again() {
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.said(&["unpin"]), @"
     Unpinned: it was pinned at <first short> by MACHINE since TIME.
-    The cluster is still stopped; after `treekeeper resume`, syncs follow the branch again.
+    The cluster is still stopped; once it is resumed, syncs follow the branch again.
     ");
     assert_eq!(fixture.session().text("/hosts"), r#"{"version":null}"#);
 }
@@ -350,9 +351,9 @@ fn steps_lead_further_back_and_never_to_what_was_undone() {
     // Going forward step by step only takes naming the commit.
     let second = fixture.repository.git(&["rev-parse", "--short=12", "HEAD~1"]);
     assert_eq!(went_to(&["rollback", second.trim()]), r#"{"version":"<second>"}"#);
-    assert_snapshot!(fixture.refusal(&["rollback", "no-such-tag"], 1), @r"
+    assert_snapshot!(fixture.refusal(&["rollback", "no-such-tag"], 1), @"
     error[TK1205]: no-such-tag is not a branch, tag or commit of the repository
-    hint: list the branches and tags: git ls-remote URL
+    hint: list the branches and tags: `git ls-remote URL`
     ");
 }
 
@@ -367,16 +368,16 @@ fn a_rollback_to_what_is_deployed_pins_it() {
     INFO Importing a.zk
     Rolled back to <second short>: 0 created, 0 changed, 0 deleted in 1 transaction ("Edit").
     The cluster is pinned at <second short>, which blocks a plain sync.
-    hint: `treekeeper unpin` lets the next sync deploy the newest commit
+    hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     "#);
     assert_eq!(fixture.freeze_tree(), tree);
     let all = fixture.freeze();
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["rollback", "main"]).expect(0)), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    Already at <second short>. The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
+    Already at <second short>. The live tree was not compared; `treekeeper diff` does that.
     The cluster is pinned at <second short>, which blocks a plain sync.
-    hint: `treekeeper unpin` lets the next sync deploy the newest commit
+    hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     ");
     assert_eq!(fixture.freeze(), all, "it is pinned there already");
     fixture.commit("third", THREE);
@@ -397,9 +398,9 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     refused[TK1002]: 1 host has not converged
     It would also be blocked by:
       - [TK1007] the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
-    hint: wait until the hosts report the version (see `treekeeper status`)
+    hint: wait until the hosts have converged: `treekeeper hosts`
     hint: review the deletions in the plan
-    hint: to continue without these hosts and allow the deletions once, run `treekeeper rollback 1 --force --allow-delete 30`
+    hint: or roll back anyway to <first short>, which does not wait for the hosts, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force --allow-delete 30`
     ");
     let output = fixture.treekeeper.run(&["rollback", "1", "--force"]).expect(3);
     assert!(
@@ -413,7 +414,7 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: review the deletions in the plan
-    hint: to allow the deletions once, run `treekeeper rollback 1 --force --allow-delete 30`
+    hint: or roll back anyway to <first short>, which overrides ALL STOP, unconverged hosts and a failure of the commit, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force --allow-delete 30`
     ");
     fixture.said(&["stop"]);
     assert_snapshot!(fixture.refusal(&["rollback", "1"], 5), @"
@@ -421,9 +422,9 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
     It would also be blocked by:
       - [TK1007] the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
     hint: review the deletions in the plan
-    hint: to lift the stop by deploying and allow the deletions once, run `treekeeper rollback 1 --force --allow-delete 30`
+    hint: or roll back anyway to <first short>, which lifts ALL STOP, allows the deletions once and pins the cluster until you unpin it: `treekeeper rollback <first short> --force --allow-delete 30`
     ");
     assert_snapshot!(fixture.said(&["rollback", "1", "--force", "--allow-delete", "30"]), @r#"
     CRITICAL ALL STOP, cluster version is None
@@ -433,7 +434,7 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     INFO Importing a.zk
     Rolled back to <first short>: 0 created, 0 changed, 30 deleted in 1 transaction ("Edit").
     The cluster is pinned at <first short>, which blocks a plain sync.
-    hint: `treekeeper unpin` lets the next sync deploy the newest commit
+    hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     "#);
 }
 
@@ -448,6 +449,7 @@ fn a_dry_rollback_shows_and_writes_nothing() {
     - /a/new
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Plan for a rollback to <first short> "Edit":
+    hint: roll back to <first short>, which pins the cluster until you unpin it: `treekeeper rollback <first short>`
     "#);
     assert_eq!(fixture.freeze(), before);
     let json: Value =
@@ -473,7 +475,7 @@ fn the_plan_of_a_refused_rollback_is_shown() {
     Plan for a rollback to <first short> "Edit":
     The rollback would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <second>)
-    hint: wait until the hosts report the version (see `treekeeper status`)
-    hint: to continue without these hosts, run `treekeeper rollback 1 --force`
+    hint: wait until the hosts have converged: `treekeeper hosts`
+    hint: or roll back anyway to <first short>, which does not wait for the hosts and pins the cluster until you unpin it: `treekeeper rollback <first short> --force`
     "#);
 }

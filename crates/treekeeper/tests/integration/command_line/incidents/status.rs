@@ -40,13 +40,14 @@ fn status_shows_hosts_and_what_ails_them() {
     let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    Converging: 2 of 4 hosts at <first short>.
+    The deployed commit has failed, and is still live.
     state     failed
+    failed    <first short> "Edit"
+    cause     the deploy failed on web-2
+    next      preview the rollback to the previous deployment: `treekeeper rollback 1 --dry-run --force`
+    next      push a fix, and then see how to deploy it: `treekeeper status --fetch`
     sync      synced
-    health    degraded: the hosts were to deploy <first short>, which failed on web-2
-    failed    <first short> on web-2
-    next      roll back to the previous deployment: `treekeeper rollback 1 --force`
-    next      push a fix and deploy it: `treekeeper sync --force`
+    health    degraded
     version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
@@ -85,16 +86,30 @@ fn status_shows_hosts_and_what_ails_them() {
         ],
         "next_steps": [
           {
-            "action": "rollback",
-            "command": "treekeeper rollback 1 --force",
+            "action": "plan",
+            "arguments": [
+              "rollback",
+              "1",
+              "--dry-run",
+              "--force"
+            ],
+            "command": "treekeeper rollback 1 --dry-run --force",
             "commit": null,
-            "text": "roll back to the previous deployment"
+            "kind": "inspect",
+            "role": "viewer",
+            "text": "preview the rollback to the previous deployment"
           },
           {
             "action": "sync",
-            "command": "treekeeper sync --force",
+            "arguments": [
+              "status",
+              "--fetch"
+            ],
+            "command": "treekeeper status --fetch",
             "commit": null,
-            "text": "push a fix and deploy it"
+            "kind": "decide",
+            "role": "viewer",
+            "text": "push a fix, and then see how to deploy it"
           }
         ]
       },
@@ -155,6 +170,34 @@ fn status_shows_hosts_and_what_ails_them() {
         }
       ],
       "missing": [],
+      "next_steps": [
+        {
+          "action": "rollback",
+          "arguments": [
+            "rollback",
+            "1",
+            "--dry-run",
+            "--force"
+          ],
+          "command": "treekeeper rollback 1 --dry-run --force",
+          "commit": null,
+          "kind": "inspect",
+          "role": "viewer",
+          "text": "preview the rollback to the previous deployment"
+        },
+        {
+          "action": "status",
+          "arguments": [
+            "status",
+            "--fetch"
+          ],
+          "command": "treekeeper status --fetch",
+          "commit": null,
+          "kind": "decide",
+          "role": "viewer",
+          "text": "push a fix, and then see how to deploy it"
+        }
+      ],
       "observed": {
         "cluster": "TIME",
         "drift": "TIME",
@@ -217,7 +260,8 @@ fn status_shows_hosts_and_what_ails_them() {
       },
       "target": "<first>",
       "version": "<first>",
-      "waiters": []
+      "waiters": [],
+      "word": "failed"
     }
     "#);
 }
@@ -228,6 +272,7 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
     assert_snapshot!(fixture.printed(&["status"]), @"
     Never synced: /hosts does not exist.
     state     pending
+    next      see what the next sync would do: `treekeeper plan`
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
     lock      free
@@ -255,6 +300,19 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
       "hosts": [],
       "lock": [],
       "missing": [],
+      "next_steps": [
+        {
+          "action": "plan",
+          "arguments": [
+            "plan"
+          ],
+          "command": "treekeeper plan",
+          "commit": null,
+          "kind": "inspect",
+          "role": "viewer",
+          "text": "see what the next sync would do"
+        }
+      ],
       "observed": {
         "cluster": "TIME",
         "drift": null,
@@ -279,13 +337,16 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
       },
       "target": null,
       "version": "initial",
-      "waiters": []
+      "waiters": [],
+      "word": "pending"
     }
     "#);
     fixture.session().create("/hosts", b"raw");
     assert_snapshot!(fixture.printed(&["status"]), @"
     Broken: /hosts holds data that is not a JSON object.
     state     unknown
+    next      repair the znodes that cannot be read: `treekeeper doctor`
+    next      see what the next sync would do: `treekeeper plan`
     sync      unknown: the cluster's state cannot be read
     health    unknown: the cluster's state cannot be read
     lock      free
@@ -294,6 +355,7 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
     assert_snapshot!(fixture.printed(&["status"]), @"
     At version 0.
     state     pending
+    next      see what the next sync would do: `treekeeper plan`
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
     version   0

@@ -20,8 +20,9 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     fixture.session().set("/hosts", br#"{"version":"by-hand"}"#);
     fixture.session().set("/hosts", br#"{"version":null}"#);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, since TIME, by a host or by hand. `treekeeper resume` lifts the stop.
+    ALL STOP, since TIME, by a host or by hand.
     state     stopped
+    next      once its cause is resolved, lift the stop: `treekeeper resume`
     sync      synced
     health    suspended: the cluster is stopped
     version   stopped
@@ -34,8 +35,7 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
     ");
     assert_snapshot!(fixture.said(&["stop", "--reason", "flood"]), @r"
     The cluster is already stopped.
@@ -48,8 +48,7 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: flood
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
     ");
     assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
     assert_eq!(version(&fixture), before);
@@ -72,24 +71,27 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
       host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
+    hint: if it is the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     ");
     assert_snapshot!(fixture.refusal(&["import", "-"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: two hosts are down
       host web-1 at 012345678901 reports: disk\u{1b}[31m full
       host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
+    hint: see the cause of the stop, and how to lift it: `treekeeper status`
     ");
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    ALL STOP, by MACHINE since TIME: two hosts are down. 2 hosts report errors. Resuming would redeploy <first short>.
+    ALL STOP: the deployed commit has failed, and is still live.
     state     stopped
-    sync      out-of-sync: <next short> is not deployed: the cluster is stopped by MACHINE since TIME: two hosts are down
-    health    degraded: the hosts were to deploy <first short>, which failed on web-1, web-3
-    failed    <first short> on web-1, web-3
-    next      deploy the newer commit <next short>: `treekeeper sync --force`
-    next      roll back to 012345678901: `treekeeper rollback 012345678901 --force`
+    failed    <first short> "Edit"
+    cause     the deploy failed on web-1, web-3
+    stopped   by MACHINE since TIME: two hosts are down
+    next      preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
+    next      if it is the fix, deploy <next short> "Edit", which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
+    next      only if the commit is not the cause, lift the stop with `resume`, which leaves the failed commit live
+    sync      out-of-sync
+    health    degraded
     version   stopped
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
@@ -108,8 +110,8 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
       - [TK1001] the cluster is stopped by MACHINE since TIME: two hosts are down
         host web-1 at 012345678901 reports: disk\u{1b}[31m full
         host web-3 without a version reports: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
+    hint: if it is the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     "#);
     for number in 10..20 {
         let path = format!("/hosts/x-{number}");
@@ -128,13 +130,13 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
       host x-15 without a version reports: me too
       host x-16 without a version reports: me too
       host x-17 without a version reports: me too
-      and 2 more: `treekeeper status` lists them all
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+      and 2 more: `status` lists them all
+    hint: preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
+    hint: if it is the fix, deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     ");
     assert_snapshot!(fixture.said(&["resume"]), @r"
     warning: this redeploys <first short>, which failed on web-1, web-3, x-10, x-11, x-12 and 7 more
-    hint: if the commit is the cause, roll back to 012345678901: `treekeeper rollback 012345678901 --force`; or push a fix, and see how to deploy it: `treekeeper status --fetch`
+    hint: if the commit is the cause, `treekeeper status` shows how to roll it back
     Resumed: hosts should run <first>.
     13 of 13 hosts must still deploy it before another commit can be synced:
       host web-1 at 012345678901, reports: disk\u{1b}[31m full
@@ -147,7 +149,7 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
       host x-14 without a version, reports: me too
       host x-15 without a version, reports: me too
       host x-16 without a version, reports: me too
-      and 3 more: `treekeeper status` lists them all
+      and 3 more: `status` lists them all
     ");
 }
 
@@ -211,14 +213,16 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Automatic syncs are paused until TIME by MACHINE: a drill.
     state     paused
+    next      end the pause of automatic syncs: `treekeeper resume --sync`
+    next      end the pause of self-healing: `treekeeper resume --heal /a`
     sync      synced
     health    suspended
     version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
     drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    paused    automatic syncs until TIME by MACHINE: a drill; `treekeeper resume --sync` lifts it
-    paused    self-healing of /a until TIME by MACHINE; `treekeeper resume --heal /a` lifts it
+    paused    automatic syncs until TIME by MACHINE: a drill
+    paused    self-healing of /a until TIME by MACHINE
     lock      free
     "#);
     assert_snapshot!(fixture.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused.");

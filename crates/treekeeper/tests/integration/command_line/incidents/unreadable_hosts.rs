@@ -139,7 +139,7 @@ fn a_host_whose_version_links_to_an_unreadable_znode_is_unknown() {
     );
     fixture.treekeeper.run(&["sync", "--force"]).expect(0);
     let said = fixture.treekeeper.run(&["rollback", "1"]).expect(4).stderr;
-    assert!(said.contains("`treekeeper rollback 1 --force`"), "{said}");
+    assert!(said.contains("or roll back anyway to"), "{said}");
 }
 
 #[test]
@@ -150,8 +150,11 @@ fn the_next_steps_after_a_failed_deploy_begin_with_an_unreadable_host() {
     fixture.session().create("/hosts/web-2", failed);
     hide(fixture.session(), "/hosts/web-1");
     let status = fixture.treekeeper.stdout(&["status"]);
-    let steps = status.matches("next      make /hosts/web-1 readable, then ");
-    assert_eq!(steps.count(), 2, "{status}");
+    let first = status.lines().find(|line| line.starts_with("next")).unwrap();
+    assert!(
+        first.contains("cannot be read") && status.contains("no permission to read /hosts/web-1"),
+        "{status}"
+    );
 }
 
 #[test]

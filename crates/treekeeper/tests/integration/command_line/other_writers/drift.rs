@@ -54,7 +54,10 @@ fn a_diff_shows_what_others_changed_and_when() {
     - /z/extra  (written WHEN)
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(fixture.words(&output.stderr), @"hint: to revert all drift, run `treekeeper sync --repair --revision <first short>`");
+    assert_snapshot!(fixture.words(&output.stderr), @"
+    hint: to keep the live values, capture them in a clone and commit: `treekeeper capture --take-live`
+    hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
+    ");
     let (_, stat) = fixture.session().try_get("/a").expect("/a is there");
     assert!(
         output.stdout.contains(&format!("zxid 0x{:x})", stat.mzxid)),
@@ -174,12 +177,12 @@ fn a_diff_that_fails_says_so_in_every_format() {
     let reported: Value = serde_json::from_str(&failed(&["diff", "--json"]).stdout).expect("JSON");
     assert_eq!(reported["outcome"], json!("failed"));
     let comment = failed(&["diff", "--format", "markdown"]);
-    assert_snapshot!(comment.stdout, @r"
+    assert_snapshot!(comment.stdout, @"
     **There is no plan.**
 
     `TK1205` `1111111111111111111111111111111111111111 is not a branch, tag or commit of the repository`
 
-    Hint: `list the branches and tags: git ls-remote URL`
+    Hint: `` list the branches and tags: `git ls-remote URL` ``
     ");
     assert_eq!(comment.stderr, text.stderr);
 }
@@ -190,12 +193,12 @@ fn an_equal_version_is_not_compared_and_says_so() {
     assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that.
     ");
     assert_snapshot!(fixture.said(&["sync", "--dry-run"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that.
     ");
     assert_eq!(fixture.said(&["sync", "--quiet"]), "");
     let reported: Value =
@@ -205,7 +208,9 @@ fn an_equal_version_is_not_compared_and_says_so() {
     assert_snapshot!(fixture.words(&output.stderr), @r#"
     Plan for commit <first short> "Edit" (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
-    hint: the cluster is already at <first short>, so a plain sync changes nothing; `treekeeper sync --repair --revision <first short>` applies this plan and reverts all drift
+    note: the cluster is already at <first short>, so these changes are drift, which a plain sync leaves
+    hint: to keep the live values, capture them in a clone and commit: `treekeeper capture --take-live`
+    hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     fixture.configure("repair = true\n");
     assert!(

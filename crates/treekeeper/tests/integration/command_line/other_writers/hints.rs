@@ -59,7 +59,7 @@ fn the_overview_shows_a_conflict_as_a_diff() {
     let (_, page) = get(&address, "/");
     let (_, diff) = page.split_once("<pre>").expect("a diff");
     assert!(
-        diff.contains("manual</span>") && diff.contains("capture --take-live /app/a /app/b"),
+        diff.contains("manual</span>") && page.contains("capture --take-live /app/a /app/b"),
         "{page}"
     );
     assert!(!page.contains("manual</li>"), "{page}");

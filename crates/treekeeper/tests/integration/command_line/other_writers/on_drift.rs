@@ -86,8 +86,9 @@ fn refuse_lists_the_drift_and_writes_nothing() {
       /app/gone/child
       /app/theirs
       /app/new
-    hint: `treekeeper diff` shows the drift and `treekeeper capture --take-live` writes it into a clone; add `--on-drift keep` to leave it
-    hint: to revert all drift (with a backup), run `treekeeper sync --on-drift overwrite`
+    hint: see what was changed outside git: `treekeeper diff`
+    hint: to keep the live values, capture them in a clone and commit: `treekeeper capture --take-live`
+    hint: or deploy <second short>, which replaces the configured drift policy and overwrites all drift (with a backup): `treekeeper sync --revision <second short> --on-drift overwrite`
     ");
     let clean = Fixture::synced(&[("a.zk", FIRST)]);
     clean.commit("second", &[("a.zk", "/app\n  /both\n    n = 2\n  /other\n")]);

@@ -109,7 +109,9 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
                 "{name}"
             );
             let said = over.stderr.split_once(".\n").map_or("", |(_, rest)| rest);
-            assert_eq!(fixture.words(said), fixture.words(&live.stderr), "{name}");
+            // A review has other hints.
+            let facts = |text: &str| fixture.words(text.split("hint:").next().unwrap());
+            assert_eq!(facts(said), facts(&live.stderr), "{name}");
             assert!(
                 !over.stdout.contains(CANARY) && !over.stderr.contains(CANARY),
                 "{}",
@@ -132,8 +134,7 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
     Plan for commit <changed short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
-    hint: wait until the hosts report the version (see `treekeeper status`)
-    hint: to continue without these hosts, run `treekeeper sync --force`
+    hint: wait until the hosts have converged: `treekeeper hosts`
     "#);
     let json = against(&fixture, &["--json"]).expect(0).stdout;
     let json: serde_json::Value = serde_json::from_str(&json).unwrap();
@@ -161,8 +162,7 @@ fn gates_are_judged_by_the_snapshot() {
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME: fire
         host web-1 at old reports: no space
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: see the cause of the stop, and how to lift it: `treekeeper status`
     "#);
 }
 

@@ -143,9 +143,9 @@ fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
 
     - `TK1007` `the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%`
 
-    Hint: ``review the deletions; `--dry-run` shows the whole plan``
+    Hint: `review the deletions in the plan`
 
-    Hint: `` to allow the deletions once, run `treekeeper sync --allow-delete 30` ``
+    Hint: ``otherwise the sync after the merge needs `--allow-delete 30`, which allows the deletions once``
 
     **Deletes 30 znodes:**
 

@@ -54,9 +54,7 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
 
     - `TK1002` `host web-1 has not converged (old -> <first>)`
 
-    Hint: ``wait until the hosts report the version (see `treekeeper status`)``
-
-    Hint: `` to continue without these hosts, run `treekeeper sync --force` ``
+    Hint: `` wait until the hosts have converged: `treekeeper hosts` ``
 
     **Deletes 2 znodes:**
 

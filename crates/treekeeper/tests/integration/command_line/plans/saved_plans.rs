@@ -108,9 +108,9 @@ fn plan_says_where_it_saved_and_what_for() {
     Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
-    Saved to plan.json, but `treekeeper apply plan.json` would be blocked now, like a sync.
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: or deploy <second short>, which lifts ALL STOP: `treekeeper sync --revision <second short> --force`
+    Saved, but `treekeeper apply plan.json` would be blocked now, like a sync.
     "#);
     assert_snapshot!(run(&["plan", "--out", "nowhere/plan.json"], 1), @"
     error: cannot write nowhere/plan.json: No such file or directory (os error 2)
@@ -282,8 +282,8 @@ fn the_gates_are_those_of_a_sync() {
     INFO ZK Version: <first>
     ERROR Version mismatch detected, can't resync since host web-1 has not converged (old -> <first>)
     refused[TK1002]: 1 host has not converged
-    hint: wait until the hosts report the version (see `treekeeper status`)
-    hint: to continue without these hosts, run `treekeeper apply plan.json --force`
+    hint: wait until the hosts have converged: `treekeeper hosts`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper apply plan.json --force`
     ");
     assert_snapshot!(fixture.said(&["apply", "plan.json", "--force"]), @r#"
     INFO VCS Version: <second>
@@ -301,8 +301,7 @@ fn the_gates_are_those_of_a_sync() {
     assert_snapshot!(fixture.refusal(&["apply", "plan.json"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: a fire
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop; then create a new plan
-    hint: to lift the stop by deploying, run `treekeeper apply plan.json --force`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
     ");
     let candidate = "/ZktoolsLocks/,hosts/0123456789abcdef0123456789abcdef-lock--";
     let candidate = fixture.session().create_candidate(candidate, b"somebody");
@@ -327,7 +326,7 @@ fn the_delete_budget_is_asked_and_granted_where_the_plan_is_applied() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 97% of /a (30 of 31 znodes); the limit is 30%
     hint: review the deletions in the plan
-    hint: to allow the deletions once, run `treekeeper apply plan.json --allow-delete 30`
+    hint: or deploy <second short>, which allows the deletions once: `treekeeper apply plan.json --allow-delete 30`
     ");
     assert_snapshot!(fixture.said(&["apply", "plan.json", "--allow-delete", "30"]), @r#"
     INFO VCS Version: <second>

@@ -197,8 +197,8 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
     Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped by MACHINE since TIME
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: or deploy <second short>, which lifts ALL STOP: `treekeeper sync --revision <second short> --force`
     "#);
     fixture.treekeeper.run(&["resume"]).expect(0);
     fixture.session().create("/hosts/web-1", b"{\"version\":\"old\"}");
@@ -213,8 +213,8 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
     Plan for commit <second short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1002] host web-1 has not converged (old -> <first>)
-    hint: wait until the hosts report the version (see `treekeeper status`)
-    hint: to continue without these hosts, run `treekeeper sync --force`
+    hint: wait until the hosts have converged: `treekeeper hosts`
+    hint: or deploy <second short>, which does not wait for the hosts: `treekeeper sync --revision <second short> --force`
     "#);
 }
 

@@ -85,8 +85,8 @@ fn the_whole_story() {
        $ treekeeper sync
        ...
        refused[TK1002]: 1 host has not converged
-       hint: wait until the hosts report the version (see `treekeeper status`)
-       hint: to continue without these hosts, run `treekeeper sync --force`
+       hint: wait until the hosts have converged: `treekeeper hosts`
+       hint: or deploy ce9c027d9c94, which does not wait for the hosts: `treekeeper sync --revision ce9c027d9c94 --force`
        # exit code 4
        # web-2 has caught up
        $ treekeeper sync
@@ -109,7 +109,9 @@ fn the_whole_story() {
              (1 unchanged)
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
        note: 1 znode would be backed up first, because the data is not in git
-       hint: the cluster is already at ce9c027d9c94, so a plain sync changes nothing; `treekeeper sync --repair --revision ce9c027d9c94` applies this plan and reverts all drift
+       note: the cluster is already at ce9c027d9c94, so these changes are drift, which a plain sync leaves
+       hint: to keep the live values, capture them in a clone and commit: `treekeeper capture --take-live`
+       hint: or revert the tree to ce9c027d9c94, which overwrites all drift (with a backup): `treekeeper sync --revision ce9c027d9c94 --repair`
        $ treekeeper sync --repair
        ...
        Synced to ce9c027d9c94: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "A bigger pool").
@@ -127,12 +129,12 @@ fn the_whole_story() {
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 63 bytes).
        Rolled back to 1831dd205000: 0 created, 1 changed, 0 deleted in 1 transaction ("Four workers, no preview").
        The cluster is pinned at 1831dd205000, which blocks a plain sync.
-       hint: `treekeeper unpin` lets the next sync deploy the newest commit
+       hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
        # both hosts follow
        $ treekeeper sync
        ...
        refused[TK1006]: the cluster is pinned at 1831dd205000 by MACHINE since TIME
-       hint: check with the person who pinned it; after `treekeeper unpin`, the next sync deploys the newest commit
+       hint: once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
        # exit code 3
        $ git revert --no-edit HEAD
        [main a8bcc9d] Revert "A bigger pool"
@@ -154,14 +156,19 @@ fn the_whole_story() {
        Synced to 741c0bc6c378: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "No workers").
        # the deploy command of web-1 fails; web-2 never starts it
        $ treekeeper status
-       ALL STOP, by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers. 1 host reports an error. Resuming would redeploy 741c0bc6c378.
+       ALL STOP: the deployed commit has failed, and is still live.
        state     stopped
-       sync      synced
-       health    degraded: the hosts were to deploy 741c0bc6c378, which failed on web-1
-       failed    741c0bc6c378 on web-1
-       next      roll back to a8bcc9df25be:
+       failed    741c0bc6c378 "No workers"
+       changed   /shop
+       cause     the deploy failed on web-1
+       stopped   by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers
+       next      roll back to a8bcc9df25be "Revert "A bigger pool"", which lifts ALL STOP and pins the cluster until you unpin it:
            `treekeeper rollback a8bcc9df25be --force`
-       next      push a fix and deploy it: `treekeeper sync --force`
+       next      push a fix, and then see how to deploy it:
+           `treekeeper status --fetch`
+       next      only if the commit is not the cause, lift the stop, which leaves the failed commit live: `treekeeper resume`
+       sync      synced
+       health    degraded
        version   stopped
        deployed  741c0bc6c378 "No workers" by MACHINE at TIME
        drift     none

@@ -85,13 +85,6 @@ fn the_help_of_sync() {
               Override ALL STOP, unconverged hosts and an earlier failure of the commit; never the lock,
               the delete limit or the history check
 
-          --allow-delete <N>
-              Allow this plan to delete up to N znodes and remove up to N properties
-
-          --take-over </ROOT>
-              Let the first sync of this top-level znode delete descendants that are not in git;
-              repeatable
-
           --allow-rewind
               Allow a commit that does not descend from the deployed one
 
@@ -99,15 +92,7 @@ fn the_help_of_sync() {
               Take over a tree that was managed with another repository, --path, --overlay or lock style
 
           --prune-roots
-              Delete top-level znodes that earlier commits defined and this one does not
-
-          --remove-configset <NAME>
-              Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection
-              uses it; repeatable
-
-          --allow-reindex <CONFIGSET>
-              Deploy a schema that breaks the indexes of this Solr configset, which you then rebuild;
-              repeatable
+              Delete top-level znodes that deployed commits defined and this one does not
 
           --drop-reload
               First give up the owed reloads and required commands, and clear failed ones from the
@@ -117,12 +102,27 @@ fn the_help_of_sync() {
               Deploy to a cluster of a stage with a configuration that lacks the stage; with --adopt,
               take it out of the stage
 
-    Drift:
-          --repair
-              Repair drift, even if the commit is already deployed
+          --remove-configset <NAME>
+              Allow deleting this Solr configset, its solrconfig.xml or its schema while a collection
+              uses it; repeatable
 
+          --allow-delete <N>
+              Allow this plan to delete up to N znodes and remove up to N properties
+
+          --allow-reindex <CONFIGSET>
+              Deploy a schema that breaks the indexes of this Solr configset, which you then rebuild;
+              repeatable
+
+          --take-over </ROOT>
+              Let the first sync of this top-level znode delete descendants that are not in git;
+              repeatable
+
+    Drift:
           --no-backup
               Overwrite drift without backing it up
+
+          --repair
+              Repair drift, even if the commit is already deployed
 
           --on-drift <MODE>
               How a sync handles drift [default: `on_drift` in the machine configuration or repository]

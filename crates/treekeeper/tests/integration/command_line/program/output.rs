@@ -152,8 +152,7 @@ fn quiet_prints_errors_only() {
     assert_snapshot!(fixture.refusal(&["sync", "-q"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
     ");
     assert_eq!(fixture.said(&["-q", "resume"]), "");
     assert_eq!(fixture.said(&["-q", "pause"]), "");
@@ -197,7 +196,7 @@ fn programs_that_collect_logs_get_times() {
     assert_snapshot!(text, @"
     TIME INFO VCS Version: <first>
     TIME INFO ZK Version: <first>
-    TIME INFO Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
+    TIME INFO Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that.
     ");
     let json = fixture
         .treekeeper

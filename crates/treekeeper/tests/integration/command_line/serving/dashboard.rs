@@ -69,26 +69,33 @@ impl Dashboard {
         buttons
     }
 
-    /// Submits the form on a page with its required boxes ticked, and returns the finished action.
-    fn submit(&self, page: &str) -> Value {
+    /// Submits the form on a page whose address begins with `prefix`, with its required boxes ticked.
+    fn post(&self, page: &str, prefix: &str) -> String {
         let form = page
-            .split_once("<form method=\"post\" action=\"/orders/")
+            .split_once(&format!("<form method=\"post\" action=\"{prefix}"))
             .expect(page)
             .1;
         let mut body = "reason=test".to_owned();
         for input in form.split("<input type=").skip(1) {
             let input = input.split('>').next().unwrap();
             if input.starts_with("\"hidden") || input.contains(" required") {
-                let value: String = between(input, "value=\"", "\"")
-                    .bytes()
-                    .map(|byte| format!("%{byte:02x}"))
-                    .collect();
+                let value = if input.contains("value=") {
+                    between(input, "value=\"", "\"")
+                } else {
+                    "on".to_owned()
+                };
+                let value: String = value.bytes().map(|byte| format!("%{byte:02x}")).collect();
                 body += &format!("&{}={value}", between(input, "name=\"", "\""));
             }
         }
 
-        let head = self.head(&format!("POST /orders/{}", between(form, "", "\"")));
-        let id = between(&exchange(&self.address, &head, &body), "?order=", "\r");
+        let head = self.head(&format!("POST {prefix}{}", between(form, "", "\"")));
+        exchange(&self.address, &head, &body)
+    }
+
+    /// Submits the form of a cluster's action, and returns the finished action.
+    fn submit(&self, page: &str) -> Value {
+        let id = between(&self.post(page, "/orders/"), "?order=", "\r");
         let action = || self.json(&format!("/api/v1/actions/{id}"))["action"].take();
         wait("the outcome", || action()["state"] != "pending");
         action()
@@ -196,7 +203,7 @@ fn every_offered_form_is_accepted() {
         "failure stop",
     ];
     insta::assert_snapshot!(states.map(accepted_buttons).join("\n"), @r#"
-    nothing: ["Sync now"]
+    nothing: ["Sync now", "Sync now"]
     lag: ["Sync anyway"]
     deletes: ["Sync anyway"]
     protected: []
@@ -207,7 +214,7 @@ fn every_offered_form_is_accepted() {
     pin: []
     pin conflict: ["Heal"]
     lag conflict: ["Heal", "Let git win"]
-    failure stop: ["Deploy the fix", "Roll back", "Sync anyway"]
+    failure stop: ["Roll back", "Sync anyway", "Sync anyway"]
     "#);
 }
 
@@ -218,7 +225,7 @@ fn a_rollback_carries_all_its_overrides() {
     let deployed = fixture.repository.git(&["rev-parse", "HEAD~"]);
 
     let form = dashboard.page(&format!("/orders/rollback?target={}", deployed.trim()));
-    assert!(form.contains("I want to lift the stop"), "{form}");
+    assert!(form.contains("I understand that this lifts ALL STOP"), "{form}");
     assert_eq!(dashboard.submit(&form)["state"], "succeeded");
 }
 
@@ -339,4 +346,40 @@ fn collections_show_their_last_reload() {
         .session()
         .set("/treekeeper/follow-up-failures", b"damaged");
     shows("shop</a></td><td><span class=\"tag bad\">unknown");
+}
+
+#[test]
+fn a_failed_stage_offers_its_rollback_and_warns_before_a_resume() {
+    let fixture = Fixture::builder().clusters(&["prod-1"]).build();
+    fixture.configure_clusters(&(fixture.health("0s", "stop") + "[[stage]]\nname = 'prod'"));
+    let good = fixture.push(1);
+    fixture.run("sync --wait").expect(0);
+    let bad = fixture.push(0);
+    fixture.run("sync --wait").expect(9);
+    let dashboard = Dashboard::start(&fixture, "admin");
+    wait("the rollback", || {
+        dashboard.page("/fleet").contains("/fleet/rollback?")
+    });
+    assert!(dashboard.page("/fleet/resume?stage=prod").contains(&bad[..12]));
+    assert_eq!(
+        dashboard
+            .page("/clusters/prod-1/")
+            .split("</section>")
+            .next()
+            .unwrap()
+            .matches("no workers")
+            .count(),
+        1
+    );
+
+    let query = between(&dashboard.page("/fleet"), "/fleet/rollback?", "\"");
+    let form = dashboard.page(&format!("/fleet/rollback?{query}"));
+    let mut result = dashboard.post(&form, "/fleet/");
+    wait("the end of the rollback", || {
+        if result.contains("Still running") {
+            result = dashboard.page(&format!("/fleet/{}", between(&result, "url=", "\"")));
+        }
+        result.contains(">succeeded<")
+    });
+    assert_eq!(fixture.version_of("prod-1"), good);
 }

@@ -67,7 +67,7 @@ fn with_tokens_only_health_is_for_everybody() {
     {
       "codes": [],
       "hints": [
-        "send one as `Authorization: Bearer TOKEN`; `treekeeper token new NAME --role viewer` creates one"
+        "send a token as `Authorization: Bearer TOKEN`; whoever runs the daemon creates one with `token new`"
       ],
       "notes": [],
       "outcome": "refused",

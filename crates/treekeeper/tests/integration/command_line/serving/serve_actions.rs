@@ -73,10 +73,7 @@ fn a_standby_reports_what_the_leader_did_with_the_local_exit_code() {
     ada.run("pause", 5);
     push(&fixture, 2);
     let refused = ada.run("sync", 5);
-    assert!(
-        refused.contains("run `treekeeper sync --force --server URL`"),
-        "{refused}"
-    );
+    assert!(refused.contains(" --force --server URL`"), "{refused}");
     let refused = ada.json("sync", 5);
     check("serve-order", &refused.to_string(), "a refused sync");
     assert_eq!(
@@ -152,8 +149,7 @@ fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
     assert!(otto.run("rollback 1 --dry-run", 0).contains("~ n = 2 -> 1"));
     assert!(ada.run("rollback 1", 0).contains("The cluster is pinned at"));
     wait("the pin", || {
-        otto.run("status", 0)
-            .contains("`treekeeper unpin --server URL` lifts it")
+        otto.run("status", 0).contains("`treekeeper unpin --server URL`")
     });
     assert!(ada.run("unpin", 0).starts_with("Unpinned: "));
     assert_eq!(ada.run("unpin", 0), "The cluster is not pinned.\n");

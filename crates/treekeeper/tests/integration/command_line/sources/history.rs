@@ -66,9 +66,9 @@ fn a_branch_that_is_missing() {
     hint: correct `--branch`; a local clone gets the branch with `git fetch origin main:main`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--branch=--upload-pack=x"], 1), @r#"error[TK1201]: "--upload-pack=x" is not a branch, tag or commit id"#);
-    assert_snapshot!(fixture.refusal(&["sync", "--revision", "v1.0"], 1), @r"
+    assert_snapshot!(fixture.refusal(&["sync", "--revision", "v1.0"], 1), @"
     error[TK1205]: v1.0 is not a branch, tag or commit of the repository
-    hint: list the branches and tags: git ls-remote URL
+    hint: list the branches and tags: `git ls-remote URL`
     ");
 }
 
@@ -121,15 +121,15 @@ fn a_history_that_was_rewritten() {
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: check the branch; `treekeeper history` lists the deployed commits
-    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind`
+    hint: restore the branch, or pull and rebase it onto the deployed commit
+    hint: or deploy <third short>, which undoes the deployed commits that it lacks: `treekeeper sync --revision <third short> --allow-rewind`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--force"], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: check the branch; `treekeeper history` lists the deployed commits
-    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --force --allow-rewind`
+    hint: restore the branch, or pull and rebase it onto the deployed commit
+    hint: or deploy <third short>, which overrides ALL STOP, unconverged hosts and a failure of the commit and undoes the deployed commits that it lacks: `treekeeper sync --revision <third short> --force --allow-rewind`
     ");
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
@@ -139,8 +139,8 @@ fn a_history_that_was_rewritten() {
     note: 1 znode would be backed up first, because the data is not in git
     A sync would be blocked now:
       - [TK1003] history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: check the branch; `treekeeper history` lists the deployed commits
-    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind`
+    hint: restore the branch, or pull and rebase it onto the deployed commit
+    hint: or deploy <third short>, which undoes the deployed commits that it lacks: `treekeeper sync --revision <third short> --allow-rewind`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--allow-rewind"]), @r#"
     INFO VCS Version: <third>
@@ -169,9 +169,9 @@ fn a_deployed_commit_that_is_gone_from_the_repository() {
     assert_snapshot!(fixture.refusal(&["sync", "--tree-directory", mirror.to_str().unwrap()], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
-    refused[TK1003]: the deployed commit <second short> is not in the repository: history was rewritten
-    hint: check the branch; `treekeeper history --tree-directory HOME/fresh` lists the deployed commits
-    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind --tree-directory HOME/fresh`
+    refused[TK1003]: the deployed commit <second short> is not in the repository
+    hint: pull, or rebase onto the deployed commit
+    hint: to undo the deployed commits on purpose, sync with `--allow-rewind`
     ");
 }
 
@@ -186,16 +186,16 @@ fn an_older_commit() {
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     refused[TK1003]: <first short> is older than the deployed commit <second short>
-    hint: check the branch; `treekeeper history` lists the deployed commits
-    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --revision <first> --allow-rewind`
+    hint: pull, or rebase onto the deployed commit
+    hint: to undo the deployed commits on purpose, sync with `--allow-rewind`
     ");
     fixture.repository.point_at(&first);
     assert_snapshot!(fixture.refusal(&["sync"], 3), @"
     INFO VCS Version: <first>
     INFO ZK Version: <second>
     refused[TK1003]: <first short> is older than the deployed commit <second short>
-    hint: check the branch; `treekeeper history` lists the deployed commits
-    hint: to drop the deployed commits that this one lacks, run `treekeeper sync --allow-rewind`
+    hint: pull, or rebase onto the deployed commit
+    hint: to undo the deployed commits on purpose, sync with `--allow-rewind`
     ");
     assert_snapshot!(fixture.said(&["sync", "--revision", &first, "--allow-rewind"]), @r#"
     INFO VCS Version: <first>
@@ -231,14 +231,14 @@ fn another_repository() {
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>, this one has <other short>)
     hint: use the repository and the settings of the earlier syncs
-    hint: to take over the cluster, run `treekeeper sync --adopt --url OTHER`
+    hint: or deploy <other short>, which takes over the cluster: `treekeeper sync --revision <other short> --adopt --url OTHER`
     ");
     assert_snapshot!(said(&["sync", "--force", "--allow-rewind"], 3), @"
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>, this one has <other short>)
     hint: use the repository and the settings of the earlier syncs
-    hint: to take over the cluster, run `treekeeper sync --force --allow-rewind --adopt --url OTHER`
+    hint: or deploy <other short>, which overrides ALL STOP, unconverged hosts and a failure of the commit, undoes the deployed commits that it lacks and takes over the cluster: `treekeeper sync --revision <other short> --force --allow-rewind --adopt --url OTHER`
     ");
     assert_snapshot!(said(&["sync", "--adopt"], 0), @r#"
     INFO VCS Version: <other>
@@ -261,7 +261,7 @@ fn another_lock_style() {
     INFO ZK Version: <first>
     refused[TK1005]: earlier syncs of this tree took the zktools lock, but this one would take the kazoo lock
     hint: use the repository and the settings of the earlier syncs
-    hint: to take over the cluster, run `treekeeper sync --adopt --lock kazoo`
+    hint: or deploy <second short>, which takes over the cluster: `treekeeper sync --revision <second short> --adopt --lock kazoo`
     ");
     assert_snapshot!(fixture.said(&["sync", "--lock", "kazoo", "--adopt"]), @r#"
     INFO VCS Version: <second>
@@ -286,7 +286,7 @@ fn deletes_over_the_budget() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
     hint: review the deletions; `--dry-run` shows the whole plan
-    hint: to allow the deletions once, run `treekeeper sync --allow-delete 22`
+    hint: or deploy <gone short>, which allows the deletions once: `treekeeper sync --revision <gone short> --allow-delete 22`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--force"], 3), @"
     INFO VCS Version: <gone>
@@ -295,7 +295,7 @@ fn deletes_over_the_budget() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
     hint: review the deletions; `--dry-run` shows the whole plan
-    hint: to allow the deletions once, run `treekeeper sync --force --allow-delete 22`
+    hint: or deploy <gone short>, which overrides ALL STOP, unconverged hosts and a failure of the commit and allows the deletions once: `treekeeper sync --revision <gone short> --force --allow-delete 22`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--allow-delete", "21"], 3), @"
     INFO VCS Version: <gone>
@@ -304,7 +304,7 @@ fn deletes_over_the_budget() {
     INFO Importing a.zk
     refused[TK1007]: the plan deletes 32% of /a (22 of 70 znodes); the limit is 30%
     hint: review the deletions; `--dry-run` shows the whole plan
-    hint: to allow the deletions once, run `treekeeper sync --allow-delete 22`
+    hint: or deploy <gone short>, which allows the deletions once: `treekeeper sync --revision <gone short> --allow-delete 22`
     ");
     assert_snapshot!(fixture.said(&["sync", "--allow-delete", "22"]), @r#"
     INFO VCS Version: <gone>
@@ -359,6 +359,6 @@ fn an_emptied_file_is_refused_or_leaves_an_orphan() {
     INFO Importing b.zk
     refused[TK1007]: the plan deletes 100% of /a (31 of 31 znodes); the limit is 30%
     hint: review the deletions; `--dry-run` shows the whole plan
-    hint: to allow the deletions once, run `treekeeper sync --repair --prune-roots --allow-delete 31`
+    hint: or deploy <emptied short>, which overwrites all drift (with a backup), deletes the top-level znodes that no file defines and allows the deletions once: `treekeeper sync --revision <emptied short> --repair --prune-roots --allow-delete 31`
     ");
 }

@@ -112,7 +112,7 @@ fn plans_diffs_and_histories_show_texts_line_by_line() {
     ~ /configs/shop/params.json
         ~ string_value: live '{"b":1,"a":2}', git '{ "b": 1,\n  "a": 2 }\n'
     ~ /configs/shop/schema.xml
-        ~ text: 1 of 5 lines changed
+        ~ text: 1 of 5 lines changed (- live, + git)
               1  <schema name="shop" version="1.6">
               2    <field name="id" type="string"/>
             - 3    <field name="price" type="pint"/>
@@ -175,7 +175,7 @@ fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
     refused[TK1015]: /configs/shop was never synced by treekeeper, and contains 1 znode that is not in git
       /configs/shop/stale.txt
     hint: add the znodes to keep to git, or list them in `protect` of [delete]
-    hint: to delete the data that is not in git, run `treekeeper sync --take-over /configs/shop`
+    hint: or deploy <first short>, which deletes the data that is not in git: `treekeeper sync --revision <first short> --take-over /configs/shop`
     ");
     fixture
         .treekeeper
@@ -215,7 +215,7 @@ fn the_configuration_mounts_too_and_whoever_has_another_one_is_refused() {
     INFO ZK Version: <first>
     refused[TK1014]: earlier syncs of this tree read [[mount]] at /dubbo/config, but this one would read no configured mounts
     hint: use the repository and the settings of the earlier syncs
-    hint: to take over the cluster, run `treekeeper sync --adopt`
+    hint: or deploy <second short>, which takes over the cluster: `treekeeper sync --revision <second short> --adopt`
     ");
 }
 

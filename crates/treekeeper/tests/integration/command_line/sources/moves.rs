@@ -125,12 +125,13 @@ fn a_rollback_without_changes_names_the_last_real_change() {
 
     assert_snapshot!(fixture.said(&["rollback", "1", "--dry-run"]), @r#"
     Plan for a rollback to <Add notes short> "Add notes":
-    warning: a rollback to <Add notes short> changes no znode; `treekeeper rollback <good short>` undoes the last change, which <broken short> made
+    warning: a rollback to <Add notes short> changes no znode; `rollback <good short>` undoes the last change, which <broken short> made
+    hint: roll back to <Add notes short>, which pins the cluster until you unpin it: `treekeeper rollback <Add notes short>`
     "#);
     assert!(
         fixture
             .said(&["rollback", "1"])
-            .contains("`treekeeper rollback <good short>`")
+            .contains("`rollback <good short>`")
     );
     assert!(
         !fixture

@@ -38,18 +38,18 @@ fn a_local_path_and_a_bare_clone_of_it() {
     assert_snapshot!(fixture.said(&["sync", "--url", bare.to_str().unwrap()]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url HOME/bare.git` does that, and `--repair` reverts drift.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url HOME/bare.git` does that.
     ");
     assert_snapshot!(fixture.said(&["sync", "--url", "bare.git"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url bare.git` does that, and `--repair` reverts drift.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url bare.git` does that.
     ");
     let url = format!("file://{}", bare.display());
     assert_snapshot!(fixture.said(&["sync", "--url", &url]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url file://HOME/bare.git` does that, and `--repair` reverts drift.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --url file://HOME/bare.git` does that.
     ");
 }
 
@@ -286,7 +286,7 @@ fn what_lasts_is_reported_at_once_and_what_may_pass_is_tried_again_aloud() {
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--revision", "v9"], 1), @"
     error[TK1205]: v9 is not a branch, tag or commit of the repository
-    hint: list the branches and tags: git ls-remote URL
+    hint: list the branches and tags: `git ls-remote URL`
     ");
 }
 
@@ -332,7 +332,7 @@ fn a_shallow_clone_is_called_that() {
     fixture.repository.git(&clone);
     assert_snapshot!(fixture.refusal(&["sync", "--url", shallow.to_str().unwrap()], 1), @"
     error[TK1204]: HOME/shallow is a shallow clone, which lacks the history of its commits
-    hint: fetch its history with git -C HOME/shallow fetch --unshallow; in CI, set fetch-depth: 0 (actions/checkout) or GIT_DEPTH: 0 (GitLab)
+    hint: fetch its history with `git -C HOME/shallow fetch --unshallow`; in CI, set `fetch-depth: 0` (actions/checkout) or `GIT_DEPTH: 0` (GitLab)
     ");
 }
 

@@ -177,9 +177,9 @@ fn sync_respects_the_gates_of_its_stage() {
 
     prod: Waiting for an approval of A.
       prod-1  waiting      -             out-of-sync  unknown
-        A is held back: stage prod requires an approval
+        A is not deployed yet: stage prod requires an approval
       prod-2  waiting      -             out-of-sync  unknown
-        A is held back: stage prod requires an approval
+        A is not deployed yet: stage prod requires an approval
 
     A "Edit"
     "#);

@@ -20,9 +20,13 @@ fn a_first_sync_takes_nothing_from_others() {
     refused[TK1015]: /kafka was never synced by treekeeper, and contains 1 znode that is not in git
       /kafka/brokers
     hint: add the znodes to keep to git, or list them in `protect` of [delete]
-    hint: to delete the data that is not in git, run `treekeeper sync --take-over /kafka`
+    hint: or deploy <ours short>, which deletes the data that is not in git: `treekeeper sync --revision <ours short> --take-over /kafka`
     ");
-    assert_snapshot!(fixture.first_refusal(&["sync", "--take-over", "/"], 64), @r#"error: "/" is neither a top-level znode, such as /kafka, nor a mount"#);
+    assert_snapshot!(fixture.first_refusal(&["sync", "--take-over", "/"], 64), @r#"
+    error: invalid value '/' for '--take-over </ROOT>': "/" is neither a top-level znode, such as /kafka, nor a mount
+
+    For more information, try '--help'.
+    "#);
     fixture
         .treekeeper
         .run(&["sync", "--take-over", "/kafka"])
@@ -55,7 +59,7 @@ fn a_small_tree_does_not_hide_behind_a_large_one() {
       /small: 28 of 31 znodes (91%)
       /big: 1 of 301 znodes (1%)
     hint: review the deletions; `--dry-run` shows the whole plan
-    hint: to allow the deletions once, run `treekeeper sync --allow-delete 29`
+    hint: or deploy <less short>, which allows the deletions once: `treekeeper sync --revision <less short> --allow-delete 29`
     ");
     fixture
         .treekeeper

@@ -25,7 +25,7 @@ fn a_new_commit_of_an_equal_tree_writes_no_managed_znode() {
     assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <second>
     INFO ZK Version: <second>
-    Already at <second short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
+    Already at <second short> (branch main). The live tree was not compared; `treekeeper diff` does that.
     ");
     assert_eq!(
         fixture.freeze(),
@@ -303,7 +303,7 @@ fn drift_stays_until_it_is_repaired() {
     assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff` does that.
     ");
     assert_eq!(fixture.freeze(), drifted);
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan", "--exit-code"]).expect(2)), @r#"
@@ -319,7 +319,9 @@ fn drift_stays_until_it_is_repaired() {
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     Plan for commit <first short> "Edit" (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
-    hint: the cluster is already at <first short>, so a plain sync changes nothing; `treekeeper sync --repair --revision <first short>` applies this plan and reverts all drift
+    note: the cluster is already at <first short>, so these changes are drift, which a plain sync leaves
+    hint: to keep the live values, capture them in a clone and commit: `treekeeper capture --take-live`
+    hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--repair"]), @r#"
     INFO VCS Version: <first>

@@ -22,14 +22,14 @@ fn another_path_of_the_same_repository() {
     INFO ZK Version: <first>
     refused[TK1014]: earlier syncs of this tree read the files in production, but this one would read the files in staging
     hint: use the repository and the settings of the earlier syncs
-    hint: to take over the cluster, run `treekeeper sync --adopt --path staging`
+    hint: or deploy <first short>, which takes over the cluster: `treekeeper sync --revision <first short> --adopt --path staging`
     ");
     fixture.refusal(&["sync", "--path", "staging", "--force", "--repair"], 3);
     fixture.refusal(&["sync", "--path", "production", "--overlay", "replace"], 3);
     assert_snapshot!(fixture.said(&["sync", "--path", "./production/"]), @"
     INFO VCS Version: <first>
     INFO ZK Version: <first>
-    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --path ./production/` does that, and `--repair` reverts drift.
+    Already at <first short> (branch main). The live tree was not compared; `treekeeper diff --path ./production/` does that.
     ");
     // What was deployed is compared, not what the commit would mean here.
     assert_snapshot!(fixture.printed(&["diff", "--exit-code", "--path", "staging"]), @"Nothing to change: 2 znodes are in sync.");
@@ -72,7 +72,7 @@ fn a_version_that_was_never_deployed() {
     assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <next>
     INFO ZK Version: <next>
-    Already at <next short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
+    Already at <next short> (branch main). The live tree was not compared; `treekeeper diff` does that.
     ");
 }
 

@@ -85,20 +85,20 @@ fn all_stop() {
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--repair", "--allow-rewind", "--adopt"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --repair --force --allow-rewind --adopt`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: or deploy <next short>, which overwrites all drift (with a backup), undoes the deployed commits that it lacks, takes over the cluster and lifts ALL STOP: `treekeeper sync --revision <next short> --force --repair --allow-rewind --adopt`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--dry-run"], 5), @"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     ");
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
@@ -107,8 +107,8 @@ fn all_stop() {
     Plan for commit <next short> "Edit" (branch main):
     A sync would be blocked now:
       - [TK1001] the cluster is stopped since TIME, by a host or by hand
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--force"]), @r#"
     CRITICAL ALL STOP, cluster version is None
@@ -142,8 +142,8 @@ fn a_stop_with_a_reason_shows_it() {
     assert_snapshot!(fixture.refusal(&["sync"], 5), @r"
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: disk \u{1b}[31mfire
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: once its cause is resolved, lift the stop: `treekeeper resume`
+    hint: or deploy <next short>, which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     ");
 }
 
@@ -224,8 +224,8 @@ fn hosts_that_lag_are_all_reported_in_order() {
     ERROR Version mismatch detected, can't resync since host zeta has not converged (old -> <first>)
     refused[TK1002]: 3 hosts have not converged
     hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents
-    hint: wait until the hosts report the version (see `treekeeper status`)
-    hint: to continue without these hosts, run `treekeeper sync --force`
+    hint: wait until the hosts have converged: `treekeeper hosts`
+    hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--dry-run"], 4), @"
     INFO VCS Version: <next>
@@ -235,8 +235,8 @@ fn hosts_that_lag_are_all_reported_in_order() {
     ERROR Version mismatch detected, can't resync since host zeta has not converged (old -> <first>)
     refused[TK1002]: 3 hosts have not converged
     hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents
-    hint: wait until the hosts report the version (see `treekeeper status`)
-    hint: to continue without these hosts, run `treekeeper sync --force`
+    hint: wait until the hosts have converged: `treekeeper hosts`
+    hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force`
     ");
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
     ~ /a
@@ -248,8 +248,8 @@ fn hosts_that_lag_are_all_reported_in_order() {
       - [TK1002] host gamma has not converged (7 -> <first>)
       - [TK1002] host zeta has not converged (old -> <first>)
     hint: if /hosts belongs to another program, set `path` in [hosts] to another znode; if these are hosts, start their agents
-    hint: wait until the hosts report the version (see `treekeeper status`)
-    hint: to continue without these hosts, run `treekeeper sync --force`
+    hint: wait until the hosts have converged: `treekeeper hosts`
+    hint: or deploy <next short>, which does not wait for the hosts: `treekeeper sync --revision <next short> --force`
     "#);
     fixture.treekeeper.run(&["sync", "--force"]).expect(0);
 }
@@ -305,9 +305,9 @@ fn several_refusals_at_once() {
     ERROR Version mismatch detected, can't resync since host lame has not converged (old -> <next>)
     refused[TK1002]: 1 host has not converged
     refused[TK1003]: <first short> is older than the deployed commit <next short>
-    hint: wait until the hosts report the version (see `treekeeper status`)
-    hint: check the branch; `treekeeper history` lists the deployed commits
-    hint: to continue without these hosts and drop the deployed commits that this one lacks, run `treekeeper sync --force --allow-rewind`
+    hint: wait until the hosts have converged: `treekeeper hosts`
+    hint: pull, or rebase onto the deployed commit
+    hint: to undo the deployed commits on purpose, sync with `--allow-rewind`
     ");
 }
 
@@ -366,6 +366,7 @@ fn a_state_of_another_release() {
     assert_snapshot!(fixture.printed(&["status"]), @"
     Broken: cannot read /treekeeper/state: its schema is 99, but this release reads 1.
     state     unknown
+    next      repair the znodes that cannot be read: `treekeeper doctor`
     sync      unknown: the cluster's state cannot be read
     health    unknown: the cluster's state cannot be read
     version   <first>
@@ -405,7 +406,7 @@ fn pruning_at_an_equal_version_says_why_nothing_went() {
     assert_snapshot!(fixture.said(&["sync", "--prune-roots"]), @"
     INFO VCS Version: <less>
     INFO ZK Version: <less>
-    Already at <less short> (branch main). The live tree was not compared; `treekeeper diff` does that, and `--repair` reverts drift.
+    Already at <less short> (branch main). The live tree was not compared; `treekeeper diff` does that.
     hint: this commit is already deployed, so nothing was pruned: add `--repair`
     ");
     fixture.said(&["sync", "--prune-roots", "--repair"]);

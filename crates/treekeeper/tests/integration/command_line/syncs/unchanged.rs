@@ -54,6 +54,7 @@ fn a_unchanged_tree_does_not_move_the_version() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Converging: 0 of 1 hosts at <first short>.
     state     converging
+    next      wait until the hosts have converged: `treekeeper hosts`
     sync      synced
     health    progressing: hosts have not converged
     version   <first>

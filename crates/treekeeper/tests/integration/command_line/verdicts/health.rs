@@ -217,10 +217,7 @@ fn a_failed_host_fails_the_commit_although_nothing_watches_it() {
     fixture.run("sync").expect(0);
     wait("the stop", || fixture.version_of("one").is_null());
     let status = fixture.run("status").stdout;
-    assert!(
-        status.contains(&format!("{bad:.12} failed: host web-1 reports")),
-        "{status}"
-    );
+    assert!(status.contains("cause     host web-1 reports"), "{status}");
     assert!(!status.contains(&format!("reports: {bad:.12}")), "{status}");
     assert!(fixture.run("fleet --json").stdout.contains("host web-1 reports"));
 

@@ -4,8 +4,6 @@ use crate::code::Code;
 use crate::gate::{Absence, Blocker, MissingHost};
 use crate::model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
 use crate::model::{ZnodePath, printable};
-use crate::operation::Receipt;
-use crate::report::remedies::{Command, SyncCommand, sentence};
 
 /// The message about one blocker; its lines are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -44,37 +42,6 @@ pub fn reasons_with_hosts_counted(blockers: &[Blocker]) -> Vec<Reason> {
     hosts.into_iter().chain(reasons(&others)).collect()
 }
 
-/// Returns the hints for a receipt's blockers: the safe step for each, and then one command that overrides them all.
-pub fn remedies(receipt: &Receipt, command: Command) -> Vec<String> {
-    let found = receipt.found_blockers();
-    // This is `None` if the sync was refused before it had a plan, which may have further blockers.
-    let all = receipt.all_blockers();
-    let blockers = all.as_deref().unwrap_or(found);
-
-    let mut hints = Vec::new();
-    for blocker in blockers {
-        let hint = sentence(&blocker.remedy(), command);
-        if !hints.contains(&hint) {
-            hints.push(hint);
-        }
-    }
-
-    let requested = SyncCommand::of(receipt, command);
-    match requested.overriding(blockers) {
-        // Do not suggest the command that was just run.
-        Some(forced) if forced.command == requested => {}
-        Some(forced) if all.is_some() => {
-            hints.push(format!("to {}, run `{}`", forced.consequences(), forced.command))
-        }
-        Some(_) if command == Command::Rollback => {
-            hints.push("`--dry-run` shows every blocker, and how to override them".to_owned())
-        }
-        Some(_) => hints.push("`treekeeper plan` shows every blocker, and how to override them".to_owned()),
-        None => {}
-    }
-    hints
-}
-
 /// Returns a line for each znode with drift, up to a bound.
 fn drifted(paths: &[ZnodePath]) -> Vec<String> {
     const LISTED_MAX: usize = 100;
@@ -106,6 +73,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         | Blocker::Drift(_)
         | Blocker::NoBackup { .. }
         | Blocker::History { .. }
+        | Blocker::Rewritten { .. }
         | Blocker::OtherRepository { .. }
         | Blocker::OtherMeaning { .. }
         | Blocker::Pinned { .. }
@@ -130,7 +98,7 @@ fn cut(mut lines: Vec<String>, command: &str) -> Vec<String> {
     let rest = lines.len().saturating_sub(ERRORS_SHOWN_MAX);
     if rest > 0 {
         lines.truncate(ERRORS_SHOWN_MAX);
-        lines.push(format!("and {rest} more: `treekeeper {command}` lists them all"));
+        lines.push(format!("and {rest} more: `{command}` lists them all"));
     }
     lines
 }

@@ -1,0 +1,86 @@
+//! The word, the messages and the codes of an operation's outcome.
+
+use crate::code::Code;
+use crate::gate::Blocker;
+use crate::operation::{LockHeld, Outcome, Receipt, Refusal, Stale};
+use crate::report::blockers::{Reason, reasons};
+use crate::report::diagnostics;
+use crate::report::reply::OutcomeWord;
+
+pub(crate) fn word(outcome: &Outcome) -> OutcomeWord {
+    match outcome {
+        Outcome::InSync => OutcomeWord::SameVersion,
+        Outcome::Planned => OutcomeWord::Planned,
+        Outcome::Applied => OutcomeWord::Applied,
+        Outcome::Refused(_) => OutcomeWord::Refused,
+        Outcome::Stale(_) => OutcomeWord::Stale,
+        Outcome::LockHeld(_) => OutcomeWord::LockHeld,
+        Outcome::Invalid(_) => OutcomeWord::Invalid,
+        Outcome::Failed(_) => OutcomeWord::Failed,
+        Outcome::Unknown(_) => OutcomeWord::Unknown,
+    }
+}
+
+/// Returns the reasons for the outcome; for a plan, the blockers of a sync.
+pub(crate) fn sentences(receipt: &Receipt) -> Vec<String> {
+    let reported = |blockers: &[Blocker]| {
+        let reported = |reason: Reason| [vec![reason.text], reason.details].concat();
+        reasons(blockers).into_iter().flat_map(reported).collect()
+    };
+    match &receipt.outcome {
+        Outcome::InSync | Outcome::Applied => Vec::new(),
+        Outcome::Planned => reported(&receipt.blockers),
+        Outcome::Refused(blockers) => reported(blockers),
+        Outcome::Stale(stale) => vec![stale.message()],
+        Outcome::LockHeld(held) => vec![held.to_string()],
+        Outcome::Invalid(found) => {
+            let one_line = |found| diagnostics::in_one_line(found, &receipt.secrets);
+            found.iter().map(one_line).collect()
+        }
+        Outcome::Failed(failure) | Outcome::Unknown(failure) => vec![failure.message.clone()],
+    }
+}
+
+/// Returns the codes of the reasons, each once.
+pub(crate) fn codes(receipt: &Receipt) -> Vec<Code> {
+    let mut codes: Vec<Code> = match &receipt.outcome {
+        Outcome::InSync | Outcome::Applied => Vec::new(),
+        Outcome::Planned => {
+            let refusal = receipt
+                .server_check
+                .as_ref()
+                .and_then(|found| found.refusal.as_ref());
+            let refused = refusal.map(|_| Refusal::CODE);
+            let blockers = receipt.blockers.iter().map(Blocker::code);
+            blockers.chain(refused).collect()
+        }
+        Outcome::Stale(_) => vec![Stale::CODE],
+        Outcome::Refused(blockers) => blockers.iter().map(Blocker::code).collect(),
+        Outcome::Invalid(found) => found.iter().map(|found| found.code).collect(),
+        Outcome::LockHeld(_) => vec![LockHeld::CODE],
+        Outcome::Failed(failure) | Outcome::Unknown(failure) => failure.code.into_iter().collect(),
+    };
+    codes.sort();
+    codes.dedup();
+    codes
+}
+
+/// Returns whether the content of the commit caused the outcome, so that a retry cannot help.
+pub fn needs_another_commit(outcome: &Outcome) -> bool {
+    const OF_COMMITS: [Code; 9] = [
+        Code::CONFIGURATION,
+        Code::NOT_A_FILE,
+        Code::NO_DIRECTORY,
+        Code::NO_TREE_FILES,
+        Code::OBSTACLE,
+        Code::RESERVED,
+        Code::RUN_TIME_ROOT,
+        Code::TOO_LARGE,
+        Code::TOO_MUCH_TEXT,
+    ];
+    match outcome {
+        Outcome::Invalid(_) => true,
+        Outcome::Failed(failure) => failure.code.is_some_and(|code| OF_COMMITS.contains(&code)),
+        _ => false,
+    }
+}

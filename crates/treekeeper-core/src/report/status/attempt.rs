@@ -1,0 +1,126 @@
+//! The facts about a sync or a rollback that was tried or planned, without its plan.
+
+use crate::code::Code;
+use crate::gate::Blocker;
+use crate::model::{NAMED_MAX, Revision, ZnodePath};
+use crate::operation::{Outcome, Receipt};
+use crate::plan::{Origin, OrphanReason};
+use crate::report::reasons;
+use crate::report::remedies::{Command, SyncCommand};
+use crate::report::reply::OutcomeWord;
+
+/// A sync or a rollback that was tried or planned.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Attempt {
+    pub command: Command,
+    pub outcome: OutcomeWord,
+    pub commit: Option<Revision>,
+    /// The deployed commit, if it has the same tree and stays.
+    pub stays_at: Option<Revision>,
+    pub branch: Option<String>,
+    /// See [`Receipt::unfollowed`].
+    pub unfollowed: Option<String>,
+    /// See [`Receipt::is_of_other_branch`].
+    pub is_of_other_branch: bool,
+    /// The command with the operator's own options.
+    pub requested: Option<SyncCommand>,
+    /// All blockers if `plan` is known, and otherwise the first ones.
+    pub blockers: Vec<Blocker>,
+    pub plan: Option<PlanFacts>,
+    /// The messages about the blockers or the error, and their codes.
+    pub reasons: Vec<String>,
+    pub codes: Vec<Code>,
+    /// Whether only another commit can fix the error.
+    pub needs_another_commit: bool,
+}
+
+/// The facts about a plan on which a next step depends.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlanFacts {
+    /// In how many znodes the commit differs from the deployed one, and the first of them.
+    pub changes: usize,
+    pub changed: Vec<ZnodePath>,
+    /// How many top-level znodes stay only because `--prune-roots` is not given.
+    pub orphans: usize,
+    /// Whether it can harm a Solr index.
+    pub has_index_findings: bool,
+    /// Whether it deletes or overwrites data that other clients have written.
+    pub destroys_other_data: bool,
+}
+
+impl Attempt {
+    /// Returns the facts of an operation.
+    pub fn of(receipt: &Receipt, command: Command) -> Attempt {
+        Attempt {
+            command,
+            outcome: reasons::word(&receipt.outcome),
+            commit: receipt.revision.clone(),
+            stays_at: receipt.stays_at.clone(),
+            branch: receipt.branch.clone(),
+            unfollowed: receipt.unfollowed.clone(),
+            is_of_other_branch: receipt.is_of_other_branch,
+            requested: SyncCommand::of(receipt, command),
+            blockers: receipt.found_blockers().to_vec(),
+            plan: PlanFacts::of(receipt),
+            reasons: reasons::sentences(receipt),
+            codes: reasons::codes(receipt),
+            needs_another_commit: reasons::needs_another_commit(&receipt.outcome),
+        }
+    }
+
+    /// Returns whether a gate has refused it, or would.
+    pub fn is_gated(&self) -> bool {
+        !self.blockers.is_empty()
+    }
+
+    /// Returns whether it is blocked, and only by blockers of this kind.
+    pub(super) fn is_blocked_only_by(&self, is_of_kind: impl Fn(&Blocker) -> bool) -> bool {
+        self.is_gated() && self.blockers.iter().all(is_of_kind)
+    }
+
+    /// Returns whether the commit is known to have the deployed tree.
+    pub(super) fn keeps_tree(&self) -> bool {
+        self.plan.as_ref().is_some_and(|plan| plan.changes == 0)
+    }
+
+    /// Returns the command that passes every gate; `None` if there is none, or not all gates are known.
+    pub fn accepted(&self) -> Option<SyncCommand> {
+        self.plan.as_ref()?;
+        self.requested.clone()?.overriding(&self.blockers)
+    }
+}
+
+impl PlanFacts {
+    fn of(receipt: &Receipt) -> Option<PlanFacts> {
+        if !matches!(receipt.outcome, Outcome::Planned | Outcome::Refused(_)) {
+            return None;
+        }
+        let plan = receipt.plan.as_ref()?;
+        let is_drift =
+            |place| receipt.origins.as_ref().and_then(|origins| origins.at(place)) == Some(Origin::Drift);
+        let of_commit = plan
+            .changes
+            .iter()
+            .enumerate()
+            .filter(|(place, _)| !is_drift(*place));
+        let paths = of_commit
+            .map(|(_, change)| change.path())
+            .chain(plan.acls.changes.iter().map(|change| &change.path));
+
+        Some(PlanFacts {
+            changes: paths.clone().count(),
+            changed: paths.take(NAMED_MAX).cloned().collect(),
+            orphans: plan
+                .orphans
+                .iter()
+                .filter(|orphan| orphan.stays == OrphanReason::NotRequested)
+                .count(),
+            has_index_findings: !receipt.schema_findings.is_empty(),
+            // A backup holds exactly the data that git cannot restore.
+            destroys_other_data: receipt
+                .backup
+                .as_ref()
+                .is_some_and(|backup| backup.znodes + backup.not_saved > 0),
+        })
+    }
+}

@@ -1,0 +1,278 @@
+//! The conditions that can hold for a cluster, each with its facts and its message.
+
+use std::sync::Arc;
+
+use strum::{EnumDiscriminants, VariantArray};
+
+use super::attempt::Attempt;
+use super::observations::HeldBack;
+use crate::model::cluster::{Pin, StopNote};
+use crate::model::follow_up::StepFailure;
+use crate::model::pauses::Pause;
+use crate::model::{NAMED_MAX, Revision, listed};
+use crate::plan::Counts;
+use crate::promotion::{Verdict, Wait};
+use crate::report::drift::{Drift, UnknownDrift};
+
+/// A fact about a cluster that an operator should know. The variants are in the order of their next steps.
+#[derive(Clone, Debug, PartialEq, Eq, EnumDiscriminants)]
+#[strum_discriminants(
+    name(Kind),
+    derive(PartialOrd, Ord, VariantArray),
+    doc = "A condition without its facts."
+)]
+pub enum Condition {
+    /// ZooKeeper cannot be read, for this reason.
+    Unreachable(String),
+    /// A daemon has not read the cluster yet.
+    Starting,
+    /// A host or a record cannot be read, for this reason.
+    UnreadRecord(String),
+    /// `/hosts` or the state cannot be understood.
+    Broken,
+    /// The live commit has failed its reload or its health check.
+    Failed(FailedTree),
+    /// Hosts could not deploy the live commit.
+    FailedOnHosts(FailedTree),
+    /// The live commit has failed elsewhere in the stage, or was rejected.
+    Suspect(FailedTree),
+    /// The check also fails after the rollback from this commit.
+    StillUnhealthy(Box<Verdict>),
+    /// An application refuses the live files, which has not failed a commit.
+    Unloaded(StepFailure),
+    /// ALL STOP is set, by a host or by hand if there is no note.
+    Stopped(Option<StopNote>),
+    /// Other clusters store a stop that this one has not applied yet.
+    StopDue,
+    /// A sync or a rollback has batches left.
+    Applying {
+        commit: Option<Revision>,
+        is_rollback: bool,
+    },
+    /// Hosts deploy nothing until those batches are applied.
+    BetweenBatches,
+    /// This newer commit has failed, and was rolled back.
+    RolledBack(Box<Verdict>),
+    /// Other clients have changed the tree. `repairable` is the deployed commit, unless its repair may be refused.
+    Drifted {
+        counts: Counts,
+        repairable: Option<Revision>,
+    },
+    /// The cluster is pinned at this commit, but has another one, as after a restore of ZooKeeper.
+    OffPin(Revision),
+    Pinned(Pin),
+    HostsPaused,
+    SyncsPaused(Pause),
+    /// An operator's command was refused, or would be.
+    Refused(Arc<Attempt>),
+    /// The stage does not let the next commit pass yet.
+    Withheld(NextCommit),
+    /// A gate refuses the next commit, or its files have an error.
+    Blocked(NextCommit),
+    BlockedByPin(NextCommit),
+    BlockedByStop(NextCommit),
+    BlockedByHosts(NextCommit),
+    /// The configuration reads the files differently than the last sync did, in this way.
+    OtherFiles(String),
+    /// The daemon cannot fetch, for this reason.
+    GitDown(String),
+    /// The daemon has not succeeded for ten minutes; the last reason, if it is known.
+    Stalled(Option<String>),
+    /// The next commit waits for a sync.
+    Behind(NextCommit),
+    /// A command has found no deployed commit; a daemon may still be waiting for its first poll.
+    Undeployed,
+    NeverSynced,
+    /// Someone has written another version into `/hosts`.
+    VersionChanged,
+    /// The stage has released this commit, which no poll has seen yet.
+    Released(Revision),
+    /// The tree cannot be compared with the deployed commit.
+    Incomparable(UnknownDrift),
+    NoRepository,
+    /// An attempt at these owed reloads has ended without a verdict.
+    ReloadDelayed(String),
+    Overdue(Box<Verdict>),
+    HostsConverging,
+    /// These reloads are owed.
+    Reloading(String),
+    /// The commit is in its health period or its soak.
+    Watching(Box<Verdict>),
+    /// A daemon's first poll, or a comparison, is due.
+    Observing,
+    /// The stage holds back a later commit.
+    HeldBack(HeldBack),
+    /// This commit was deployed without the gates of the stage.
+    Ungated(Revision),
+    HealingPaused(Pause),
+    /// A sync or another client holds the cluster lock.
+    Locked,
+    Standby,
+}
+
+/// A failed commit whose tree is live.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FailedTree {
+    pub commit: Revision,
+    pub cause: Cause,
+    /// The last commit that has passed, or that the failing hosts still run.
+    pub last_good: Option<Revision>,
+    /// How many top-level znodes were already defined by no file.
+    pub orphans: usize,
+    /// The plan of the rollback to it, if one was made.
+    pub rollback: Option<Arc<Attempt>>,
+}
+
+/// The evidence against a commit.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Cause {
+    Verdict(Box<Verdict>),
+    /// The names of the failing hosts.
+    Hosts(Vec<String>),
+    /// The warning of the stage.
+    Stage(String),
+}
+
+/// The commit that a sync would deploy.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NextCommit {
+    pub commit: Option<Revision>,
+    /// The last attempt, unless its reasons have gone.
+    pub attempt: Option<Arc<Attempt>>,
+}
+
+impl Condition {
+    /// Returns the condition's kind.
+    pub fn kind(&self) -> Kind {
+        self.into()
+    }
+
+    /// Returns the failed commit that is live, if this condition is about one.
+    pub fn failed_tree(&self) -> Option<&FailedTree> {
+        match self {
+            Self::Failed(tree) | Self::FailedOnHosts(tree) | Self::Suspect(tree) => Some(tree),
+            _ => None,
+        }
+    }
+
+    /// Returns the next commit, if this condition says that it is blocked.
+    pub fn blocked(&self) -> Option<&NextCommit> {
+        match self {
+            Self::Blocked(next)
+            | Self::BlockedByPin(next)
+            | Self::BlockedByStop(next)
+            | Self::BlockedByHosts(next) => Some(next),
+            _ => None,
+        }
+    }
+
+    /// Describes the condition, in lower case and without a full stop.
+    pub fn message(&self) -> String {
+        match self {
+            Self::Unreachable(why)
+            | Self::UnreadRecord(why)
+            | Self::OtherFiles(why)
+            | Self::GitDown(why)
+            | Self::ReloadDelayed(why)
+            | Self::Reloading(why) => why.clone(),
+            Self::Starting => "the cluster has not been read yet".to_owned(),
+            Self::Broken => "the cluster's state cannot be read".to_owned(),
+            Self::Failed(tree) | Self::FailedOnHosts(tree) | Self::Suspect(tree) => tree.message(),
+            Self::StillUnhealthy(verdict)
+            | Self::RolledBack(verdict)
+            | Self::Overdue(verdict)
+            | Self::Watching(verdict) => verdict.sentence(),
+            Self::Unloaded(failure) => failure.to_string(),
+            Self::Stopped(_) => "the cluster is stopped".to_owned(),
+            Self::StopDue => "a stop is stored for it, which is applied before its next sync".to_owned(),
+            Self::Applying { .. } | Self::BetweenBatches => "a sync is incomplete".to_owned(),
+            Self::Drifted { counts, .. } => {
+                format!("the tree has drifted: {}", Drift::Known(*counts).counted())
+            }
+            Self::Pinned(pin) => format!("the cluster is pinned {}", pin.reported()),
+            Self::OffPin(commit) => format!("the pinned commit {commit:.12} is not deployed"),
+            Self::HostsPaused => "host deploys are paused".to_owned(),
+            Self::SyncsPaused(_) => "automatic syncs are paused".to_owned(),
+            Self::HealingPaused(_) => "self-healing is paused".to_owned(),
+            Self::Refused(attempt) => attempt.reasons.join("; "),
+            Self::Blocked(next)
+            | Self::BlockedByPin(next)
+            | Self::BlockedByStop(next)
+            | Self::BlockedByHosts(next) => next.message("is not deployed"),
+            Self::Behind(next) if next.attempt.is_some() && next.reason().is_none() => {
+                next.message("is planned and waiting for a sync")
+            }
+            Self::Withheld(next) | Self::Behind(next) => next.message("is not deployed yet"),
+            Self::Stalled(why) => with_reason(
+                "no successful reconciliation for ten minutes".to_owned(),
+                why.as_ref(),
+            ),
+            Self::Undeployed | Self::NeverSynced => "no commit is deployed".to_owned(),
+            Self::VersionChanged => "the version has been changed manually".to_owned(),
+            Self::Released(commit) => format!("{commit:.12} is not deployed yet"),
+            Self::Incomparable(why) => format!("the tree cannot be compared: {why}"),
+            Self::NoRepository => Self::Incomparable(UnknownDrift::NoRepository).message(),
+            Self::HostsConverging => "hosts have not converged".to_owned(),
+            Self::Observing => "a comparison is due".to_owned(),
+            Self::HeldBack(HeldBack { commit, wait, .. }) => match wait {
+                Wait::Rejected(_) => format!("{commit:.12} will not be deployed: {wait}"),
+                _ => format!("{commit:.12} is not deployed yet: {wait}"),
+            },
+            Self::Ungated(commit) => {
+                format!("{commit:.12} was deployed outside the stages, without their gates")
+            }
+            Self::Locked => "the cluster lock is held".to_owned(),
+            Self::Standby => "another replica is the leader".to_owned(),
+        }
+    }
+}
+
+impl FailedTree {
+    fn message(&self) -> String {
+        match &self.cause {
+            Cause::Verdict(verdict) => verdict.sentence(),
+            Cause::Hosts(hosts) => format!(
+                "the hosts were to deploy {:.12}, which failed on {}",
+                self.commit,
+                listed(hosts, NAMED_MAX)
+            ),
+            Cause::Stage(warning) => warning.clone(),
+        }
+    }
+
+    /// Returns why the commit has failed, such as the output of the health check.
+    pub fn reason(&self) -> String {
+        match &self.cause {
+            Cause::Verdict(verdict) => {
+                let reason = verdict.reason.clone().unwrap_or_default();
+                match &verdict.no_rollback {
+                    Some(why) => format!("{reason}; it was not rolled back at the time: {why}"),
+                    None => reason,
+                }
+            }
+            Cause::Hosts(hosts) => format!("the deploy failed on {}", listed(hosts, NAMED_MAX)),
+            Cause::Stage(warning) => warning.clone(),
+        }
+    }
+}
+
+impl NextCommit {
+    fn reason(&self) -> Option<&String> {
+        self.attempt.as_ref()?.reasons.first()
+    }
+
+    fn message(&self, predicate: &str) -> String {
+        let subject = self
+            .commit
+            .as_ref()
+            .map_or("the newest commit".to_owned(), |commit| format!("{commit:.12}"));
+        with_reason(format!("{subject} {predicate}"), self.reason())
+    }
+}
+
+fn with_reason(text: String, reason: Option<&String>) -> String {
+    match reason {
+        Some(reason) => format!("{text}: {reason}"),
+        None => text,
+    }
+}

@@ -1,0 +1,292 @@
+//! Turns observations into the list of all conditions that hold. No condition hides another; the views rank them.
+
+use std::sync::Arc;
+
+use super::condition::{Cause, Condition, FailedTree, NextCommit};
+use super::observations::Observations;
+use crate::code::Code;
+use crate::gate::Blocker;
+use crate::model::Revision;
+use crate::model::cluster::FailedDeploy;
+use crate::model::pauses::Hold;
+use crate::promotion::{Verdict, VerdictState};
+use crate::report::drift::{Drift, UnknownDrift};
+use crate::report::reading::Reading;
+use crate::report::reply::OutcomeWord;
+
+/// Returns every condition that holds, in the order of their kinds.
+pub(super) fn conditions(known: &Observations) -> Vec<Condition> {
+    let mut all = match (&known.outage, known.reading()) {
+        (None, None) => vec![Condition::Starting],
+        (Some(why), _) => vec![Condition::Unreachable(why.clone())],
+        (None, Some(reading)) => [
+            holds(reading),
+            failures(known, reading),
+            progress(known, reading),
+            commits(known, reading),
+            tree(known, reading),
+        ]
+        .concat(),
+    };
+
+    // Losing ZooKeeper ends none of these.
+    if let Some(reading) = known.reading().filter(|reading| reading.stopped) {
+        all.push(Condition::Stopped(reading.reading().stop_note().cloned()));
+    } else if known.is_stop_due {
+        all.push(Condition::StopDue);
+    }
+    if known.is_stalled {
+        all.push(Condition::Stalled(
+            known.obstacle().and_then(|poll| poll.reasons.first().cloned()),
+        ));
+    }
+    if let Some(failure) = &known.git_failure {
+        all.push(Condition::GitDown(failure.reason.clone()));
+    }
+    if known.is_standby {
+        all.push(Condition::Standby);
+    }
+
+    all.sort_by_key(Condition::kind);
+    all
+}
+
+/// Returns the pauses, the pin, the lock, and an incomplete sync.
+fn holds(reading: &Reading) -> Vec<Condition> {
+    let cluster = reading.reading();
+    let mut all = Vec::from_iter(cluster.pin().cloned().map(Condition::Pinned));
+    if reading.is_applying() {
+        all.push(Condition::Applying {
+            commit: cluster.state.state().and_then(|state| state.to.clone()),
+            is_rollback: cluster.pin().is_some(),
+        });
+    } else if let Some(pin) = cluster.pin()
+        && ![cluster.current(), cluster.deployed()].contains(&Some(pin.commit.clone()))
+    {
+        all.push(Condition::OffPin(pin.commit.clone()));
+    }
+    if !reading.observation.contenders.is_empty() {
+        all.push(Condition::Locked);
+    }
+    if reading.paused {
+        all.push(if reading.is_applying() {
+            Condition::BetweenBatches
+        } else {
+            Condition::HostsPaused
+        });
+    }
+    for pause in &reading.pauses {
+        match pause.hold {
+            Hold::Sync { .. } => all.push(Condition::SyncsPaused(pause.clone())),
+            Hold::Heal { .. } => all.push(Condition::HealingPaused(pause.clone())),
+            Hold::Hosts => {}
+        }
+    }
+    all
+}
+
+/// Returns the failures of the live commit, and of a newer one that was rolled back.
+fn failures(known: &Observations, reading: &Reading) -> Vec<Condition> {
+    let current = reading.reading().current();
+    let on_hosts = FailedDeploy::of(reading.reading());
+    let is_suspect = |commit: &Revision| known.suspects.iter().any(|(suspect, _)| suspect == commit);
+    let live = |commit: &Revision, cause| {
+        let passed = reading
+            .ledger()
+            .and_then(|ledger| ledger.way_back(is_suspect))
+            .cloned();
+        let is_rejected = |commit: &Revision| {
+            is_suspect(commit)
+                || reading
+                    .ledger()
+                    .and_then(|ledger| ledger.verdict(commit))
+                    .is_some_and(Verdict::is_rejected)
+        };
+        let last_good = passed.or_else(|| {
+            on_hosts
+                .as_ref()?
+                .last_good
+                .clone()
+                .filter(|running| !is_rejected(running))
+        });
+        FailedTree {
+            commit: commit.clone(),
+            cause,
+            orphans: known.state().map_or(0, |state| state.orphans.len()),
+            rollback: known
+                .rollback
+                .as_ref()
+                .filter(|plan| plan.attempt.commit == last_good && plan.holds_for(reading))
+                .map(|plan| Arc::clone(&plan.attempt)),
+            last_good,
+        }
+    };
+
+    let mut all = Vec::new();
+    if let Some(verdict) = reading
+        .verdict
+        .as_ref()
+        .filter(|verdict| verdict.state == VerdictState::Failed)
+    {
+        // A force push can remove the failed commit, after which the cluster has everything that it should.
+        let is_at_tip = known.newest.is_some() && !known.is_behind() && known.held_back.is_empty();
+        let boxed = Box::new(verdict.clone());
+        if Some(&verdict.commit) == current.as_ref() {
+            all.push(Condition::Failed(live(&verdict.commit, Cause::Verdict(boxed))));
+        } else if verdict.still_unhealthy.is_some() {
+            all.push(Condition::StillUnhealthy(boxed));
+        } else if !is_at_tip {
+            all.push(Condition::RolledBack(boxed));
+        }
+    }
+
+    // The ledger has a copy of the stage's rejections, but only while a daemon runs.
+    let of_stage = known
+        .suspects
+        .iter()
+        .find(|(commit, _)| Some(commit) == current.as_ref());
+    let warning = of_stage
+        .map(|(_, warning)| warning.clone())
+        .or_else(|| reading.ledger()?.rejection_warning());
+    if let Some((commit, warning)) = current.as_ref().zip(warning)
+        && !matches!(all[..], [Condition::Failed(_)])
+    {
+        all.push(Condition::Suspect(live(commit, Cause::Stage(warning))));
+    }
+
+    if let Some(failed) = &on_hosts {
+        all.push(Condition::FailedOnHosts(live(
+            &failed.commit,
+            Cause::Hosts(failed.hosts.clone()),
+        )));
+    }
+    all.extend(reading.after_sync.refusal().cloned().map(Condition::Unloaded));
+    all
+}
+
+/// Returns what the deployment still waits for, and the evidence that cannot be read.
+fn progress(known: &Observations, reading: &Reading) -> Vec<Condition> {
+    let mut all = Vec::from_iter(known.unread().map(Condition::UnreadRecord));
+    if reading.is_broken() {
+        all.push(Condition::Broken);
+    }
+    if reading.has_late_hosts() || reading.has_vanished_hosts() {
+        all.push(Condition::HostsConverging);
+    }
+    if let Some(owed) = reading.after_sync.owed.clone() {
+        all.push(if reading.after_sync.is_delayed {
+            Condition::ReloadDelayed(owed)
+        } else {
+            Condition::Reloading(owed)
+        });
+    }
+    if let Some(verdict) = reading
+        .verdict
+        .as_ref()
+        .filter(|verdict| verdict.state == VerdictState::Watching)
+    {
+        let verdict = Box::new(verdict.clone());
+        all.push(if verdict.overdue {
+            Condition::Overdue(verdict)
+        } else {
+            Condition::Watching(verdict)
+        });
+    }
+    if let Some(ledger) = reading.ledger().filter(|ledger| ledger.stage.is_some())
+        && let Some(verdict) = ledger.current_verdict().filter(|verdict| verdict.outside_stages)
+    {
+        all.push(Condition::Ungated(verdict.commit.clone()));
+    }
+    all
+}
+
+/// Returns why the cluster does not have the commit that it should have.
+fn commits(known: &Observations, reading: &Reading) -> Vec<Condition> {
+    let mut all = Vec::from_iter(next_commit(known, reading));
+    all.extend(reading.files.clone().map(Condition::OtherFiles));
+    all.extend(known.held_back.iter().cloned().map(Condition::HeldBack));
+    if reading.commit.is_none() {
+        all.push(Condition::NeverSynced);
+        if known.is_complete && !known.is_behind() {
+            all.push(Condition::Undeployed);
+        }
+    }
+    if reading.names_another_version() {
+        all.push(Condition::VersionChanged);
+    }
+    all
+}
+
+/// Returns why the commit of the last poll is not deployed.
+fn next_commit(known: &Observations, reading: &Reading) -> Option<Condition> {
+    let is_behind = known.is_behind();
+    let next = NextCommit {
+        commit: known.newest.as_ref().map(|newest| newest.commit.clone()),
+        attempt: known
+            .obstacle()
+            .or(known.poll.as_ref().filter(|poll| poll.reasons.is_empty()))
+            .cloned(),
+    };
+    let Some(poll) = known.obstacle() else {
+        return is_behind.then_some(Condition::Behind(next));
+    };
+
+    // A stop alone blocks nothing if the cluster already has the newest commit.
+    let is_only_stopped = poll.is_blocked_only_by(|blocker| matches!(blocker, Blocker::Stopped { .. }));
+    let is_blocked = match poll.outcome {
+        OutcomeWord::Refused => is_behind || !is_only_stopped,
+        OutcomeWord::Planned => is_behind,
+        _ => poll.needs_another_commit,
+    };
+    if !is_blocked {
+        return is_behind.then_some(Condition::Behind(next));
+    }
+
+    Some(if is_behind && poll.codes.contains(&Code::PROMOTION) {
+        Condition::Withheld(next)
+    } else if reading.reading().pin().is_some() {
+        Condition::BlockedByPin(next)
+    } else if is_only_stopped {
+        Condition::BlockedByStop(next)
+    } else if poll.is_blocked_only_by(|blocker| matches!(blocker, Blocker::NotConverged { .. })) {
+        Condition::BlockedByHosts(next)
+    } else {
+        Condition::Blocked(next)
+    })
+}
+
+/// Returns why the tree is not known to be that of the deployed commit.
+fn tree(known: &Observations, reading: &Reading) -> Vec<Condition> {
+    let mut all = Vec::new();
+    match &reading.drift {
+        Drift::Known(counts) if reading.drift.is_found() => {
+            // Deletions have gates of their own, and whether a sync changes ACLs depends on the machine that runs it.
+            let is_plain = counts.delete == 0
+                && counts.create + counts.set > 0
+                && !reading.stopped
+                && reading.files.is_none();
+            all.push(Condition::Drifted {
+                counts: *counts,
+                repairable: if is_plain {
+                    reading.reading().current()
+                } else {
+                    None
+                },
+            });
+        }
+        Drift::Unknown(UnknownDrift::NoRepository) => all.push(Condition::NoRepository),
+        Drift::Unknown(why @ (UnknownDrift::Failed(_) | UnknownDrift::Unplannable)) => {
+            all.push(Condition::Incomparable(why.clone()))
+        }
+        Drift::Known(_) | Drift::Unknown(_) => {}
+    }
+
+    // Only a daemon compares later. If git has been unreachable since its start, the desired tree is unknown.
+    let is_due = known.poll.is_none() || known.is_unverified || reading.commit.is_none();
+    if is_due && !known.is_complete {
+        all.push(Condition::Observing);
+    } else if let Some(released) = known.pending_release() {
+        all.push(Condition::Released(released.clone()));
+    }
+    all
+}

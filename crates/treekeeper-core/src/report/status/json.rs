@@ -1,0 +1,538 @@
+//! The JSON of a status, with and without a daemon. These types are only written, so their fields are private.
+
+use std::collections::BTreeSet;
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::ClusterStatus;
+use super::condition::{Cause, Condition, Kind};
+use super::next;
+use super::observations::{Busy, HeldBack};
+use super::parts::{ClusterCondition, Health, Summary, SyncStatus};
+use crate::action::{Step, StepAction, StepKind, Subject};
+use crate::code::Code;
+use crate::model::cluster::ClusterState;
+use crate::model::pauses::{Hold, Pause};
+use crate::model::{CommandLine, Phrase, Revision, printable, short_version};
+use crate::promotion::Verdict;
+use crate::report::drift::Drift;
+use crate::report::hint::Invocation;
+use crate::report::hosts::{MissingReport, RolloutReport, skipped_canaries};
+use crate::report::lock::CandidateReport;
+use crate::report::owed::FollowUpReport;
+use crate::report::reading::{AheadReport, HostReport, Reading};
+use crate::report::reply::{OutcomeWord, Reply, SCHEMA};
+use crate::report::times::Times;
+
+/// The status of a cluster.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+#[schemars(rename = "ClusterStatus")]
+pub struct StatusReport {
+    /// The version of this interface; it is raised when a field changes its meaning or is removed.
+    #[schemars(extend("const" = SCHEMA))]
+    schema: u32,
+    state: Summary,
+    /// The same as `state`, under the name that `status --json` also has without a daemon.
+    condition: Summary,
+    sync: SyncStatus,
+    health: Health,
+    /// The commits that the cluster's stage holds back, oldest first.
+    held_back: Vec<HeldBack>,
+    /// One sentence.
+    sentence: String,
+    /// The deployed commit.
+    #[schemars(with = "Option<String>")]
+    commit: Option<Revision>,
+    /// The newest commit, as it was last resolved.
+    #[schemars(with = "Option<String>")]
+    target: Option<Revision>,
+    /// The branch that syncs deploy, if it is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    branch: Option<String>,
+    /// A note if the clone has another branch checked out, whose commits are not deployed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unfollowed: Option<String>,
+    /// The version that hosts should run.
+    version: Option<String>,
+    /// When the cluster was read; RFC 3339.
+    #[schemars(with = "Option<String>")]
+    observed_at: Option<Timestamp>,
+    /// A transaction that the reading includes; it may include later ones.
+    zxid: Option<i64>,
+    /// How many commits the deployed commit is behind the newest, if known.
+    behind: Option<usize>,
+    drift: Drift,
+    /// Znodes that drift again after every heal; safe to print.
+    contested: Vec<String>,
+    /// Why the newest commit is not deployed.
+    blockers: Vec<String>,
+    /// The codes of the blockers for `explain`.
+    codes: Vec<Code>,
+    /// Sorted by name.
+    hosts: Vec<HostReport>,
+    /// Why it is unknown whether the hosts have converged, if ACLs hide a host or the roster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hosts_unknown: Option<String>,
+    /// Whether this replica deploys, heals and notifies.
+    is_leader: bool,
+    /// The leader, if known; safe to print.
+    leader: Option<String>,
+    /// The temporary pauses, each of which expires automatically.
+    pauses: Vec<Pause>,
+    /// Since when git has been unreachable, if it is; RFC 3339.
+    #[schemars(with = "Option<String>")]
+    git_stale_since: Option<Timestamp>,
+    /// The hosts in the roster that are offline and not drained.
+    missing: Vec<MissingReport>,
+    /// The progress of the rollout, if canaries deploy the version first and some hosts lack it.
+    rollout: Option<RolloutReport>,
+    times: Times,
+    /// When each source of these facts was last observed.
+    observed: ObservationTimes,
+    /// Every stop, pause and pin, with the command that lifts it.
+    holds: Vec<HoldReport>,
+    /// The deployed commit, if it has failed on hosts.
+    failed_deploy: Option<FailedDeployReport>,
+    /// The verdict on the newest deployment, if health checks or stages are configured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verdict: Option<Verdict>,
+    /// The reloads and `[[after_sync]]` commands that are owed or have failed.
+    #[serde(skip_serializing_if = "FollowUpReport::is_empty")]
+    after_sync: FollowUpReport,
+    /// The commit that the cluster's stage needs an approval for.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unapproved: Option<Revision>,
+    /// Current failures other than those of a deployment, such as a failing fetch.
+    problems: Vec<String>,
+    /// The work in progress, once it has run for five seconds.
+    busy: Option<Busy>,
+    /// Whether ALL STOP was set at the last reading, regardless of `state`.
+    #[serde(rename = "stopped")]
+    is_stopped: bool,
+    /// The word that the text of `status`, `fleet` and the dashboard show.
+    word: ClusterCondition,
+    /// The next steps, the safest first.
+    next_steps: Vec<NextStep>,
+}
+
+/// The JSON of `status` without a daemon, in which `state` is treekeeper's own znode.
+#[derive(Serialize, JsonSchema)]
+pub struct LocalStatus<'a> {
+    #[serde(flatten)]
+    reading: ReadingReport,
+    /// The daemon's `state`.
+    condition: Summary,
+    /// One sentence about the whole status.
+    sentence: String,
+    sync: SyncStatus,
+    health: Health,
+    /// The commits that the cluster's stage holds back, oldest first.
+    held_back: &'a [HeldBack],
+    /// The newest commit, as it was last resolved.
+    target: Option<&'a str>,
+    /// The branch that syncs deploy, if it is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    branch: Option<&'a str>,
+    /// A note if the clone has another branch checked out, whose commits are not deployed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    unfollowed: Option<&'a str>,
+    /// How many commits the deployed commit is behind the newest, if known.
+    behind: Option<usize>,
+    /// Why the newest commit is not deployed.
+    blockers: &'a [String],
+    problems: Vec<String>,
+    observed: ObservationTimes,
+    /// The word that the text of `status`, `fleet` and the dashboard show.
+    word: ClusterCondition,
+    /// The next steps, the safest first.
+    next_steps: Vec<NextStep>,
+}
+
+/// The state of a cluster at one read.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+struct ReadingReport {
+    /// One sentence.
+    status: String,
+    /// The deployed commit.
+    #[schemars(with = "Option<String>")]
+    commit: Option<Revision>,
+    /// The version that hosts should run, if `/hosts` can be read.
+    version: Option<String>,
+    /// Whether ALL STOP is set.
+    stopped: bool,
+    /// The record of the stop, if there is one.
+    stop: Option<StopReport>,
+    /// Whether host deploys are paused until the next sync.
+    paused: bool,
+    /// The temporary pauses of automatic syncs and self-healing.
+    pauses: Vec<Pause>,
+    /// Every stop, pause and pin, with the command that lifts it.
+    holds: Vec<HoldReport>,
+    /// The deployed commit, if it has failed on hosts.
+    failed_deploy: Option<FailedDeployReport>,
+    /// The verdict on the newest deployment, if health checks or stages are configured.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    verdict: Option<Verdict>,
+    /// The reloads and `[[after_sync]]` commands that are owed or have failed.
+    #[serde(skip_serializing_if = "FollowUpReport::is_empty")]
+    after_sync: FollowUpReport,
+    /// Treekeeper's state znode, if it can be read.
+    state: Option<ClusterState>,
+    /// Top-level znodes that no file defines any more.
+    orphans: Option<BTreeSet<String>>,
+    drift: Drift,
+    /// How far the branch is ahead of the deployed commit, if that is known.
+    ahead: Option<AheadReport>,
+    /// How the configuration reads the files, if the tree was deployed from them in another way.
+    files: Option<String>,
+    /// Sorted by name.
+    hosts: Vec<HostReport>,
+    /// Why it is unknown whether the hosts have converged, if ACLs hide a host or the roster.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    hosts_unknown: Option<String>,
+    /// The hosts in the roster that are offline and not drained.
+    missing: Vec<MissingReport>,
+    /// The progress of the rollout, if canaries deploy the version first and some hosts lack it.
+    rollout: Option<RolloutReport>,
+    /// The canaries that were offline when the version was synced.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    skipped_canaries: Vec<String>,
+    /// The holder of the lock.
+    holder: Option<CandidateReport>,
+    /// The candidates that wait for the lock.
+    waiters: Vec<CandidateReport>,
+    /// Deprecated: the holder and the waiters in one list, as 0.1.0 had them.
+    #[schemars(extend("deprecated" = true))]
+    lock: Vec<CandidateReport>,
+    /// The znodes that ACLs forbid reading, and that the other fields therefore omit.
+    denied: Vec<String>,
+}
+
+/// The actor, the time and the reason of a stop.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+struct StopReport {
+    by: String,
+    /// RFC 3339.
+    at: String,
+    reason: Option<String>,
+}
+
+/// When facts were last observed; RFC 3339.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(default)]
+#[schemars(rename = "Observed")]
+struct ObservationTimes {
+    /// The deployed commit, the version, hosts, holds and the leader.
+    #[schemars(with = "Option<String>")]
+    cluster: Option<Timestamp>,
+    /// Drift and contested znodes: every earlier write is accounted for.
+    #[schemars(with = "Option<String>")]
+    drift: Option<Timestamp>,
+    /// The newest commit and its blockers.
+    #[schemars(with = "Option<String>")]
+    git: Option<Timestamp>,
+}
+
+/// A commit whose deploy has failed on hosts, or whose failed verdict has stopped the cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
+#[serde(default)]
+pub struct FailedDeployReport {
+    commit: String,
+    hosts: Vec<String>,
+    /// The steps that replace the commit; their action is `sync`, `rollback`, `approve`, `wait` or `plan`.
+    next_steps: Vec<NextStep>,
+}
+
+/// A next step. The clients of a daemon read it back, to add their own options to its command.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct NextStep {
+    /// The name of the command; empty for a step outside treekeeper.
+    action: String,
+    kind: Option<StepKind>,
+    /// The least role that may follow the step through a daemon.
+    role: String,
+    /// The commit that the step is about, if any.
+    commit: Option<String>,
+    /// The step with its consequences.
+    text: String,
+    command: String,
+    /// The arguments of the command.
+    arguments: CommandLine,
+}
+
+/// A stop, pause or pin, which holds the cluster or its daemons until it is lifted.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(default)]
+pub struct HoldReport {
+    /// `stop`, `hosts`, `sync`, `heal` or `pin`.
+    kind: String,
+    /// The subtree of a pause of healing.
+    path: Option<String>,
+    text: String,
+    /// The command that lifts the hold.
+    command: String,
+}
+
+impl ClusterStatus {
+    /// Returns the JSON that a daemon publishes.
+    pub fn published(&self, reader: &Invocation) -> StatusReport {
+        let known = &self.known;
+        let reading = self.reading();
+        // During an outage, the holds and the failure are those of the last reading.
+        let last_read = self.amended(|known| known.outage = None);
+
+        StatusReport {
+            schema: SCHEMA,
+            state: self.summary(),
+            condition: self.summary(),
+            word: self.word(),
+            sync: self.sync(),
+            health: self.health(),
+            held_back: known.held_back.clone(),
+            sentence: self.sentence(),
+            commit: self.commit().cloned(),
+            target: self.target().cloned(),
+            branch: self.branch().map(str::to_owned),
+            unfollowed: known.unfollowed.clone(),
+            version: reading.and_then(Reading::version),
+            observed_at: self.observed_at(),
+            zxid: reading.and_then(Reading::zxid).map(|zxid| zxid.0),
+            behind: known.behind,
+            drift: self.drift().clone(),
+            contested: known.contested.clone(),
+            blockers: self.blockers().to_vec(),
+            codes: self.codes().to_vec(),
+            hosts: self.hosts().to_vec(),
+            hosts_unknown: self.hosts_unknown().map(str::to_owned),
+            is_leader: self.is_leader(),
+            leader: known.leader.clone(),
+            pauses: known.pauses().to_vec(),
+            git_stale_since: known.git_failure.as_ref().map(|failure| failure.since),
+            missing: self.missing().to_vec(),
+            rollout: reading.and_then(|reading| RolloutReport::of(reading.reading())),
+            times: self.times(),
+            observed: self.observation_times(),
+            holds: last_read.holds(reader),
+            failed_deploy: last_read.failed_deploy(reader),
+            verdict: self.verdict().cloned(),
+            after_sync: reading
+                .map(|reading| reading.after_sync.clone())
+                .unwrap_or_default(),
+            unapproved: known.unapproved.clone(),
+            problems: self.problems(),
+            busy: known.busy.clone(),
+            is_stopped: self.has(Kind::Stopped),
+            next_steps: self.next_steps(reader),
+        }
+    }
+
+    /// Returns whether a daemon would publish the same for both, apart from the times of the observations.
+    pub fn looks_like(&self, other: &ClusterStatus) -> bool {
+        let timeless = |status: &ClusterStatus| StatusReport {
+            observed_at: None,
+            observed: ObservationTimes::default(),
+            ..status.published(&Invocation::default())
+        };
+        timeless(self) == timeless(other)
+    }
+
+    /// Returns the JSON without a daemon; `None` if the cluster was never read.
+    pub fn local(&self, reader: &Invocation) -> Option<Reply<LocalStatus<'_>>> {
+        let status = LocalStatus {
+            reading: self.reading_report(self.reading()?, reader),
+            condition: self.summary(),
+            word: self.word(),
+            sentence: self.sentence(),
+            sync: self.sync(),
+            health: self.health(),
+            held_back: &self.known.held_back,
+            target: self.target().map(Revision::as_str),
+            branch: self.branch(),
+            unfollowed: self.known.unfollowed.as_deref(),
+            behind: self.known.behind,
+            blockers: self.blockers(),
+            problems: self.problems(),
+            observed: self.observation_times(),
+            next_steps: self.next_steps(reader),
+        };
+        Some(Reply::new(OutcomeWord::Ok, self.codes().to_vec(), status))
+    }
+
+    /// Returns the fields that only the JSON without a daemon has in this form.
+    fn reading_report(&self, reading: &Reading, reader: &Invocation) -> ReadingReport {
+        let cluster = reading.reading();
+        let state = cluster.state.state();
+        // The first contender holds the lock, and the others wait for it.
+        let lock: Vec<CandidateReport> = reading
+            .observation
+            .contenders
+            .iter()
+            .map(CandidateReport::of)
+            .collect();
+
+        ReadingReport {
+            status: reading.sentence(),
+            commit: reading.commit.clone(),
+            version: reading.version(),
+            stopped: reading.stopped,
+            stop: cluster.stop_note().map(|note| StopReport {
+                by: note.by.clone(),
+                at: note.at.clone(),
+                reason: note.reason.clone(),
+            }),
+            paused: reading.paused,
+            pauses: reading.pauses.clone(),
+            holds: self.holds(reader),
+            failed_deploy: self.failed_deploy(reader),
+            verdict: reading.verdict.clone(),
+            after_sync: reading.after_sync.clone(),
+            state: state.cloned(),
+            orphans: state.map(|state| state.orphans.iter().map(|root| format!("/{root}")).collect()),
+            drift: reading.drift.clone(),
+            ahead: reading.ahead.clone(),
+            files: reading.files.clone(),
+            hosts: reading.hosts.clone(),
+            hosts_unknown: reading.hosts_unknown.clone(),
+            missing: reading.missing.clone(),
+            rollout: RolloutReport::of(cluster),
+            skipped_canaries: skipped_canaries(cluster),
+            holder: lock.first().cloned(),
+            waiters: lock.iter().skip(1).cloned().collect(),
+            lock,
+            denied: reading.denied(),
+        }
+    }
+
+    /// Returns the milestones of the newest commit.
+    pub fn times(&self) -> Times {
+        Times::of(
+            self.known.newest.as_ref().map(|newest| newest.seen_at),
+            self.reading(),
+        )
+    }
+
+    fn observation_times(&self) -> ObservationTimes {
+        ObservationTimes {
+            cluster: self.observed_at(),
+            drift: self.known.drift_at,
+            git: self.known.git_at(),
+        }
+    }
+
+    /// Returns the next steps as JSON.
+    pub fn next_steps(&self, reader: &Invocation) -> Vec<NextStep> {
+        self.steps()
+            .iter()
+            .map(|step| NextStep::of(step, reader))
+            .collect()
+    }
+
+    fn holds(&self, reader: &Invocation) -> Vec<HoldReport> {
+        self.conditions
+            .iter()
+            .filter_map(|condition| HoldReport::of(condition, reader))
+            .collect()
+    }
+
+    /// Returns the failed commit in the cases, and with the names of actions, that earlier releases had.
+    fn failed_deploy(&self, reader: &Invocation) -> Option<FailedDeployReport> {
+        let stopped = self.find(Kind::Stopped).and(self.find(Kind::Failed));
+        let failed = self.find(Kind::FailedOnHosts).or(stopped)?.failed_tree()?;
+        let replacing = |step: &Step| {
+            let action = match step.action.as_ref()? {
+                StepAction::Run(action) => action.kind().name(),
+                StepAction::Show(Subject::NewStatus) => "sync",
+                StepAction::Show(Subject::Plan | Subject::Rollback(_)) => "plan",
+                StepAction::Show(Subject::Fleet | Subject::Progress(_)) => "wait",
+                _ => return None,
+            };
+            let is_released = ["sync", "rollback", "approve", "wait", "plan"].contains(&action);
+            is_released.then(|| NextStep {
+                action: action.to_owned(),
+                ..NextStep::of(step, reader)
+            })
+        };
+
+        Some(FailedDeployReport {
+            commit: failed.commit.to_string(),
+            hosts: match &failed.cause {
+                Cause::Hosts(hosts) => hosts.clone(),
+                Cause::Verdict(_) | Cause::Stage(_) => Vec::new(),
+            },
+            next_steps: self.steps().iter().filter_map(replacing).collect(),
+        })
+    }
+}
+
+impl NextStep {
+    fn of(step: &Step, reader: &Invocation) -> NextStep {
+        let arguments = step.command().unwrap_or_default();
+        let mut next = NextStep {
+            action: arguments.name().to_owned(),
+            kind: Some(step.kind),
+            role: step.role().into_str().to_owned(),
+            commit: step.commit.as_ref().map(Revision::to_string),
+            text: step.description(short_version),
+            command: String::new(),
+            arguments,
+        };
+        next.complete(reader);
+        next
+    }
+
+    /// Adds a reader's options to the command.
+    pub fn complete(&mut self, reader: &Invocation) {
+        if !self.arguments.0.is_empty() {
+            self.arguments = reader.command(&self.arguments);
+            self.command = self.arguments.to_string();
+        }
+    }
+
+    /// Returns the text with the command; safe to print.
+    pub fn phrase(&self) -> Phrase {
+        let text = Phrase::from(printable(&self.text).into_owned());
+        if self.arguments.0.is_empty() {
+            text
+        } else {
+            text.words(": ").command(self.arguments.clone())
+        }
+    }
+}
+
+impl HoldReport {
+    /// Returns the hold that a condition is about, if any.
+    fn of(condition: &Condition, reader: &Invocation) -> Option<HoldReport> {
+        let (kind, text) = match condition {
+            Condition::Stopped(Some(note)) => ("stop", format!("ALL STOP by {}", note.by)),
+            Condition::Stopped(None) => ("stop", "ALL STOP".to_owned()),
+            Condition::HostsPaused => ("hosts", "the hosts, until the next sync".to_owned()),
+            Condition::Pinned(pin) => ("pin", pin.reported()),
+            Condition::SyncsPaused(pause) => ("sync", pause.line()),
+            Condition::HealingPaused(pause) => ("heal", pause.line()),
+            _ => return None,
+        };
+        let path = match condition {
+            Condition::HealingPaused(Pause {
+                hold: Hold::Heal { path: Some(path), .. },
+                ..
+            }) => Some(path.as_str().to_owned()),
+            _ => None,
+        };
+
+        let command = next::lifting(condition)?.command()?;
+        Some(HoldReport {
+            kind: kind.to_owned(),
+            path,
+            text: printable(&text).into_owned(),
+            command: reader.command(&command).to_string(),
+        })
+    }
+
+    /// Returns the row of a hold that an old daemon has reported.
+    pub(crate) fn row(&self) -> String {
+        format!("hold      {}", self.text)
+    }
+}

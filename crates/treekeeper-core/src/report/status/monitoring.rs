@@ -1,0 +1,81 @@
+//! The status as `monitor --cluster` reports it.
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use super::ClusterStatus;
+use super::condition::Kind;
+use super::parts::{Health, HealthReason, SyncState, SyncStatus};
+use crate::convergence::monitor::{self, Finding, Level};
+use crate::report::reply::{OutcomeWord, Reply};
+
+/// The JSON of `monitor`.
+#[derive(Serialize, JsonSchema)]
+pub struct MonitorReport<'a> {
+    level: u8,
+    text: &'a str,
+    /// Present only for a whole cluster, like `health`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sync: Option<SyncStatus>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    health: Option<Health>,
+}
+
+impl<'a> MonitorReport<'a> {
+    /// Returns the reply about a finding, and about the status that it was derived from.
+    pub fn reply(found: &'a Finding, status: Option<&'a ClusterStatus>) -> Reply<MonitorReport<'a>> {
+        let outcome = if found.level == Level::Ok {
+            OutcomeWord::Ok
+        } else {
+            OutcomeWord::Failed
+        };
+        let (sync, health) = status.map(|it| (it.sync(), it.health())).unzip();
+        Reply::new(
+            outcome,
+            Vec::new(),
+            MonitorReport {
+                level: found.level as u8,
+                text: &found.text,
+                sync,
+                health,
+            },
+        )
+    }
+}
+
+impl ClusterStatus {
+    /// Returns the line and the level of `monitor --cluster`. Only the health can raise the level.
+    pub fn finding(&self, now: Timestamp) -> Finding {
+        let health = self.health();
+        let (Some(reading), false) = (self.reading(), self.has(Kind::Unreachable)) else {
+            return Finding::unknown(&health.message);
+        };
+
+        // Start from the finding about the version and the hosts. A problem with `Level::Ok` only adds text to it.
+        let found = monitor::cluster(reading.reading(), now);
+        let mut found = match (self.health_condition().map(Kind::from), health.reason) {
+            // The level of a host's failure grows with the time that the host is late.
+            (Some(Kind::FailedOnHosts), _) => found.with_problem(Level::Ok, &health.message),
+            (_, Some(HealthReason::Failed)) => {
+                found.replaced(Level::Critical, &format!("Unhealthy: {}", health.message))
+            }
+            (_, Some(HealthReason::RolledBack)) => {
+                found.replaced(Level::Warning, &format!("Degraded: {}", health.message))
+            }
+            (_, Some(HealthReason::NoVerdict)) => {
+                found.with_problem(Level::Warning, &self.known.unread().unwrap_or(health.message))
+            }
+            _ => found,
+        };
+        if let Some(suspect) = self.find(Kind::Suspect) {
+            found = found.with_problem(Level::Ok, &format!("suspect: {}", suspect.message()));
+        }
+
+        let sync = self.sync();
+        if sync.status == SyncState::Synced || self.has(Kind::NoRepository) {
+            return found;
+        }
+        found.with_problem(Level::Ok, &sync.text())
+    }
+}

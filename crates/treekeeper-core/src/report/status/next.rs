@@ -1,0 +1,562 @@
+//! The next steps that follow from conditions, for every front end. The first one is safe to follow.
+
+use std::sync::Arc;
+
+use super::attempt::Attempt;
+use super::condition::{Cause, Condition, FailedTree, Kind, NextCommit};
+use super::observations::HeldBack;
+use crate::action::StepKind::{Act, Decide};
+use crate::action::{
+    Action, AfterInterruption, Deployer, Override, Overrides, PauseBody, ResumeBody, RollbackBody, Step,
+    StepAction, StepKind, Subject, SyncBody,
+};
+use crate::gate::Blocker;
+use crate::model::pauses::{Hold, Pause};
+use crate::model::remedy::LiftBlocker;
+use crate::model::{NAMED_BRIEF_MAX, Revision, printable, shell_word};
+use crate::operation::{Receipt, Timestamp};
+use crate::promotion::Wait;
+use crate::report::remedies::safe_steps::{self, push_fix, safe_steps};
+use crate::report::remedies::{Command, SyncCommand, consequence, overrides_of};
+
+/// The conditions of a cluster, since the steps of each depend on the others.
+struct Situation<'a> {
+    conditions: &'a [Condition],
+    failed: Option<&'a FailedTree>,
+}
+
+/// Returns the next steps in the order of the conditions, with all overrides at the end.
+pub fn steps(conditions: &[Condition]) -> Vec<Step> {
+    let situation = Situation {
+        conditions,
+        failed: conditions.iter().find_map(Condition::failed_tree),
+    };
+    // Nothing else can be done for a cluster that cannot be read.
+    let relevant = if situation.has(Kind::Unreachable) {
+        &conditions[..1]
+    } else {
+        conditions
+    };
+
+    let mut steps = distinct(
+        relevant
+            .iter()
+            .flat_map(|condition| situation.steps_of(condition)),
+    );
+    steps.sort_by_key(|step| step.kind == StepKind::Override);
+    steps
+}
+
+/// Returns the steps after a refusal, given the conditions of its cluster as far as they are known.
+pub fn after_refusal(attempt: Attempt, conditions: &[Condition]) -> Vec<Step> {
+    let is_relevant = |condition: &&Condition| {
+        condition.failed_tree().is_some() || matches!(condition.kind(), Kind::UnreadRecord | Kind::Stopped)
+    };
+    let mut relevant: Vec<Condition> = conditions.iter().filter(is_relevant).cloned().collect();
+    relevant.push(Condition::Refused(Arc::new(attempt)));
+    steps(&relevant)
+}
+
+/// Returns the steps for the blockers of a commit under review. None of them acts on the cluster.
+pub fn in_review(blockers: &[Blocker]) -> Vec<Step> {
+    let lifts: Vec<LiftBlocker> = blockers.iter().map(Blocker::lift).collect();
+    let is_harmless = |step: &Step| {
+        step.run().is_none()
+            && step.kind != StepKind::Override
+            && step.action != Some(StepAction::Show(Subject::Plan))
+    };
+    let causes = lifts
+        .iter()
+        .flat_map(|lift| safe_steps(lift, Command::Plan))
+        .filter(is_harmless);
+    // The other blockers of a commit that is behind may come from the commits that it lacks.
+    if lifts
+        .iter()
+        .any(|lift| matches!(lift, LiftBlocker::Behind | LiftBlocker::Rewritten))
+    {
+        return safe_steps(&LiftBlocker::Behind, Command::Plan);
+    }
+    distinct(causes.chain(lifts.iter().filter_map(flag_after_merge)))
+}
+
+/// Returns the flag that the sync of a reviewed commit will need, unless its blocker is about the cluster's present state.
+fn flag_after_merge(lift: &LiftBlocker) -> Option<Step> {
+    let options = overrides_of(lift, Deployer::Sync);
+    let first = options
+        .first()
+        .filter(|option| !matches!(option, Override::Force | Override::OutsideStages))?;
+    let flags = if options.len() > NAMED_BRIEF_MAX {
+        format!("`--{} PATH` for each of these znodes", first.declaration().flag)
+    } else {
+        let arguments = Overrides::from_iter(options.clone()).arguments();
+        format!(
+            "`{}`",
+            Vec::from_iter(arguments.iter().map(|word| shell_word(&printable(word)))).join(" ")
+        )
+    };
+    Some(
+        Step::new(
+            StepKind::Override,
+            format!("otherwise the sync after the merge needs {flags}"),
+        )
+        .which(consequence(lift, first)),
+    )
+}
+
+/// Returns the step that finishes an interrupted command, if a plain sync would lack some of its options.
+pub fn after_interruption(receipt: &Receipt, command: Command) -> Option<Step> {
+    let repeated = receipt.requested.overrides.with_fate(AfterInterruption::Repeated);
+    if receipt.applied_part.is_none() || repeated == Overrides::default() {
+        return None;
+    }
+    // A saved plan is stale after its first batch.
+    let deployer = if command == Command::Rollback {
+        Deployer::Rollback
+    } else {
+        Deployer::Sync
+    };
+    Some(
+        SyncCommand::new(deployer, receipt.revision.as_ref()?, repeated)
+            .step(Act, "repeat the options to finish"),
+    )
+}
+
+/// Returns the rollback whose preview has shown no blocker.
+pub fn after_preview(rollback: &Attempt) -> Option<Step> {
+    Some(rollback.accepted()?.step(Decide, "roll back to"))
+}
+
+/// Returns the steps for drift: to look, to keep it, and to revert it if `repair` would be accepted.
+pub fn for_drift(repair: Option<SyncCommand>) -> Vec<Step> {
+    let mut steps = safe_steps::drift(&[]);
+    // Drift is no reason to lift a stop, or to write failed files again.
+    let repair = repair.filter(|repair| !repair.overrides.force);
+    steps.extend(repair.map(|repair| repair.step(Decide, "or revert the tree to")));
+    steps
+}
+
+/// Returns the step that lifts a hold; `None` for any other condition.
+pub fn lifting(hold: &Condition) -> Option<Step> {
+    let resume = Action::Resume(ResumeBody::default());
+    let (text, action) = match hold {
+        Condition::Stopped(_) => ("once its cause is resolved, lift the stop", resume),
+        Condition::HostsPaused => ("end the pause of the hosts", resume),
+        Condition::Pinned(_) => return Some(safe_steps::unpin()),
+        Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => return Some(end_of(pause)),
+        _ => return None,
+    };
+    Some(Step::new(Decide, text).running(action))
+}
+
+/// Returns the step that ends a pause of automatic syncs or of self-healing.
+pub fn end_of(pause: &Pause) -> Step {
+    // A pause whose time is over ends an earlier one.
+    let until = Timestamp::UNIX_EPOCH;
+    let (text, ended) = match pause.hold.clone() {
+        Hold::Heal { path, .. } => ("end the pause of self-healing", Hold::Heal { path, until }),
+        Hold::Sync { .. } | Hold::Hosts => ("end the pause of automatic syncs", Hold::Sync { until }),
+    };
+    Step::new(Decide, text).running(Action::Pause(PauseBody(ended)))
+}
+
+impl Situation<'_> {
+    fn has(&self, kind: Kind) -> bool {
+        self.conditions.iter().any(|condition| condition.kind() == kind)
+    }
+
+    /// Returns the steps of one condition.
+    fn steps_of(&self, condition: &Condition) -> Vec<Step> {
+        use Condition as Is;
+        let wait = |text| Step::new(StepKind::Wait, text);
+        let diagnose = |text| vec![Step::new(Decide, text).showing(Subject::Diagnosis)];
+
+        match condition {
+            Is::Unreachable(_) => diagnose("find out why ZooKeeper cannot be read"),
+            Is::UnreadRecord(_) | Is::Broken => diagnose("repair the znodes that cannot be read"),
+            Is::Stalled(_) | Is::Incomparable(_)
+                if self.has(Kind::GitDown) || self.has(Kind::UnreadRecord) =>
+            {
+                Vec::new()
+            }
+            Is::Stalled(_) | Is::Incomparable(_) => diagnose("check the repository and the servers"),
+            Is::GitDown(_) => vec![wait("wait until git can be fetched again")],
+            Is::OtherFiles(_) => safe_steps(&LiftBlocker::Takeover, Command::Sync),
+
+            Is::Failed(_) | Is::FailedOnHosts(_) | Is::Suspect(_) => self.recovery(),
+            Is::StillUnhealthy(verdict) if !verdict.left.is_empty() => vec![Step::new(
+                Decide,
+                "check the znodes that the rollback has left; `--prune-roots` deletes them",
+            )],
+            Is::StillUnhealthy(_) => vec![Step::new(
+                Decide,
+                "look for a cause outside the tree: the rollback has not helped",
+            )],
+            Is::Unloaded(_) | Is::RolledBack(_) if self.may_have_fix() => Vec::new(),
+            Is::Unloaded(_) | Is::RolledBack(_) => vec![push_fix()],
+
+            Is::Stopped(_) if self.failed.is_some() => Vec::from_iter(self.resume_despite_failure()),
+            Is::Stopped(_) | Is::Pinned(_) | Is::HostsPaused | Is::SyncsPaused(_) | Is::HealingPaused(_) => {
+                Vec::from_iter(lifting(condition))
+            }
+            Is::OffPin(commit) => vec![
+                Step::inspect("preview the lost rollback to", self.preview(commit.as_str(), [])).of(commit),
+            ],
+            Is::StopDue => vec![wait("wait until a daemon or a sync has applied the stored stop")],
+
+            // Over a failed tree, drift may be the hotfix.
+            Is::Drifted { .. } if self.failed.is_some() => for_drift(None),
+            Is::Drifted { repairable, .. } => for_drift(repairable.as_ref().map(SyncCommand::repair)),
+
+            Is::Refused(attempt) => self.past_blockers(attempt),
+            Is::Withheld(next)
+            | Is::Blocked(next)
+            | Is::BlockedByPin(next)
+            | Is::BlockedByStop(next)
+            | Is::BlockedByHosts(next) => next
+                .attempt
+                .iter()
+                .flat_map(|attempt| self.past_blockers(attempt))
+                .collect(),
+            Is::HeldBack(held) => vec![held_back(held)],
+            Is::Behind(_) | Is::Applying { .. } if self.has(Kind::Locked) => {
+                vec![wait("wait for the holder of the lock").showing(Subject::Lock)]
+            }
+            Is::Behind(next) => Vec::from_iter(self.deployment(next)),
+
+            // The remaining steps would only continue with the failed commit, or are refused during a stop.
+            _ if self.failed.is_some() || self.has(Kind::Stopped) => Vec::new(),
+            Is::Applying { commit, is_rollback } => vec![self.completion(
+                commit.as_ref(),
+                if *is_rollback {
+                    Deployer::Rollback
+                } else {
+                    Deployer::Sync
+                },
+            )],
+            Is::Undeployed | Is::VersionChanged | Is::Released(_) if self.next_commit().is_some() => {
+                Vec::new()
+            }
+            Is::Undeployed | Is::VersionChanged | Is::Released(_) => {
+                vec![Step::inspect("see what the next sync would do", Subject::Plan)]
+            }
+            Is::ReloadDelayed(_) => vec![wait(
+                "wait until a daemon or the next sync has repeated the reload",
+            )],
+            Is::Reloading(_) => vec![wait("wait for the reload")],
+            Is::HostsConverging => vec![safe_steps::await_hosts()],
+            Is::Watching(_) | Is::Overdue(_) => vec![wait(
+                "wait for the verdict, which a daemon or `sync --wait` gives",
+            )],
+            // Before the first sync there is nothing to compare.
+            Is::Observing if self.next_commit().is_some() || self.has(Kind::HeldBack) => Vec::new(),
+            Is::Starting | Is::Observing => vec![wait("wait until the daemon has compared the tree")],
+            Is::Ungated(_) => vec![wait("wait for the next commit that passes the stages")],
+            Is::BetweenBatches | Is::NeverSynced | Is::NoRepository | Is::Locked | Is::Standby => Vec::new(),
+        }
+    }
+
+    fn next_commit(&self) -> Option<&NextCommit> {
+        self.conditions.iter().find_map(|condition| match condition {
+            Condition::Withheld(next) | Condition::Behind(next) => Some(next),
+            _ => condition.blocked(),
+        })
+    }
+
+    fn refused(&self) -> Option<&Attempt> {
+        self.conditions.iter().find_map(|condition| match condition {
+            Condition::Refused(attempt) => Some(&**attempt),
+            _ => None,
+        })
+    }
+
+    /// Returns whether a commit may replace a failure: it has not failed itself, and does not keep the failed tree.
+    fn may_fix(&self, attempt: &Attempt) -> bool {
+        let has_failed = |blocker: &Blocker| {
+            matches!(
+                blocker.lift(),
+                LiftBlocker::FailedCommit | LiftBlocker::Rejected(_)
+            )
+        };
+        let keeps_failure = self
+            .failed
+            .is_some_and(|failed| attempt.keeps_tree() || attempt.commit.as_ref() == Some(&failed.commit));
+        !(attempt.needs_another_commit || keeps_failure || attempt.blockers.iter().any(has_failed))
+    }
+
+    /// Returns whether a newer commit exists that may be the fix.
+    fn may_have_fix(&self) -> bool {
+        let is_on_its_way = |condition: &Condition| matches!(condition, Condition::HeldBack(held) if !matches!(held.wait, Wait::Rejected(_)));
+        self.refused().is_some_and(|attempt| self.may_fix(attempt))
+            || self
+                .next_commit()
+                .is_some_and(|next| next.attempt.as_ref().is_none_or(|attempt| self.may_fix(attempt)))
+            || self.conditions.iter().any(is_on_its_way)
+    }
+
+    /// Returns the ways to replace the failed tree that is live.
+    fn recovery(&self) -> Vec<Step> {
+        // An operator who is already rolling back has chosen the target.
+        if self
+            .refused()
+            .is_some_and(|attempt| attempt.command == Command::Rollback)
+        {
+            return Vec::new();
+        }
+        let mut steps = self
+            .failed
+            .map(|failed| self.rollback(failed))
+            .unwrap_or_default();
+        if !self.may_have_fix() {
+            steps.push(push_fix());
+        }
+        steps
+    }
+
+    /// Returns the rollback to the last good commit, after its preview unless that is known to hold no surprise.
+    fn rollback(&self, failed: &FailedTree) -> Vec<Step> {
+        let Some(target) = &failed.last_good else {
+            return match failed.cause {
+                // The failing hosts are gone or have never deployed, so only the history knows a commit.
+                Cause::Hosts(_) => vec![Step::inspect(
+                    "preview the rollback to the previous deployment",
+                    self.preview("1", []),
+                )],
+                Cause::Verdict(_) | Cause::Stage(_) => Vec::new(),
+            };
+        };
+        let mut preview =
+            Step::inspect("preview the rollback to", self.preview(target.as_str(), [])).of(target);
+        let Some((attempt, plan)) = failed
+            .rollback
+            .as_ref()
+            .and_then(|attempt| Some((attempt, attempt.plan.as_ref()?)))
+        else {
+            return vec![preview];
+        };
+        let Some(command) = attempt.accepted() else {
+            return vec![preview.which("is blocked")];
+        };
+
+        // A plain rollback keeps the top-level znodes that the failed commit has added, which may be the cause.
+        if plan.orphans > failed.orphans {
+            let pruning = preview
+                .showing(self.preview(
+                    target.as_str(),
+                    command.overrides.list().into_iter().chain([Override::PruneRoots]),
+                ))
+                .which("deletes the top-level znodes that it lacks");
+            let partial = command.step(
+                StepKind::Override,
+                "or keep those znodes, and roll the rest back to",
+            );
+            return [pruning]
+                .into_iter()
+                .chain((plan.changes > 0).then_some(partial))
+                .collect();
+        }
+        if plan.has_index_findings {
+            preview = preview.which("can harm a Solr index");
+        }
+        if plan.destroys_other_data {
+            preview = preview.which("deletes or overwrites data that is not in git");
+        }
+        let needs_only_force = command
+            .overrides
+            .list()
+            .iter()
+            .all(|option| *option == Override::Force);
+        if needs_only_force && preview.consequences.is_empty() {
+            vec![command.step(Act, "roll back to")]
+        } else {
+            vec![
+                preview.showing(self.preview(target.as_str(), command.overrides.list())),
+                command.step(Decide, "then roll back to"),
+            ]
+        }
+    }
+
+    /// Returns the plan of a rollback with the options that it is known to need, without which a dry run is refused too.
+    fn preview(&self, target: &str, options: impl IntoIterator<Item = Override>) -> Subject {
+        let mut overrides = Overrides::from_iter(options);
+        overrides.force |= self.has(Kind::Stopped) || self.has(Kind::HostsConverging);
+        Subject::Rollback(Box::new(RollbackBody::new(target.to_owned(), overrides)))
+    }
+
+    /// Returns the resume of a cluster whose commit has failed, but only as the alternative to a rollback.
+    fn resume_despite_failure(&self) -> Option<Step> {
+        if self.refused().is_some() {
+            return None;
+        }
+        let text = "only if the commit is not the cause, lift the stop";
+        let step = if self
+            .rollback(self.failed?)
+            .iter()
+            .any(|step| step.run().is_some())
+        {
+            Step::new(StepKind::Override, text).running(Action::Resume(ResumeBody::default()))
+        } else {
+            Step::new(StepKind::Override, format!("{text} with `resume`"))
+        };
+        Some(step.which("leaves the failed commit live"))
+    }
+
+    /// Returns the steps that remove the causes of a refusal, and then the override of all of them.
+    fn past_blockers(&self, attempt: &Attempt) -> Vec<Step> {
+        if attempt.needs_another_commit {
+            return vec![Step::inspect("see the errors", Subject::Plan), push_fix()];
+        }
+
+        let mut steps = Vec::new();
+        for lift in attempt.blockers.iter().map(Blocker::lift) {
+            let has_other_steps = match lift {
+                LiftBlocker::Stop => self.has(Kind::Stopped),
+                LiftBlocker::Approval { .. } | LiftBlocker::Promotion(_) | LiftBlocker::Turn => {
+                    self.has(Kind::HeldBack)
+                }
+                // Hosts that cannot deploy the commit will not converge.
+                LiftBlocker::Convergence => self.has(Kind::FailedOnHosts),
+                _ => false,
+            };
+            if !has_other_steps {
+                steps.extend(safe_steps(&lift, attempt.command));
+            }
+        }
+        // The reader of a refusal has both sides of a conflict on the screen.
+        if self.has(Kind::Refused) {
+            steps.retain(|step| step.action != Some(StepAction::Show(Subject::Plan)));
+        } else {
+            steps.retain(|step| step.kind != StepKind::Override);
+        }
+        steps.extend(self.overriding(attempt));
+        steps
+    }
+
+    /// Returns the command that passes every gate, if it should be offered.
+    fn overriding(&self, attempt: &Attempt) -> Option<Step> {
+        let deployer = attempt.command.deployer()?;
+        let lifts: Vec<LiftBlocker> = attempt.blockers.iter().map(Blocker::lift).collect();
+        if lifts.iter().any(|lift| overrides_of(lift, deployer).is_empty()) {
+            return None;
+        }
+        if lifts.contains(&LiftBlocker::Behind) {
+            return Some(Step::new(
+                StepKind::Override,
+                "to undo the deployed commits on purpose, sync with `--allow-rewind`",
+            ));
+        }
+        if deployer != Deployer::Rollback && !self.may_fix(attempt) {
+            return None;
+        }
+        // A stop and late hosts are overridden only to replace a failure, or for a change that an operator has asked for.
+        let is_transient = |blocker: &Blocker| {
+            blocker.is_of_hosts() || matches!(blocker.lift(), LiftBlocker::Stop | LiftBlocker::Turn)
+        };
+        let is_asked = self.has(Kind::Refused)
+            && attempt.command != Command::Serve
+            && !(lifts.contains(&LiftBlocker::Stop) && attempt.keeps_tree());
+        if self.failed.is_none() && !is_asked && attempt.blockers.iter().any(is_transient) {
+            return None;
+        }
+
+        let Some(command) = attempt.accepted() else {
+            let subject = match deployer {
+                Deployer::Rollback => self.preview(attempt.commit.as_ref()?.as_str(), []),
+                Deployer::Sync | Deployer::Apply => Subject::Plan,
+            };
+            return Some(Step::inspect(
+                "see every blocker, and how to override them",
+                subject,
+            ));
+        };
+        if attempt.is_of_other_branch {
+            // A command that names its commit would not change the branch.
+            let flags = command
+                .overrides
+                .arguments()
+                .iter()
+                .map(|word| shell_word(&printable(word)))
+                .collect::<Vec<_>>()
+                .join(" ");
+            let text = format!("to follow this branch from now on, sync it with `{flags}`");
+            return Some(Step {
+                consequences: command.consequences,
+                ..Step::new(StepKind::Override, text)
+            });
+        }
+        let replaces_failure = self.failed.is_some() && attempt.is_blocked_only_by(is_transient);
+        Some(match (deployer, replaces_failure) {
+            (Deployer::Rollback, true) => command.step(Act, "roll back to"),
+            (Deployer::Rollback, false) => command.step(StepKind::Override, "or roll back anyway to"),
+            (_, true) => command.step(Decide, "if it is the fix, deploy"),
+            (_, false) => command.step(StepKind::Override, "or deploy"),
+        })
+    }
+
+    /// Returns the sync of a commit that no known gate refuses.
+    fn deployment(&self, next: &NextCommit) -> Option<Step> {
+        let is_held = [Kind::Stopped, Kind::StopDue, Kind::Pinned, Kind::GitDown]
+            .into_iter()
+            .any(|kind| self.has(kind));
+        if self.failed.is_none() && (is_held || self.has(Kind::Applying)) {
+            return None;
+        }
+        match &next.attempt {
+            Some(attempt) if !self.may_fix(attempt) => None,
+            Some(attempt) if attempt.plan.is_some() && !attempt.is_of_other_branch && !is_held => {
+                let mut step = plain_sync("deploy the newest commit");
+                if self.has(Kind::HostsPaused) {
+                    step = step.which("ends the pause of the hosts");
+                }
+                if attempt.plan.as_ref()?.destroys_other_data {
+                    step = step.which("overwrites data that is not in git (with a backup)");
+                    step.kind = Decide;
+                }
+                Some(step)
+            }
+            _ => Some(Step::inspect("see what the next sync would do", Subject::Plan)),
+        }
+    }
+
+    /// Returns the step that finishes an interrupted sync or rollback of a commit.
+    fn completion(&self, commit: Option<&Revision>, deployer: Deployer) -> Step {
+        let blocked = self.next_commit().filter(|next| {
+            next.attempt
+                .as_ref()
+                .is_some_and(|attempt| !attempt.reasons.is_empty() || attempt.is_of_other_branch)
+        });
+        let named = |commit, text| SyncCommand::new(deployer, commit, Overrides::default()).step(Act, text);
+        match (commit, blocked) {
+            (Some(commit), _) if deployer == Deployer::Rollback => named(commit, "finish the rollback to"),
+            (Some(commit), Some(next)) if next.commit.as_ref() != Some(commit) => {
+                named(commit, "finish the sync of")
+            }
+            (_, Some(_)) => Step::inspect("see why the sync cannot be finished", Subject::Plan),
+            (_, None) => plain_sync("finish the sync"),
+        }
+    }
+}
+
+/// Returns the sync of the newest commit. It passes every gate, and naming the commit would need a higher role.
+fn plain_sync(text: &str) -> Step {
+    Step::new(Act, text).running(Action::Sync(SyncBody::default()))
+}
+
+fn held_back(HeldBack { commit, wait, .. }: &HeldBack) -> Step {
+    match wait {
+        Wait::Approval { stage } => safe_steps::approve(stage, commit),
+        Wait::Rejected(_) => push_fix(),
+        _ => Step::new(StepKind::Wait, "wait until the stage admits")
+            .of(commit)
+            .showing(Subject::Progress(commit.clone())),
+    }
+}
+
+fn distinct(all: impl Iterator<Item = Step>) -> Vec<Step> {
+    let mut steps = Vec::new();
+    for step in all {
+        if !steps.contains(&step) {
+            steps.push(step);
+        }
+    }
+    steps
+}

@@ -1,0 +1,56 @@
+//! What has happened to a cluster whose failed commit is live: the commit, its changes, and the cause.
+
+use treekeeper_core::report::history::Commits;
+use treekeeper_core::report::status::ClusterStatus;
+
+use super::changes::ChangeView;
+use super::commit::Commit;
+use super::review::read_optional;
+use crate::app::service::{Answer, Query};
+use crate::server::RequestContext;
+
+/// The most changes that are shown; more would push the next step off the screen.
+const CHANGES_MAX: usize = 3;
+
+/// A failed commit that is live.
+pub(super) struct Incident {
+    pub(super) commit: Commit,
+    /// Such as the output of the health check.
+    pub(super) cause: String,
+    /// Who has stopped the cluster.
+    pub(super) stop: Option<String>,
+    /// The first changes since the last good commit, each with the lines of its difference.
+    pub(super) changes: Vec<ChangeView>,
+    pub(super) omitted: usize,
+}
+
+impl Incident {
+    /// Returns the incident of a cluster, if it has one. The changes are left out if git takes long.
+    pub(super) async fn read(
+        context: &RequestContext,
+        status: &ClusterStatus,
+        known: &Commits,
+    ) -> Option<Incident> {
+        let failed = status.failed_tree()?;
+        let mut incident = Incident {
+            commit: Commit::new(failed.commit.as_str(), known),
+            cause: failed.reason(),
+            stop: status.stop_origin(),
+            changes: Vec::new(),
+            omitted: 0,
+        };
+
+        let query = Query::Change(failed.last_good.clone(), failed.commit.clone());
+        if failed.last_good.is_some()
+            && let Some(Answer::Plan(plan, _)) = read_optional(context, query).await.as_deref()
+        {
+            incident.changes = plan
+                .changes()
+                .take(CHANGES_MAX)
+                .map(|change| ChangeView::new(&change, plan))
+                .collect();
+            incident.omitted = plan.count() - incident.changes.len();
+        }
+        Some(incident)
+    }
+}

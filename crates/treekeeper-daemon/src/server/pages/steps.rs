@@ -1,0 +1,173 @@
+//! A cluster's next steps as buttons beside their commands (`steps.html`), and the warnings of forms.
+
+use treekeeper_core::access::Role;
+use treekeeper_core::action::{
+    Action, ActionKind, Overrides, PauseBody, Step, StepAction, StepKind, Subject,
+};
+use treekeeper_core::model::pauses::Hold;
+use treekeeper_core::model::{CommandLine, ZnodePath, short_version};
+use treekeeper_core::report::history::Commits;
+use treekeeper_core::report::status::{ClusterStatus, Kind, capitalized};
+use treekeeper_core::report::subjects::quoted_subject;
+
+use crate::server::form::address;
+
+/// A step as a page shows it.
+pub(super) struct StepView {
+    pub(super) text: String,
+    pub(super) button: Option<Button>,
+    /// The role that the step needs, if the caller lacks it.
+    pub(super) needs: Option<&'static str>,
+    pub(super) command: Option<CommandLine>,
+}
+
+/// A link to a form or to a page.
+pub(super) struct Button {
+    pub(super) title: &'static str,
+    pub(super) address: String,
+    /// The least role that can use it.
+    pub(super) role: Role,
+    /// Whether it must not look like the main button.
+    pub(super) is_plain: bool,
+}
+
+impl StepView {
+    /// Returns the view of a step; `may` returns whether the caller has a role.
+    pub(super) fn new(step: &Step, known: &Commits, may: impl Fn(Role) -> bool) -> StepView {
+        let name = |id: &str| match known.get(id) {
+            Some(commit) if !commit.subject.is_empty() => quoted_subject(&commit.subject),
+            _ => short_version(id),
+        };
+        let is_permitted = may(step.role());
+        StepView {
+            text: capitalized(&step.description(name)),
+            button: if is_permitted { Button::of_step(step) } else { None },
+            needs: (!is_permitted).then(|| step.role().into_str()),
+            // A daemon fetches by itself.
+            command: if step.action == Some(StepAction::Show(Subject::NewStatus)) {
+                None
+            } else {
+                step.command()
+            },
+        }
+    }
+}
+
+impl Button {
+    /// Returns the link that performs a step, if the dashboard has one.
+    pub(super) fn of_step(step: &Step) -> Option<Button> {
+        let (title, address) = match step.action.as_ref()? {
+            StepAction::Run(action) => form(action)?,
+            StepAction::Show(subject) => page(subject)?,
+            StepAction::Apply(_) | StepAction::Capture(_) => return None,
+        };
+        Some(Button {
+            title,
+            address,
+            role: step.role(),
+            is_plain: matches!(step.kind, StepKind::Wait | StepKind::Override),
+        })
+    }
+}
+
+/// Returns the title and the address of an action's form.
+fn form(action: &Action) -> Option<(&'static str, String)> {
+    let overrides = action.overrides();
+    let force = ("force", if overrides.force { "true" } else { "" });
+    Some(match action {
+        Action::Sync(sync) => {
+            let commit = ("commit", sync.revision.as_deref().unwrap_or_default());
+            match (overrides.repair, overrides.lifts_a_check()) {
+                (true, false) => ("Heal", address("/orders/heal", &[commit])),
+                // A heal takes no overrides.
+                (true, true) => return None,
+                (false, _) => (sync_title(&overrides), address("/orders/sync", &[commit, force])),
+            }
+        }
+        Action::Rollback(rollback) => (
+            "Roll back",
+            address("/orders/rollback", &[("target", &rollback.target), force]),
+        ),
+        Action::Resume(_) => ("Resume", "/orders/resume".to_owned()),
+        Action::Unpin => ("Unpin", "/orders/unpin".to_owned()),
+        Action::Pause(PauseBody(hold)) => {
+            let (what, path) = match hold {
+                Hold::Heal { path, .. } => ("heal", path.as_ref().map_or("", ZnodePath::as_str)),
+                Hold::Sync { .. } | Hold::Hosts => ("sync", ""),
+            };
+            (
+                "End the pause",
+                address("/orders/unpause", &[("what", what), ("path", path)]),
+            )
+        }
+        Action::Approve(grant) => (
+            "Approve",
+            address(
+                "/fleet/approve",
+                &[("stage", &grant.stage), ("commit", &grant.commit)],
+            ),
+        ),
+        _ => return None,
+    })
+}
+
+/// Returns the title and the address of the page about a subject.
+fn page(subject: &Subject) -> Option<(&'static str, String)> {
+    Some(match subject {
+        Subject::Plan => ("Review the plan", "/plan".to_owned()),
+        Subject::Rollback(rollback) => (
+            "Review the rollback",
+            address(
+                "/orders/rollback",
+                &[
+                    ("target", &rollback.target),
+                    ("prune_roots", if rollback.prune_roots { "true" } else { "" }),
+                ],
+            ),
+        ),
+        Subject::Drift => ("Review the drift", "/drift".to_owned()),
+        Subject::Hosts => ("Open the hosts", "/hosts".to_owned()),
+        Subject::Fleet | Subject::Progress(_) => ("Open the pipeline", "/fleet".to_owned()),
+        Subject::Status | Subject::NewStatus | Subject::Lock | Subject::Diagnosis => return None,
+    })
+}
+
+/// Returns the title of a sync with these overrides.
+pub(super) fn sync_title(overrides: &Overrides) -> &'static str {
+    if !overrides.overwrite.is_empty() || overrides.on_drift.is_some() {
+        "Let git win"
+    } else if !overrides.allow_reindex.is_empty() {
+        "Allow reindex"
+    } else if overrides.lifts_a_check() {
+        "Sync anyway"
+    } else if overrides.repair {
+        "Repair"
+    } else {
+        "Sync now"
+    }
+}
+
+/// Returns why an action would not have the expected effect on a cluster, as a sentence about it.
+pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<String> {
+    let failed = status
+        .failed_tree()
+        .map(|failed| format!("the failed commit {:.12} ({})", failed.commit, failed.reason()));
+    let held_by = |kinds: &[Kind]| {
+        let hold = kinds.iter().find_map(|kind| status.find(*kind))?;
+        Some(format!("nothing is deployed yet, because {}", hold.message()))
+    };
+
+    match action {
+        ActionKind::Resume if status.has(Kind::Stopped) => Some(format!(
+            "resuming keeps {} live, and hosts deploy it; roll back instead, unless it is not the cause",
+            failed?
+        )),
+        ActionKind::Heal => Some(format!("this replaces any hotfix by the values of {}", failed?)),
+        ActionKind::Sync => Some(format!("{} is live; check that this plan fixes it", failed?)),
+        ActionKind::Unpin => held_by(&[Kind::Stopped]),
+        ActionKind::Approve | ActionKind::Promote | ActionKind::Retry => {
+            held_by(&[Kind::Stopped, Kind::Pinned, Kind::HostsPaused, Kind::SyncsPaused])
+        }
+        _ => None,
+    }
+}

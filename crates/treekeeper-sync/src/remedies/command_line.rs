@@ -1,0 +1,128 @@
+//! The command line that requests an action or follows a step.
+
+use crate::action::{
+    Action, CommitBody, DrainBody, GrantBody, HostBody, LockBody, Overrides, PauseBody, ResumeBody, Step,
+    StepAction, Subject,
+};
+use crate::model::pauses::Hold;
+use crate::model::{CommandLine, Phrase, ZnodePath, short_version};
+
+impl Action {
+    /// Returns the equivalent command; `None` for an action that only the API has.
+    pub fn command_line(&self) -> Option<CommandLine> {
+        let named = CommandLine::new(self.kind().name());
+        let line = match self {
+            Action::Sync(sync) => match &sync.revision {
+                Some(revision) => named.with("--revision").with(short_version(revision)),
+                None => named,
+            },
+            Action::Rollback(rollback) => named.with(short_version(&rollback.target)),
+            Action::Stop | Action::Unpin => named,
+            Action::Resume(ResumeBody { version, force }) => {
+                named.with_all(version).with_all(force.then_some("--force"))
+            }
+            Action::Pause(PauseBody(hold)) => of_hold(hold),
+            Action::Restore(restore) => named
+                .with(restore.number)
+                .with_all(restore.paths.iter().map(ZnodePath::as_str)),
+            Action::Drain(DrainBody { host, end }) => CommandLine::new("hosts drain")
+                .with(host)
+                .with_all(end.then_some("--end")),
+            Action::RemoveHost(HostBody { host }) => CommandLine::new("hosts remove").with(host),
+            Action::BreakLock(LockBody { node }) => CommandLine::new("lock break").with(node),
+            Action::Approve(GrantBody { stage, commit }) => named.with(stage).with(short_version(commit)),
+            Action::Promote(GrantBody { stage, commit }) => named
+                .with(stage)
+                .with(short_version(commit))
+                .with_all(["--reason", "REASON"]),
+            Action::Reject(CommitBody { commit, stage }) | Action::Retry(CommitBody { commit, stage }) => {
+                named
+                    .with(short_version(commit))
+                    .with_all(stage.iter().flat_map(|stage| ["--stage", stage]))
+            }
+            Action::Abort | Action::Heal(_) => return None,
+        };
+        Some(line.with_all(self.overrides().arguments()))
+    }
+}
+
+impl Overrides {
+    /// Returns the flags with their values.
+    pub fn arguments(&self) -> Vec<String> {
+        let mut arguments = Vec::new();
+        for option in self.list() {
+            arguments.push(format!("--{}", option.declaration().flag));
+            arguments.extend(option.value());
+        }
+        arguments
+    }
+}
+
+/// Returns the command that begins a pause, or ends it if its time is zero.
+fn of_hold(hold: &Hold) -> CommandLine {
+    let (flag, path, until) = match hold {
+        Hold::Hosts => return CommandLine::new("pause"),
+        Hold::Sync { until } => ("--sync", None, until),
+        Hold::Heal { path, until } => ("--heal", path.as_ref().map(ZnodePath::as_str), until),
+    };
+    if until.is_zero() {
+        CommandLine::new("resume").with(flag).with_all(path)
+    } else {
+        CommandLine::new("pause")
+            .with(flag)
+            .with_all(path)
+            .with("--until")
+            .with(until)
+    }
+}
+
+impl Step {
+    /// Returns the command that performs the action.
+    pub fn command(&self) -> Option<CommandLine> {
+        Some(match self.action.as_ref()? {
+            StepAction::Run(action) => action.command_line()?,
+            StepAction::Apply(overrides) => CommandLine::new("apply FILE").with_all(overrides.arguments()),
+            StepAction::Capture(paths) => {
+                CommandLine::new("capture --take-live").with_all(paths.iter().map(ZnodePath::as_str))
+            }
+            StepAction::Show(subject) => subject.command(),
+        })
+    }
+
+    /// Returns the description, followed by the command.
+    pub fn phrase(&self) -> Phrase {
+        self.phrase_with(short_version)
+    }
+
+    /// Like [`Step::phrase`], with `name` for the commit.
+    pub fn phrase_with(&self, name: impl Fn(&str) -> String) -> Phrase {
+        let description = Phrase::from(self.description(name));
+        match self.command() {
+            Some(command) => description.words(": ").command(command),
+            None => description,
+        }
+    }
+}
+
+impl Subject {
+    /// Returns the command that shows it.
+    pub fn command(&self) -> CommandLine {
+        match self {
+            Subject::Status => CommandLine::new("status"),
+            Subject::NewStatus => CommandLine::new("status --fetch"),
+            Subject::Plan => CommandLine::new("plan"),
+            Subject::Rollback(rollback) => CommandLine::new("rollback")
+                .with(short_version(&rollback.target))
+                .with("--dry-run")
+                .with_all(rollback.overrides().arguments()),
+            Subject::Drift => CommandLine::new("diff"),
+            Subject::Hosts => CommandLine::new("hosts"),
+            Subject::Lock => CommandLine::new("lock show"),
+            Subject::Fleet => CommandLine::new("fleet"),
+            Subject::Progress(commit) => {
+                CommandLine::new("fleet --commit").with(short_version(commit.as_str()))
+            }
+            Subject::Diagnosis => CommandLine::new("doctor"),
+        }
+    }
+}

@@ -1,0 +1,146 @@
+//! The steps of reviews, conflicts and interruptions, and of a cluster without a daemon.
+
+use crate::support::fixture::{APP_FILES, Fixture};
+
+const MOUNT: &str = "on_drift = 'never-overwrite'\n[[mount]]\nat = '/app'\nfrom = 'app'\nlayout = 'files'\n";
+
+/// Returns the arguments of the first offered command with this name.
+fn offered<'a>(text: &'a str, name: &str) -> Vec<&'a str> {
+    let mut commands = text
+        .split('`')
+        .filter_map(|span| span.strip_prefix("treekeeper "));
+    commands
+        .find(|command| command.starts_with(name))
+        .expect(text)
+        .split(' ')
+        .collect()
+}
+
+/// Returns the output of each kind of review of the branch `topic`, which is checked out.
+fn reviews(fixture: &Fixture) -> [String; 4] {
+    [
+        "plan --branch topic",
+        "plan --revision topic",
+        "plan --revision topic --format markdown",
+        "plan --worktree",
+    ]
+    .map(|command| {
+        let output = fixture
+            .treekeeper
+            .run_in(&fixture.repository.path(), &Vec::from_iter(command.split(' ')));
+        output.stdout + &output.stderr
+    })
+}
+
+#[test]
+fn a_review_names_the_flag_for_after_the_merge_and_deploys_nothing() {
+    let fixture = Fixture::synced(&[("app.zk", "/app\n  /a\n  /b\n")]);
+    fixture.configure("delete.znodes_max = 1");
+    fixture.repository.git(&["checkout", "-b", "topic"]);
+    fixture.commit_tree("/app\n");
+    for text in reviews(&fixture) {
+        assert!(
+            text.contains("after the merge needs `--allow-delete 2`"),
+            "{text}"
+        );
+        assert!(!text.contains("treekeeper sync"), "{text}");
+    }
+}
+
+#[test]
+fn a_branch_that_is_behind_is_told_to_rebase() {
+    let fixture = Fixture::synced(APP_FILES);
+    fixture.repository.git(&["branch", "topic"]);
+    fixture.commit_value("of a colleague");
+    fixture.said(&["sync"]);
+    fixture.repository.git(&["checkout", "topic"]);
+    fixture.commit_value("ours");
+    for text in reviews(&fixture) {
+        assert!(text.contains("rebase"), "{text}");
+        assert!(
+            !text.contains("rewritten") && !text.contains("--allow-rewind"),
+            "{text}"
+        );
+    }
+}
+
+#[test]
+fn the_live_value_below_a_new_mount_can_be_kept() {
+    let fixture = Fixture::synced(&[("other.zk", "/other\n")]);
+    fixture.session().create("/app", b"");
+    fixture.session().create("/app/pool", b"50");
+    fixture.commit(
+        "mount",
+        &[
+            ("other.zk", "/other\n"),
+            ("treekeeper.toml", MOUNT),
+            ("app/pool", "20"),
+        ],
+    );
+    let refusal = fixture.run("sync").expect(3).stderr;
+    fixture
+        .treekeeper
+        .run_in(&fixture.repository.path(), &offered(&refusal, "capture"))
+        .expect(0);
+    fixture.commit_work_tree("Keep the pool");
+    fixture.said(&["sync"]);
+    assert_eq!(fixture.session().text("/app/pool"), "50");
+}
+
+#[test]
+fn the_readers_options_are_added_to_commands_and_not_to_data() {
+    let fixture = Fixture::synced(&[("treekeeper.toml", MOUNT), ("app/a`b", "1\n")]);
+    fixture.session().set("/app/a`b", b"2\n");
+    fixture.commit(
+        "second",
+        &[
+            ("treekeeper.toml", MOUNT),
+            ("app/a`b", "run `treekeeper sync` only\n"),
+        ],
+    );
+    let refusal = fixture.treekeeper.run(&["sync", "--path", "."]).expect(3).stderr;
+    assert!(refusal.contains("run `treekeeper sync` only"), "{refusal}");
+    assert!(refusal.contains("--overwrite '/app/a`b' --path ."), "{refusal}");
+}
+
+#[test]
+fn an_interrupted_sync_repeats_the_overrides_that_do_not_survive() {
+    let settings = "on_drift = 'never-overwrite'\n[limits]\nsession_timeout = '60s'\ntransaction_bytes = 2000\nbatch_bytes = 2000\n";
+    let fixture = Fixture::builder().proxy().configuration(settings).build();
+    let tree =
+        |value: usize| String::from_iter((10..99).map(|leaf| format!("/n{leaf}\n  v = '{value:0200}'\n")));
+    fixture.deploy(&tree(1));
+    fixture.session().set("/n98", br#"{"v":"hotfix"}"#);
+    let commit = fixture.commit_tree(&tree(2));
+    fixture.proxy().hold(4);
+    let running = fixture.start_sync(&["--overwrite", "/n98"]);
+    fixture.proxy().at(4, || running.signal("TERM"));
+    let said = running.finish().expect(143).stderr;
+    fixture.said(&offered(&said, "sync"));
+    fixture.expect_clean(&commit);
+}
+
+#[test]
+fn a_commit_that_failed_elsewhere_is_suspect_even_while_git_is_down() {
+    let fixture = Fixture::builder().clusters(&["prod-1", "prod-2"]).build();
+    let configure = |check: &str| {
+        fixture.configure_clusters(&format!(
+            "[health]\nrun = ['{check}']\nperiod = '0s'\nfailures = 1\n[[stage]]\nname = 'prod'"
+        ));
+    };
+    configure("true");
+    fixture.commit_value("first");
+    fixture.run("sync --wait --cluster prod-1").expect(0);
+    fixture.run("sync --wait --cluster prod-2").expect(0);
+    fixture.commit_value("second");
+    fixture.run("sync --wait --cluster prod-1").expect(0);
+    configure("false");
+    fixture.run("sync --wait --cluster prod-2").expect(9);
+    std::fs::rename(fixture.repository.path(), fixture.repository.place("gone")).unwrap();
+    let status = fixture.run("status --cluster prod-1").stdout;
+    assert!(status.contains("state     suspect"), "{status}");
+    let fleet = fixture.run("fleet").stdout;
+    assert!(fleet.contains("  suspect "), "{fleet}");
+    fixture.treekeeper.run(&offered(&status, "rollback")).expect(0);
+    assert_eq!(fixture.json("prod-1", "/app")["v"], "first");
+}

@@ -1,0 +1,226 @@
+//! The law of next steps on the real command line. The simulator checks it on many more sequences of events.
+
+use proptest::prelude::*;
+use proptest::strategy::ValueTree as _;
+use proptest::test_runner::TestRunner;
+use serde_json::Value;
+use treekeeper_testkit::proxy::Proxy;
+
+use crate::support::fixture::Fixture;
+use crate::support::server::Server;
+
+const SEQUENCES: usize = 3;
+const STEPS_MAX: usize = 5;
+const SMALL_BATCHES: &str =
+    "[limits]\nsession_timeout = '60s'\ntransaction_bytes = 2000\nbatch_bytes = 2000\n";
+const OVERRIDES: [&str; 5] = [
+    "--force",
+    "--allow-",
+    "--overwrite",
+    "--adopt",
+    "--outside-stages",
+];
+
+#[derive(Clone, Copy, Debug)]
+enum Event {
+    Good,
+    Bad,
+    Readme,
+    Edit,
+    Stop,
+    Pause,
+    Rollback,
+    GitDown,
+}
+
+/// Clusters that a CI job syncs after each commit.
+struct Scene {
+    fixture: Fixture,
+    clusters: &'static [&'static str],
+    proxy: Proxy,
+    workers: usize,
+    /// Counts the commits, so that each differs from all earlier ones.
+    commits: usize,
+    leaves: String,
+}
+
+impl Scene {
+    fn new(clusters: &'static [&'static str], on_failure: &str) -> Scene {
+        let proxy = Proxy::start(&Server::shared().chroot());
+        let connects = clusters
+            .iter()
+            .map(|name| (*name, proxy.connect(&Server::shared().chroot())));
+        let fixture = Fixture::builder().clusters_on(connects).build();
+        let stage = if clusters.len() > 1 {
+            "[[stage]]\nname = 'prod'"
+        } else {
+            ""
+        };
+        fixture.configure_clusters(&format!(
+            "{SMALL_BATCHES}{}{stage}",
+            fixture.health("0s", on_failure)
+        ));
+        let mut scene = Scene {
+            fixture,
+            clusters,
+            proxy,
+            workers: 1,
+            commits: 0,
+            leaves: String::new(),
+        };
+        scene.cause(Event::Good);
+        scene
+    }
+
+    fn commit(&mut self) {
+        self.commits += 1;
+        let tree = format!("/app\n  workers = {}\n{}", self.workers, self.leaves);
+        self.fixture
+            .push_files(&[("app.zk", &tree), ("README.md", &self.commits.to_string())]);
+    }
+
+    fn deploy(&mut self, workers: usize) {
+        self.workers = workers;
+        self.commit();
+        for cluster in self.clusters {
+            self.fixture.run(&format!("sync --wait --cluster {cluster}"));
+        }
+    }
+
+    /// Causes an event. Its command may be refused, as an operator's would be.
+    fn cause(&mut self, event: Event) {
+        let command = match event {
+            Event::Good => return self.deploy(self.commits + 1),
+            Event::Bad => return self.deploy(0),
+            Event::Readme => return self.deploy(self.workers),
+            Event::GitDown => {
+                // Only fetches fail, so the health check can still read the repository.
+                let home = self.fixture.treekeeper.home();
+                return std::fs::write(home.join(".gitconfig"), "[protocol \"file\"]\nallow = never\n")
+                    .unwrap();
+            }
+            Event::Edit => "set /app manual=1",
+            Event::Stop => "stop",
+            Event::Pause => "pause --sync --until 1h",
+            Event::Rollback => "rollback 1",
+        };
+        self.fixture
+            .run(&format!("{command} --cluster {}", self.clusters[0]));
+    }
+
+    /// Ends the sync of a large commit between two of its batches.
+    fn interrupt_sync(&mut self) {
+        self.leaves = (0..60)
+            .map(|leaf| format!("  /leaf{leaf}\n    text = '{:0200}'\n", 0))
+            .collect();
+        self.commit();
+        let batch = self.proxy.counted() + 4;
+        self.proxy.hold(batch);
+        let running = self.fixture.start_sync(&["--cluster", self.clusters[0]]);
+        self.proxy.at(batch, || running.signal("TERM"));
+        running.finish().expect(143);
+    }
+
+    fn json(&self, command: &str) -> Value {
+        let output = self.fixture.run(&format!("{command} --json"));
+        serde_json::from_str(&output.stdout).expect(&output.stderr)
+    }
+
+    /// Returns a cluster's status, after comparing it with the text and with the fleet.
+    fn status(&self, cluster: &str, story: &str) -> Value {
+        let fleet = self.json("fleet");
+        let status = self.json(&format!("status --cluster {cluster}"));
+        let text = self.fixture.run(&format!("status --cluster {cluster}")).stdout;
+        let mut rows = fleet["stages"]
+            .as_array()
+            .unwrap()
+            .iter()
+            .flat_map(|stage| stage["clusters"].as_array().unwrap());
+        let row = rows.find(|row| row["name"] == cluster).expect(story);
+        let word = status["word"].as_str().expect(story);
+        assert_eq!(row["state"], word, "{story}\n{text}");
+        assert_eq!(
+            row["next_steps"][0]["text"], status["next_steps"][0]["text"],
+            "{story}\n{text}"
+        );
+        assert!(text.contains(&format!("state     {word}")), "{story}\n{text}");
+        assert!(word == "ok" || text.contains("\nnext "), "{story}\n{text}");
+        assert_eq!(status["branch"], "main", "{story}\n{text}");
+        status
+    }
+
+    /// Follows the first step that acts, until there is none, and returns how many there were.
+    fn follow(&self, cluster: &str, story: &str) -> usize {
+        for taken in 0..=STEPS_MAX {
+            let status = self.status(cluster, story);
+            let mut steps = status["next_steps"].as_array().into_iter().flatten();
+            let Some(step) = steps.find(|step| step["kind"] != "inspect") else {
+                return taken;
+            };
+            assert_ne!(step["kind"], "override", "{story}\n{step}");
+            if step["kind"] != "act" {
+                return taken;
+            }
+            let command = step["command"].as_str().unwrap();
+            if OVERRIDES.iter().any(|flag| command.contains(flag)) {
+                assert!(
+                    command.contains(&step["commit"].as_str().expect(command)[..12]),
+                    "{story}\n{step}"
+                );
+            }
+            let verdicts = self.fixture.json(cluster, "/treekeeper/promotion").to_string();
+            let output = self.fixture.run(command.strip_prefix("treekeeper ").unwrap());
+            if output.stderr.contains("transport 'file' not allowed") {
+                return taken;
+            }
+            assert_eq!(output.status, 0, "{story}\n{command}\n{}", output.stderr);
+            if verdicts.contains("no workers") {
+                assert_ne!(
+                    self.fixture.json(cluster, "/app")["workers"],
+                    0,
+                    "{story}\n{command}"
+                );
+            }
+        }
+        panic!("{story}: {STEPS_MAX} steps were not enough");
+    }
+}
+
+fn check(clusters: &'static [&'static str]) {
+    use Event::*;
+    let event = prop::sample::select(vec![
+        Good, Bad, Bad, Bad, Readme, Edit, Stop, Pause, Rollback, GitDown,
+    ]);
+    let sequence = prop::collection::vec(event, 1..5);
+    let mut runner = TestRunner::deterministic();
+    let mut taken = 0;
+    for on_failure in ["report", "stop", "rollback"] {
+        for number in 0..SEQUENCES {
+            let events = sequence.new_tree(&mut runner).unwrap().current();
+            let mut scene = Scene::new(clusters, on_failure);
+            let mut story = format!("{on_failure}: {events:?}");
+            if number == 0 {
+                scene.interrupt_sync();
+                story += " after an interrupted sync";
+            }
+            for event in events {
+                scene.cause(event);
+            }
+            taken += clusters
+                .iter()
+                .map(|cluster| scene.follow(cluster, &story))
+                .sum::<usize>();
+        }
+    }
+    assert!(taken >= SEQUENCES, "only {taken} steps were followed");
+}
+
+#[test]
+fn the_first_step_of_a_single_cluster_is_safe_and_ends() {
+    check(&["only"]);
+}
+
+#[test]
+fn the_first_step_in_a_stage_is_safe_and_ends() {
+    check(&["prod-1", "prod-2"]);
+}

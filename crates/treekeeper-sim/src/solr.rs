@@ -124,11 +124,18 @@ impl Solr {
                 json!({ "initFailures": { SOLR_CORES[node]: "a bad value" } })
             }
             ("STATUS", _) => json!({ "initFailures": {} }),
+            ("RELOAD", _)
+                if parameters
+                    .get("core")
+                    .is_some_and(|core| *core != SOLR_CORES[node]) =>
+            {
+                json!({ "error": { "msg": "No such core" } })
+            }
             ("RELOAD", _) if parameters.contains_key("core") => {
                 if self.load(node) {
                     json!({})
                 } else {
-                    json!({ "error": { "msg": "a bad value" } })
+                    json!({ "error": { "msg": "Unable to reload core: a bad value" } })
                 }
             }
             ("RELOAD", None) => self.reload_collection(),
@@ -224,6 +231,10 @@ impl Configsets for Solr {
             .iter()
             .map(|reload| (reload.configset.clone(), cloud(&reload.configset)))
             .collect())
+    }
+
+    async fn cloud_of(&self, configset: &ZnodePath, _: &str) -> Option<SolrCloud> {
+        Some(SolrCloud::of(&SolrCloud::root_of(configset), &self.znodes()))
     }
 
     /// The model's errors quote no file.

@@ -90,7 +90,7 @@ impl Solr {
         // An answer with this mark can keep a sync blocked, but never permits a write.
         repeated.is_repeated = true;
         let until = Instant::now()
-            + if indexes.is_complete() {
+            + if indexes.is_complete() && !query.reads_limits {
                 COMPLETE_AGE_MAX
             } else {
                 INCOMPLETE_AGE_MAX

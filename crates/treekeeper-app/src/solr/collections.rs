@@ -6,7 +6,7 @@ use treekeeper_core::exchange::ReadMethod;
 use treekeeper_core::model::{LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_core::operation::Scope;
 use treekeeper_core::solr::layout::CONFIG_FILE;
-use treekeeper_core::solr::{Reads, Znodes};
+use treekeeper_core::solr::{Reads, SolrCloud, Znodes};
 
 use crate::zk::{ExpectedChildren, Session, ZkError, child_names, has_lost_children, observe_more};
 
@@ -54,6 +54,27 @@ pub async fn read_collections(session: &Session, roots: &[ZnodePath]) -> Result<
     Ok(tree)
 }
 
+/// Reads the live nodes and the state of one collection.
+pub(super) async fn read_collection(
+    session: &Session,
+    root: &ZnodePath,
+    name: &str,
+) -> Result<LiveTree, ZkError> {
+    let collection = root.join("collections").join(name);
+    let scope = Scope::new(
+        vec![root.join("live_nodes")],
+        vec![collection.join("state.json"), collection],
+    );
+    observe_more(
+        session,
+        Tree::new(LiveNode::unread()),
+        &scope,
+        ReadMethod::Single,
+        &ExpectedChildren::default(),
+    )
+    .await
+}
+
 /// Reads the znodes that the check of a plan needs.
 ///
 /// # Errors
@@ -66,7 +87,7 @@ pub async fn read_for_plan(session: &Session, reads: Reads) -> Result<Znodes, Zk
     } = reads;
     let expected = ExpectedChildren::default();
 
-    // Keep only the configsets that have a `solrconfig.xml`: other applications also use the name `configs`.
+    // Keep only the configsets with a `solrconfig.xml` or a collection: other applications also use the name `configs`.
     let scope = Scope::new(
         Vec::new(),
         configsets.iter().map(|path| path.join(CONFIG_FILE)).collect(),
@@ -79,9 +100,16 @@ pub async fn read_for_plan(session: &Session, reads: Reads) -> Result<Znodes, Zk
         &expected,
     )
     .await?;
-    configsets.retain(|path| found.find(&path.join(CONFIG_FILE)).is_some());
+    let collections = read_collections(session, &Vec::from_iter(roots.clone())).await?;
+    let clouds: Vec<_> = roots
+        .iter()
+        .map(|root| SolrCloud::of(root, &collections))
+        .collect();
+    configsets.retain(|path| {
+        found.find(&path.join(CONFIG_FILE)).is_some()
+            || clouds.iter().any(|cloud| cloud.users(path).next().is_some())
+    });
 
-    let collections = read_collections(session, &Vec::from_iter(roots)).await?;
     let scope = Scope::new(configsets, Vec::new());
     let tree = observe_more(session, collections, &scope, ReadMethod::Batched, &expected).await?;
 

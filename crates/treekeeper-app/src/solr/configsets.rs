@@ -8,9 +8,9 @@ use treekeeper_core::model::secret::{MASK, SecretNames, is_secret_place, secrets
 use treekeeper_core::model::{SecretPaths, ZnodePath};
 use treekeeper_core::solr::{Configsets, Evidence, SolrCloud};
 
-use super::collections::read_collections;
+use super::collections::{read_collection, read_collections};
 use crate::plaintext;
-use crate::progress::{Amount, Progress};
+use crate::progress::{Amount, NOTE, Progress};
 use crate::zk::{self, Session};
 
 /// A shorter value would also mask parts of words.
@@ -49,6 +49,12 @@ impl Configsets for LiveConfigsets<'_> {
         Ok(clouds)
     }
 
+    async fn cloud_of(&self, configset: &ZnodePath, collection: &str) -> Option<SolrCloud> {
+        let root = SolrCloud::root_of(configset);
+        let read = read_collection(self.session, &root, collection).await.ok()?;
+        Some(SolrCloud::of(&root, &read))
+    }
+
     async fn mask(&self, configset: &ZnodePath, evidence: &mut Evidence<'_>) {
         let Some(secrets) = self.secrets_of(configset).await else {
             return evidence.withhold_messages(plaintext::WITHHELD, |message| {
@@ -74,6 +80,10 @@ impl Configsets for LiveConfigsets<'_> {
 
     fn advance_progress(&self) {
         self.progress.advance(1);
+    }
+
+    fn report_wait(&self, message: &str) {
+        tracing::warn!(target: NOTE, "{message}");
     }
 }
 

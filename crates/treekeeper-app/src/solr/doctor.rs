@@ -6,7 +6,7 @@ use std::time::Duration;
 use treekeeper_core::exchange::Client;
 use treekeeper_core::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use treekeeper_core::report::findings::Finding;
-use treekeeper_core::solr::{Nodes, Probe, QUERY_DENIED, core_status};
+use treekeeper_core::solr::{NodeLimit, Nodes, Probe, QUERY_DENIED, core_status};
 
 use super::client::Solr;
 use crate::http::Address;
@@ -59,6 +59,17 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
                 SUBJECT,
                 format!("{url} cannot load {}", printable(&cores)),
                 "see that node's log for the cause",
+            ));
+        }
+
+        if let Some(NodeLimit { bytes, .. }) = node.limit
+            && bytes < session.jute_maxbuffer
+        {
+            let allowed = session.jute_maxbuffer;
+            findings.push(Finding::warning(
+                SUBJECT,
+                format!("{url} has a jute.maxbuffer of {bytes}, and loses its connection on a larger file"),
+                format!("restart it with -Djute.maxbuffer={allowed} in SOLR_OPTS"),
             ));
         }
 
@@ -136,6 +147,7 @@ struct SolrNode {
     collection: Option<String>,
     /// Its connection string.
     zookeeper: String,
+    limit: Option<NodeLimit>,
 }
 
 impl SolrNode {
@@ -157,6 +169,7 @@ impl SolrNode {
             name: text(&system["node"]),
             version: text(&system["lucene"]["solr-spec-version"]),
             zookeeper: text(&system["zkHost"]),
+            limit: NodeLimit::of(system),
         })
     }
 

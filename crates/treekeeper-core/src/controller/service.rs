@@ -188,7 +188,9 @@ pub struct Round {
 impl Round {
     /// Returns the round that begins with these reloads, and adds their warnings and collections to the receipt.
     pub fn of_reloads(reloads: ReloadResults, receipt: &mut Receipt) -> Round {
-        receipt.warnings.extend(reloads.warnings);
+        for warning in reloads.warnings {
+            receipt.warn_once(warning);
+        }
         receipt.note_once(reloads.notes);
         for name in reloads.reloaded {
             receipt.follow_up.reloaded.retain(|other| *other != name);

@@ -262,6 +262,7 @@ fn name_of(blocker: &Blocker) -> &'static str {
         Blocker::Drift(_) => "drift",
         Blocker::Conflict(_) => "conflict",
         Blocker::BreaksIndex(_) => "breaks-index",
+        Blocker::TooLargeForSolr(_) => "solr-buffer",
         Blocker::NoBackup { .. } => "no-backup",
         Blocker::Vetoed { .. } => "before-sync",
         Blocker::Acl { .. } => "acl-rule",
@@ -290,10 +291,12 @@ fn every_refusal_is_explained_in_its_own_words() {
             configset: ZnodePath::fixed("/configs/shop"),
             loses: treekeeper_core::solr::EssentialFile::Config,
             users: treekeeper_core::solr::ConfigsetUsers {
+                own_files: Default::default(),
                 collections: vec!["products".to_owned()],
                 unknown: Vec::new(),
             },
         }),
+        Blocker::TooLargeForSolr(String::new()),
         Blocker::BreaksIndex(treekeeper_core::solr::SchemaFinding {
             configset: "/configs/shop".to_owned(),
             kind: treekeeper_core::solr::FindingKind::Index,

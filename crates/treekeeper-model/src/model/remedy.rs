@@ -82,6 +82,8 @@ pub enum LiftBlocker {
     Reindex(ZnodePath),
     /// The same, while Solr cannot say what its indexes hold.
     UncheckedIndex(ZnodePath),
+    /// A file that exceeds the `jute.maxbuffer` of a Solr node.
+    SolrBuffer,
     /// A command of `[[before_sync]]`.
     Veto,
     /// The commit has failed in this cluster.

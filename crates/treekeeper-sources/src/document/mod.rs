@@ -2,6 +2,7 @@
 //!
 //! This module is independent of znodes, mounts and rules.
 
+pub mod entities;
 pub mod graph;
 pub mod outline;
 pub mod properties;
@@ -11,12 +12,13 @@ pub mod yaml;
 use std::borrow::Cow;
 use std::ops::Range;
 
+use encoding_rs::Encoding;
 use serde::Deserialize;
 use serde::de::IgnoredAny;
 use serde_json::Value;
 use strum::Display;
 
-pub use xml::{XmlContents, XmlElement, xml_contents};
+pub use xml::{XmlElement, xml_elements};
 
 /// The byte order mark in UTF-8.
 const BYTE_ORDER_MARK: &[u8] = b"\xef\xbb\xbf";
@@ -87,6 +89,16 @@ impl SyntaxError {
 impl<'a> Document<'a> {
     /// Decodes bytes: as UTF-8, or as the format allows otherwise.
     pub fn new(bytes: &'a [u8], format: Format) -> Document<'a> {
+        if format == Format::Xml
+            && let Some(text) = in_declared_encoding(bytes)
+        {
+            return Document {
+                format,
+                text,
+                undecodable: None,
+            };
+        }
+
         let bytes = bytes.strip_prefix(BYTE_ORDER_MARK).unwrap_or(bytes);
         let (text, undecodable) = match std::str::from_utf8(bytes) {
             Ok(text) => (text.into(), None),
@@ -115,6 +127,14 @@ impl<'a> Document<'a> {
             Format::Yaml => yaml::checked(text).map(drop),
             Format::Properties => properties::entries(text).map(drop),
         }
+    }
+
+    /// Checks the syntax of an XML file that another document reads as an entity.
+    ///
+    /// # Errors
+    /// The first syntax error.
+    pub fn check_entity(&self) -> Result<(), SyntaxError> {
+        xml::check_entity(self.decoded()?)
     }
 
     /// Returns the data: a value for each document of YAML, an object of strings for properties, nothing for XML.
@@ -166,6 +186,16 @@ pub fn latin1(bytes: &[u8]) -> String {
     bytes.iter().copied().map(char::from).collect()
 }
 
+/// Returns whether an XML document has characters that cannot be read in the encoding that it declares.
+pub fn has_unknown_encoding(bytes: &[u8]) -> bool {
+    xml::declared_encoding(bytes).is_some() && !bytes.is_ascii() && in_declared_encoding(bytes).is_none()
+}
+
+fn in_declared_encoding(bytes: &[u8]) -> Option<Cow<'_, str>> {
+    let encoding = Encoding::for_label(xml::declared_encoding(bytes)?.as_bytes())?;
+    encoding.decode_without_bom_handling_and_without_replacement(bytes)
+}
+
 fn in_other_encoding(bytes: &[u8], format: Format) -> Option<String> {
     let utf16 = |rest: &[u8], unit: fn([u8; 2]) -> u16| {
         let (pairs, odd) = rest.as_chunks::<2>();
@@ -180,7 +210,7 @@ fn in_other_encoding(bytes: &[u8], format: Format) -> Option<String> {
         (Format::Xml | Format::Yaml, [0xff, 0xfe, rest @ ..]) => utf16(rest, u16::from_le_bytes),
         (Format::Xml | Format::Yaml, [0xfe, 0xff, rest @ ..]) => utf16(rest, u16::from_be_bytes),
         // Markup is ASCII in these encodings, so Latin-1 shows whether it is well-formed.
-        (Format::Xml, _) => Some(latin1(bytes)).filter(|text| xml::declares_other_encoding(text)),
+        (Format::Xml, _) => xml::declared_encoding(bytes).is_some().then(|| latin1(bytes)),
         (Format::Properties, [0xff, 0xfe, ..] | [0xfe, 0xff, ..]) => None,
         (Format::Properties, _) => Some(latin1(bytes)),
         _ => None,

@@ -1,12 +1,12 @@
 //! Checks whether XML is well-formed, and lists its elements. No external entity is ever read.
 
 use std::borrow::Cow;
-use std::cell::RefCell;
 use std::collections::BTreeMap;
 
-use roxmltree::{Document, Error, ParsingOptions};
+use roxmltree::{Document, Error, Node, ParsingOptions};
 
 use super::SyntaxError;
+use super::entities::{content_start, quoted};
 
 /// Nodes of a document after its entities are expanded: a znode has room for far fewer.
 const NODES_MAX: u32 = 2_000_000;
@@ -22,14 +22,6 @@ const ENTITY_DEPTH_MAX: usize = 10;
 /// The element that a fragment is put into, as ClickHouse does for `from_zk`.
 const WRAPPER: &str = "treekeeper-fragment";
 
-/// The elements of a document, and the files that it refers to as entities.
-#[derive(Debug, Default)]
-pub struct XmlContents {
-    /// In document order, starting with the root.
-    pub elements: Vec<XmlElement>,
-    pub external_entities: Vec<String>,
-}
-
 /// An element without its children. All names are local names.
 #[derive(Debug)]
 pub struct XmlElement {
@@ -43,23 +35,25 @@ pub struct XmlElement {
     pub children: usize,
 }
 
-/// Returns the contents of a document or a fragment; `None` if it is neither.
-pub fn xml_contents(text: &str) -> Option<XmlContents> {
+/// Returns the elements of a document or a fragment in document order; `None` if it is neither.
+///
+/// External entities count as empty. Only the first `count_max` elements are returned.
+pub fn xml_elements(text: &str, count_max: usize) -> Option<Vec<XmlElement>> {
     check_entities(text).ok()?;
-    contents(text).or_else(|| contents(&format!("<{WRAPPER}>{text}</{WRAPPER}>")))
+    elements(text, 0, count_max).or_else(|| {
+        let wrapped = format!("<{WRAPPER}>{text}</{WRAPPER}>");
+        let mut all = elements(&wrapped, WRAPPER.len() + 2, count_max.saturating_add(1))?;
+        all.remove(0);
+        Some(all)
+    })
 }
 
-/// Returns the elements of a well-formed document, and the external entities that it refers to.
-fn contents(text: &str) -> Option<XmlContents> {
-    let external_entities = RefCell::new(Vec::new());
+/// Returns the elements of a well-formed document, with offsets that count from `origin`.
+fn elements(text: &str, origin: usize, count_max: usize) -> Option<Vec<XmlElement>> {
     let options = ParsingOptions {
         allow_dtd: true,
         nodes_limit: NODES_MAX,
-        // Record the address of each external entity, and treat its content as empty.
-        entity_resolver: Some(&|_, uri| {
-            external_entities.borrow_mut().push(uri.to_owned());
-            Ok(Some(""))
-        }),
+        entity_resolver: Some(&|_, _| Ok(Some(""))),
     };
     let document = Document::parse_with_options(text, options).ok()?;
 
@@ -69,18 +63,24 @@ fn contents(text: &str) -> Option<XmlContents> {
         .map(|node| XmlElement {
             namespace: node.tag_name().namespace().map(str::to_owned),
             name: node.tag_name().name().to_owned(),
-            at: node.range().start,
+            at: node.range().start.saturating_sub(origin),
             children: node.children().filter(|child| child.is_element()).count(),
             attributes: node
                 .attributes()
                 .map(|it| (it.name().to_owned(), it.value().to_owned()))
                 .collect(),
-            text: node.text().unwrap_or_default().trim().to_owned(),
+            text: own_text(node),
         });
-    Some(XmlContents {
-        elements: elements.collect(),
-        external_entities: external_entities.take(),
-    })
+    Some(elements.take(count_max).collect())
+}
+
+/// Returns the text of an element, which comments can divide into several nodes.
+fn own_text(element: Node<'_, '_>) -> String {
+    let parts = element
+        .children()
+        .filter(Node::is_text)
+        .filter_map(|part| part.text());
+    parts.collect::<String>().trim().to_owned()
 }
 
 /// Checks a document with one root element.
@@ -154,9 +154,7 @@ fn declaration(text: &str) -> Option<(&str, &str)> {
     let text = text.strip_prefix(char::is_whitespace)?.trim_start();
     let text = text.strip_prefix('%').unwrap_or(text).trim_start();
     let (name, rest) = text.split_once(char::is_whitespace)?;
-    let rest = rest.trim_start();
-    let quote = rest.chars().next().filter(|it| matches!(it, '"' | '\''))?;
-    Some((name, rest[1..].split_once(quote)?.0))
+    Some((name, quoted(rest)?.0))
 }
 
 /// Returns the bytes that the references in a text expand to.
@@ -229,11 +227,23 @@ pub(super) fn check_fragment(text: &str) -> Result<(), SyntaxError> {
     })
 }
 
-/// Returns whether the XML declaration names an encoding other than UTF-8.
-pub(super) fn declares_other_encoding(text: &str) -> bool {
-    let declaration = text.strip_prefix("<?xml").and_then(|rest| rest.split_once("?>"));
-    let declaration = declaration.map_or(String::new(), |(inside, _)| inside.to_ascii_lowercase());
-    declaration.contains("encoding") && !declaration.contains("utf")
+/// Checks a file that another document reads as an entity, and that can use the entities of that document.
+pub(super) fn check_entity(text: &str) -> Result<(), SyntaxError> {
+    let start = content_start(text);
+    let head = format!("<!DOCTYPE {WRAPPER} SYSTEM 'unread'><{WRAPPER} xmlns:xi='inherited'>");
+    check(&format!("{head}{}</{WRAPPER}>", &text[start..])).map_err(|error| SyntaxError {
+        at: (start + error.at.saturating_sub(head.len())).min(text.trim_end().len()),
+        ..error
+    })
+}
+
+/// Returns the encoding that the XML declaration names, unless it is a form of Unicode.
+pub(super) fn declared_encoding(bytes: &[u8]) -> Option<String> {
+    let declaration = bytes.strip_prefix(b"<?xml")?.split(|byte| *byte == b'>').next()?;
+    let declaration = String::from_utf8_lossy(declaration).to_ascii_lowercase();
+    let (_, value) = declaration.split_once("encoding")?.1.split_once('=')?;
+    let (label, _) = quoted(value)?;
+    (!label.contains("utf")).then(|| label.to_owned())
 }
 
 #[cfg(test)]

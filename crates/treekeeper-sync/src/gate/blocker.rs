@@ -131,6 +131,9 @@ pub enum Blocker {
     /// The plan changes a Solr schema so that an index would refuse documents, or misread them.
     #[error("{}", _0.message)]
     BreaksIndex(SchemaFinding),
+    /// A file of a configset exceeds the `jute.maxbuffer` of a Solr node.
+    #[error("{0}")]
+    TooLargeForSolr(String),
     /// The plan deletes more than the policy allows.
     #[error("{0}")]
     TooManyDeletes(OverBudget),
@@ -238,6 +241,7 @@ impl Blocker {
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
             Blocker::ConfigsetInUse(_) => Code::CONFIGSET_IN_USE,
             Blocker::BreaksIndex(_) => Code::BREAKS_INDEX,
+            Blocker::TooLargeForSolr(_) => Code::TOO_LARGE_FOR_SOLR,
             Blocker::NoFiles { .. } => Code::NO_FILES,
             Blocker::OtherBranch { .. } => Code::OTHER_BRANCH,
         }
@@ -293,6 +297,7 @@ impl Blocker {
             | Blocker::OtherHosts { .. } => LiftBlocker::Takeover,
             Blocker::Pinned { .. } => LiftBlocker::Pin,
             Blocker::ConfigsetInUse(it) => LiftBlocker::Configset(it.configset.clone()),
+            Blocker::TooLargeForSolr(_) => LiftBlocker::SolrBuffer,
             // Solr could not say which fields its indexes hold.
             Blocker::BreaksIndex(finding) if finding.is_unconfirmed => {
                 LiftBlocker::UncheckedIndex(ZnodePath::spelled(&finding.configset))

@@ -8,7 +8,8 @@ use crate::gate::Blocker;
 use crate::model::{Intent, LiveTree, ZnodePath, printable};
 use crate::plan::{Change, Plan};
 use crate::solr::{
-    Baseline, BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, Znodes, layout,
+    Baseline, BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, Znodes,
+    abridged, layout,
 };
 
 /// A plan that waits for Solr's collections, and the result of checking them.
@@ -19,6 +20,8 @@ pub(super) struct ConfigsetState {
     pub(super) effect: PlanEffect,
     /// Whether the findings rest on an earlier answer of Solr.
     is_repeated: bool,
+    /// Why Solr could not read a file of the plan.
+    oversized: Vec<String>,
 }
 
 impl Operation {
@@ -128,7 +131,9 @@ impl Operation {
             .iter()
             .filter(|schema| automatic && schema.needs_indexes())
             .collect();
-        let query = (!dependent.is_empty()).then(|| IndexQuery {
+        let reads_limits = automatic && !effect.large_files.is_empty();
+        let query = (reads_limits || !dependent.is_empty()).then(|| IndexQuery {
+            reads_limits,
             collections: dependent
                 .iter()
                 .flat_map(|schema| schema.users.collections.clone())
@@ -146,6 +151,7 @@ impl Operation {
         for warning in effect.warnings.drain(..) {
             self.receipt.warn_once(warning);
         }
+        self.receipt.note_once(effect.unused_note());
         self.configsets.effect = effect;
         match query {
             Some(query) => self.request(OperationStep::AskingSolr, Request::ReadIndexes(query)),
@@ -183,6 +189,16 @@ impl Operation {
     /// Completes the findings, and continues with the ACLs.
     pub(super) fn indexes_read(&mut self, indexes: Option<&Indexes>) -> Request {
         self.configsets.is_repeated = indexes.is_some_and(|indexes| indexes.is_repeated);
+        let limits = indexes.map_or(&[][..], |indexes| &indexes.limits);
+        for file in take(&mut self.configsets.effect.large_files) {
+            if file.may_block
+                && let Some(excess) = file.excess(limits)
+            {
+                self.configsets.oversized.push(excess);
+            } else if let Some(warning) = file.warning(limits) {
+                self.receipt.warn_once(warning);
+            }
+        }
         for schema in take(&mut self.configsets.effect.schemas) {
             self.receipt.schema_findings.extend(schema.findings(indexes));
             self.receipt
@@ -208,7 +224,33 @@ impl Operation {
             .schema_findings
             .iter()
             .filter(|finding| finding.blocks);
-        broken.chain(findings.cloned().map(Blocker::BreaksIndex))
+        let oversized = self
+            .configsets
+            .oversized
+            .iter()
+            .cloned()
+            .map(Blocker::TooLargeForSolr);
+        broken
+            .chain(oversized)
+            .chain(abridged(findings).into_iter().map(Blocker::BreaksIndex))
+    }
+
+    /// Adds the findings that do not block to the warnings and notes.
+    pub(super) fn report_findings(&mut self) {
+        let findings = self
+            .receipt
+            .schema_findings
+            .iter()
+            .filter(|finding| !finding.blocks);
+        let (notes, warnings): (Vec<_>, Vec<_>) = findings.partition(|finding| finding.is_note());
+        self.receipt.warnings.extend(
+            abridged(warnings.into_iter())
+                .into_iter()
+                .map(|finding| finding.message),
+        );
+        self.receipt
+            .notes
+            .extend(notes.into_iter().map(|finding| finding.message.clone()));
     }
 
     /// Asks Solr for its state if a reload will follow a plan that has passed the gates, and continues with the hooks.
@@ -227,6 +269,8 @@ impl Operation {
 
     pub(super) fn baseline_read(&mut self, baseline: Baseline) -> Request {
         self.configsets.effect.note_baseline(&baseline);
+        self.receipt
+            .note_once(self.configsets.effect.untried_notes(&baseline));
         self.receipt.note_once(baseline.notes);
         self.approve(&self.plan.clone().unwrap_or_default())
     }

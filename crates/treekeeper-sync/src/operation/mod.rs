@@ -504,14 +504,7 @@ impl Operation {
             earlier.complete(plan, &mut self.receipt, &self.context.batch_limits);
         }
         self.report_unsaved();
-        let findings = self
-            .receipt
-            .schema_findings
-            .iter()
-            .filter(|finding| !finding.blocks);
-        self.receipt
-            .warnings
-            .extend(findings.map(|finding| finding.message.clone()));
+        self.report_findings();
 
         self.receipt.secrets = self.context.secrets.clone();
         self.receipt.is_restore = self.restored().is_some();

@@ -263,7 +263,7 @@ pub enum FollowUpEnd {
 
 impl Receipt {
     /// Adds a warning unless an earlier plan of the same operation has added it.
-    pub(super) fn warn_once(&mut self, warning: String) {
+    pub fn warn_once(&mut self, warning: String) {
         if !self.warnings.contains(&warning) {
             self.warnings.push(warning);
         }

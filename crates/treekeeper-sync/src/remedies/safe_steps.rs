@@ -86,7 +86,10 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::Reindex(_) => "commit the schema as a new configset, index into a new collection, and \
              switch an alias to it"
             .into(),
-        LiftBlocker::UncheckedIndex(_) => "try again once Solr answers".into(),
+        LiftBlocker::UncheckedIndex(_) => "try again once Solr can list its segments".into(),
+        LiftBlocker::SolrBuffer => {
+            "restart each Solr node with a higher -Djute.maxbuffer in SOLR_OPTS, or split the file".into()
+        }
         LiftBlocker::FirstSync(_) => first_sync(command),
         LiftBlocker::DeleteBudget(planned) => delete_budget(*planned, command),
     };

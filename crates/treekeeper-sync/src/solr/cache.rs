@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use super::configsets::{Configset, SCHEMA_FILES};
+use super::configsets::{Configset, is_essential};
 use super::files::Files;
-use super::layout::CONFIG_FILE;
+use super::xml::path_of;
 use crate::model::{DataVersion, SharedBytes, ZnodePath, printable};
 use crate::plan::Change;
 
@@ -33,22 +33,19 @@ pub struct Rewrite {
 pub(super) fn rewrites(files: &Files<'_>, warnings: &mut Vec<String>) -> Vec<Rewrite> {
     // A rewrite stores a file's data again to raise its version. Without one, Solr would keep its cached copy
     // of an unchanged file, and miss the changes of the files that it includes.
-    let Files { configset, live } = files;
+    let configset = files.configset;
     let mut rewrites = Vec::new();
-    for id in live
-        .find(&configset.path)
-        .into_iter()
-        .flat_map(|top| live.children(top))
+    for name in files
+        .planned
+        .names()
+        .filter(|name| !configset.changes.contains_key(*name))
     {
-        let name = live.name(id);
-        let node = live.content(id);
-        if configset.changes.contains_key(name) || !is_cached(files, name) {
-            continue;
-        }
+        let Some(node) = files.before(name) else { continue };
+        let path = path_of(&configset.path, name);
         if node.is_unread() {
             warnings.push(format!(
                 "{} cannot be read: if it includes a changed file, Solr does not load that change",
-                printable(live.path(id).as_str())
+                printable(path.as_str())
             ));
             continue;
         }
@@ -62,7 +59,7 @@ pub(super) fn rewrites(files: &Files<'_>, warnings: &mut Vec<String>) -> Vec<Rew
         let causes: BTreeSet<ZnodePath> = causes.map(|(_, change)| change.path().clone()).collect();
         if !causes.is_empty() {
             rewrites.push(Rewrite {
-                path: live.path(id),
+                path,
                 data: node.data.clone(),
                 version: node.version,
                 skipped_versions: 0,
@@ -75,13 +72,11 @@ pub(super) fn rewrites(files: &Files<'_>, warnings: &mut Vec<String>) -> Vec<Rew
 
 /// Returns the files with a standard name that Solr caches and the plan creates.
 pub(super) fn created(configset: &Configset) -> Vec<(&ZnodePath, &SharedBytes)> {
-    let names = [CONFIG_FILE].into_iter().chain(SCHEMA_FILES);
-    names
-        .filter_map(|name| match configset.changes.get(name)? {
-            Change::Create { path, data } => Some((path, data)),
-            Change::Set { .. } | Change::Delete { .. } => None,
-        })
-        .collect()
+    let created = configset.changes.values().filter_map(|change| match change {
+        Change::Create { path, data } if is_essential(path) => Some((path, data)),
+        Change::Create { .. } | Change::Set { .. } | Change::Delete { .. } => None,
+    });
+    created.collect()
 }
 
 /// Returns the rewrites that keep created files from repeating the version of a deleted one.
@@ -111,13 +106,4 @@ pub(super) fn recreations(
         });
     }
     rewrites
-}
-
-/// Returns whether Solr may cache a file. A collection can give its configuration and its schema any name.
-fn is_cached(files: &Files<'_>, name: &str) -> bool {
-    if name == CONFIG_FILE || SCHEMA_FILES.contains(&name) {
-        return true;
-    }
-    let root = files.xml(name).and_then(|xml| xml.elements.into_iter().next());
-    !name.ends_with(".bak") && root.is_some_and(|root| root.name == "config" || root.name == "schema")
 }

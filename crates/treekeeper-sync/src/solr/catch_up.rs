@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::api::Nodes;
-use super::reload::{Configsets, reload};
+use super::api::{Configsets, Nodes};
+use super::reload::reload;
 use crate::model::follow_up::{Reload, StepResult};
 use crate::model::skipped::{ReplicaChanges, SkippedReplicas};
 
@@ -49,7 +49,7 @@ pub async fn catch_up(solr: &impl Nodes, configsets: &impl Configsets, skipped: 
         for collection in cloud.iter().flat_map(|cloud| cloud.users(configset)) {
             let known = returned.len();
             for replica in &collection.replicas {
-                if missing.remove(&replica.core) && replica.is_active() {
+                if missing.remove(&replica.core) && replica.is_active() && !collection.is_read_only {
                     returned.push((configset.clone(), replica.core.clone()));
                 }
             }

@@ -6,12 +6,14 @@ use super::cache::{self, Rewrite};
 use super::cloud::{Collection, SolrCloud};
 use super::configsets::{self, BrokenConfigset, Configset, ConfigsetUsers, EssentialFile, NeededReload};
 use super::files::Files;
+use super::handlers::HandlerTests;
+use super::large_files::LargeFile;
 use super::layout::CONFIG_FILE;
 use super::probe::{Baseline, Probe};
 use super::schema::{SchemaCheck, SchemaFinding};
 use super::xml::FileSet;
 use crate::model::follow_up::Reload;
-use crate::model::{DesiredTree, LiveTree, SecretPaths, ZnodePath, printable};
+use crate::model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, SecretPaths, ZnodePath, listed, printable};
 use crate::plan::Plan;
 
 /// The configsets that a plan changes.
@@ -31,6 +33,13 @@ pub struct PlanEffect {
     pub schemas: Vec<SchemaCheck>,
     /// The search handlers to try before the write.
     pub probes: Vec<Probe>,
+    /// The handlers that no query can test.
+    untestable: Vec<Probe>,
+    pub large_files: Vec<LargeFile>,
+    /// The names of the configsets that no collection uses.
+    unused: Vec<String>,
+    /// The collections of each owed reload.
+    collections: BTreeMap<ZnodePath, Vec<String>>,
     /// The changes that Solr may not load; safe to print.
     pub warnings: Vec<String>,
 }
@@ -112,10 +121,9 @@ impl ChangedConfigsets {
                 .entry(SolrCloud::root_of(&path))
                 .or_insert_with_key(|root| SolrCloud::of(root, &read.tree));
 
-            let files = Files {
-                configset: &configset,
-                live: &read.tree,
-            };
+            let users = ConfigsetUsers::of(&path, cloud);
+            let variants = users.variants();
+            let files = Files::new(&configset, &read.tree, &variants);
             effect.warnings.extend(files.warnings());
             effect
                 .rewrites
@@ -129,9 +137,20 @@ impl ChangedConfigsets {
                     .extend(cache::recreations(&configset, generation, &mut effect.warnings));
             }
 
-            let users = ConfigsetUsers::of(&path, cloud);
-            // No collection uses the configset, so there is nothing to break or reload.
-            if users == ConfigsetUsers::default() {
+            let is_used = users != ConfigsetUsers::default();
+            // Other applications also use the name `configs`.
+            if !is_used && !files.planned.has(CONFIG_FILE) {
+                continue;
+            }
+            for mut file in LargeFile::all(&files) {
+                file.live_nodes.clone_from(&cloud.live_nodes);
+                file.may_block = !goes_back && !rules.is_repair;
+                effect.large_files.push(file);
+            }
+            if !is_used {
+                if automatic || cloud.live_nodes.is_some() {
+                    effect.unused.push(path.name().to_owned());
+                }
                 continue;
             }
 
@@ -139,8 +158,8 @@ impl ChangedConfigsets {
             // a rollback or restore, so does deleting the managed schema that Solr made from `schema.xml`.
             let is_removable = removable.iter().any(|name| name == path.name());
             let converts_again = !is_removable && !goes_back && files.reverts_conversion();
-            if let Some(loses) = configset
-                .loses
+            if let Some(loses) = files
+                .loss()
                 .or(converts_again.then_some(EssentialFile::ManagedSchema))
             {
                 if !is_removable {
@@ -154,47 +173,9 @@ impl ChangedConfigsets {
             }
 
             let schema = compare(&files, &users, rules);
-            if !users.collections.is_empty() {
-                effect.needed.push(NeededReload {
-                    configset: path.as_str().to_owned(),
-                    collections: users.collections,
-                    automatic,
-                });
-            }
-            // treekeeper itself reloads the collections, so record the reload that the write will owe.
+            effect.add_needed(&path, cloud, rules);
             if automatic {
-                let was_down = cloud.users(&path).any(Collection::is_down);
-                // The collections of a configset share its handlers, so the healthiest one stands for all.
-                let inactive = |user: &&Collection| {
-                    user.replicas
-                        .iter()
-                        .filter(|replica| !replica.is_active())
-                        .count()
-                };
-                let tested = cloud
-                    .users(&path)
-                    .min_by_key(|user| (user.replicas.is_empty(), inactive(user)));
-                let mut handlers = BTreeMap::new();
-                for (handler, can_probe) in &schema.handlers {
-                    match tested {
-                        Some(tested) if *can_probe && !goes_back && !rules.is_repair => {
-                            effect.probes.push(Probe {
-                                collection: tested.name.clone(),
-                                handler: handler.clone(),
-                            })
-                        }
-                        // The handler is not tested. `None` also cancels its test in an older owed reload.
-                        _ => drop(handlers.insert(handler.clone(), None)),
-                    }
-                }
-                effect.owed.push(Reload {
-                    handlers,
-                    untried_handlers: BTreeMap::new(),
-                    configset: path,
-                    failed_before: BTreeSet::new(),
-                    was_down,
-                    done: BTreeSet::new(),
-                });
+                effect.add_owed(&schema, cloud, rules);
             }
             effect.schemas.push(schema);
         }
@@ -226,10 +207,15 @@ impl ChangedConfigsets {
 
     /// Returns the warnings of a plan against a snapshot, which has no collections.
     pub fn unchecked_warnings(&self, live: &LiveTree) -> impl Iterator<Item = String> {
-        let schemas = self
-            .0
-            .iter()
-            .flat_map(|configset| Files { configset, live }.warnings());
+        let schemas = self.0.iter().flat_map(|configset| {
+            let variants = BTreeSet::new();
+            let files = Files::new(configset, live, &variants);
+            let mut warnings = files.warnings();
+            if files.planned.has(CONFIG_FILE) {
+                warnings.extend(LargeFile::all(&files).iter().filter_map(|file| file.warning(&[])));
+            }
+            warnings
+        });
         let losses = self.0.iter().filter_map(|configset| {
             let loses = configset.loses?;
             Some(format!(
@@ -243,26 +229,132 @@ impl ChangedConfigsets {
 }
 
 impl PlanEffect {
+    /// Names the collections to reload, and those that must not be reloaded.
+    fn add_needed(&mut self, path: &ZnodePath, cloud: &SolrCloud, rules: &CheckRules<'_>) {
+        let (read_only, writable): (Vec<_>, Vec<_>) = cloud.users(path).partition(|user| user.is_read_only);
+        self.warnings
+            .extend(read_only.into_iter().map(Collection::read_only_warning));
+        if !writable.is_empty() {
+            self.needed.push(NeededReload {
+                configset: path.as_str().to_owned(),
+                collections: writable.iter().map(|user| user.name.clone()).collect(),
+                automatic: rules.automatic,
+            });
+        }
+    }
+
+    /// Records the reload that the write will owe, and the handlers to try.
+    fn add_owed(&mut self, schema: &SchemaCheck, cloud: &SolrCloud, rules: &CheckRules<'_>) {
+        let users = cloud.users(&schema.configset);
+        // `None` cancels the test of a handler in an older owed reload.
+        let mut handlers = BTreeMap::new();
+        let mut tried = BTreeSet::new();
+        for (
+            own,
+            HandlerTests {
+                testable,
+                untestable,
+                removed,
+            },
+        ) in &schema.handlers
+        {
+            handlers.extend(removed.union(untestable).map(|handler| (handler.clone(), None)));
+            if rules.goes_back || rules.is_repair {
+                handlers.extend(testable.iter().map(|handler| (handler.clone(), None)));
+                continue;
+            }
+
+            // Collections with the same files share their handlers, so the healthiest one stands for all.
+            let tested = users
+                .clone()
+                .filter(|user| user.own_files == *own)
+                .min_by_key(|user| {
+                    let inactive = user
+                        .replicas
+                        .iter()
+                        .filter(|replica| !replica.is_active())
+                        .count();
+                    (user.is_read_only, inactive == user.replicas.len(), inactive)
+                });
+            let Some(tested) = tested else { continue };
+            for handler in testable.union(untestable) {
+                let probe = Probe {
+                    collection: tested.name.clone(),
+                    handler: handler.clone(),
+                };
+                // The record has one collection for each handler.
+                if testable.contains(handler) && tried.insert(handler) {
+                    self.probes.push(probe);
+                } else {
+                    self.untestable.push(probe);
+                }
+            }
+        }
+        self.owed.push(Reload {
+            handlers,
+            untried_handlers: BTreeMap::new(),
+            configset: schema.configset.clone(),
+            failed_before: BTreeSet::new(),
+            was_down: users.clone().any(Collection::is_down),
+            done: BTreeSet::new(),
+        });
+        self.collections
+            .insert(schema.configset.clone(), schema.users.collections.clone());
+    }
+
+    /// Returns the note about the changed configsets that no collection uses; safe to print.
+    pub fn unused_note(&self) -> Option<String> {
+        let names = listed(&self.unused, NAMED_REVIEW_MAX);
+        (!self.unused.is_empty()).then(|| {
+            format!(
+                "{}: not in use, so no collection has loaded the files",
+                printable(&names)
+            )
+        })
+    }
+
+    /// Returns the notes about the handlers that are not tried; safe to print.
+    pub fn untried_notes(&self, baseline: &Baseline) -> Vec<String> {
+        let mut notes = Vec::new();
+        for (configset, names) in &self.collections {
+            let own = self
+                .untestable
+                .iter()
+                .chain(&baseline.skipped)
+                .filter(|probe| names.contains(&probe.collection));
+            let (collections, handlers): (BTreeSet<_>, BTreeSet<_>) =
+                own.map(|probe| (&probe.collection, &probe.handler)).unzip();
+            if !handlers.is_empty() {
+                let [collections, handlers] =
+                    [collections, handlers].map(|all| listed(&Vec::from_iter(all), NAMED_REVIEW_MAX));
+                notes.push(
+                    printable(&format!(
+                        "{}: handlers not tried in {collections}: {handlers}",
+                        configset.name()
+                    ))
+                    .into_owned(),
+                );
+            }
+        }
+        notes
+    }
+
     /// Notes the cores that were broken before the write, and the handlers that answered.
     pub fn note_baseline(&mut self, baseline: &Baseline) {
         for owed in &mut self.owed {
-            let needed = self
-                .needed
-                .iter()
-                .filter(|needed| needed.configset == owed.configset.as_str());
-            let names: Vec<&String> = needed.flat_map(|needed| &needed.collections).collect();
+            let names = &self.collections[&owed.configset];
             // Solr begins the name of a core with that of its collection; this only keeps the record small.
             let own = baseline
                 .failed_cores
                 .iter()
-                .filter(|core| names.iter().any(|name| core.starts_with(*name)));
+                .filter(|core| names.iter().any(|name| core.starts_with(name)));
             owed.failed_before = own.cloned().collect();
             // After the reload, a failure of an untried handler is only a warning, whereas a handler that has
             // answered must answer again.
             for probe in baseline
                 .untried
                 .iter()
-                .filter(|probe| names.contains(&&probe.collection))
+                .filter(|probe| names.contains(&probe.collection))
             {
                 owed.untried_handlers
                     .insert(probe.handler.clone(), probe.collection.clone());
@@ -270,7 +362,7 @@ impl PlanEffect {
             for probe in baseline
                 .answered
                 .iter()
-                .filter(|probe| names.contains(&&probe.collection))
+                .filter(|probe| names.contains(&probe.collection))
             {
                 owed.handlers
                     .insert(probe.handler.clone(), Some(probe.collection.clone()));
@@ -293,8 +385,15 @@ fn parent_of_created(configset: &Configset, live: &LiveTree) -> Option<ZnodePath
 /// Compares a live configset with the planned one, and decides whether its findings can block.
 fn compare(files: &Files<'_>, users: &ConfigsetUsers, rules: &CheckRules<'_>) -> SchemaCheck {
     let path = &files.configset.path;
-    let after = files.all_after();
-    let since = |before: FileSet| SchemaCheck::new(path, &before, &after, rules.secret);
+
+    let since = |before: FileSet| {
+        SchemaCheck::of(
+            path,
+            [&files.version(before), &files.planned],
+            users,
+            rules.secret,
+        )
+    };
     let returns = rules
         .last_loaded
         .is_some_and(|loaded| since(FileSet::of_desired(loaded, path)).keeps_every_index());
@@ -304,7 +403,7 @@ fn compare(files: &Files<'_>, users: &ConfigsetUsers, rules: &CheckRules<'_>) ->
         .any(|name| name == path.name() || name == path.as_str());
 
     let mut check = since(FileSet::of_live(files.live, path));
-    check.users = users.clone();
+
     check.may_block = !(rules.goes_back || rules.is_repair || returns || is_allowed);
     check
 }

@@ -6,8 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use miniz_oxide::inflate::decompress_to_vec_zlib_with_limit;
 use serde_json::Value;
+use treekeeper_sources::document::entities::resolve;
 
-use crate::model::{LiveTree, NodeId, ZnodePath};
+use crate::model::{LiveTree, NodeId, ZnodePath, printable};
 
 /// The largest `state.json` that is decompressed.
 const STATE_BYTES_MAX: usize = 64 << 20;
@@ -31,6 +32,16 @@ pub struct Collection {
     pub replicas: Vec<Replica>,
     /// Whether the states of the replicas are in the children of `state.json`.
     pub has_per_replica_state: bool,
+    /// A RELOAD breaks a read-only collection until its nodes restart.
+    pub is_read_only: bool,
+    pub own_files: OwnFiles,
+}
+
+/// The files that a collection names in place of the standard ones.
+#[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
+pub struct OwnFiles {
+    pub config: Option<String>,
+    pub schema: Option<String>,
 }
 
 /// One core of a collection.
@@ -96,14 +107,20 @@ impl SolrCloud {
         };
 
         let text = |value: &Value| value.as_str().map(str::to_owned);
-        // Solr 9 and later keep the name in `state.json`, and earlier versions in the collection's znode.
-        let configset =
-            text(&state["configName"]).or_else(|| text(&json(&read.content(id).data)?["configName"]));
+        // Solr 9 and later keep the settings in `state.json`, and earlier versions in the collection's znode.
+        let older = json(&read.content(id).data).unwrap_or_default();
+        let setting = |key: &str| text(&state[key]).or_else(|| text(&older[key]));
+        let file = |key: &str| resolve("", &setting(key)?);
+        let is_set = |key: &str| {
+            state[key]
+                .to_string()
+                .trim_matches('"')
+                .eq_ignore_ascii_case("true")
+        };
 
         // With `perReplicaState`, the current states are in the children of `state.json`, not in its data.
         let own_states = per_replica_states(read, id);
-        let has_per_replica_state =
-            matches!(state["perReplicaState"].to_string().as_str(), "true" | "\"true\"");
+        let has_per_replica_state = is_set("perReplicaState");
         let replicas =
             values(&state["shards"]).flat_map(|shard| shard["replicas"].as_object().into_iter().flatten());
         let replicas = replicas.map(|(name, replica)| {
@@ -124,7 +141,12 @@ impl SolrCloud {
 
         Ok(Collection {
             name: name.to_owned(),
-            configset: configset.ok_or(id)?,
+            configset: setting("configName").ok_or(id)?,
+            is_read_only: is_set("readOnly"),
+            own_files: OwnFiles {
+                config: file("property.config"),
+                schema: file("property.schema"),
+            },
             replicas: replicas.collect(),
             has_per_replica_state,
         })
@@ -136,6 +158,14 @@ impl Collection {
     pub fn is_down(&self) -> bool {
         let mut live = self.replicas.iter().filter(|it| it.is_live).peekable();
         live.peek().is_some() && live.all(|it| it.state.as_deref() == Some("down"))
+    }
+
+    /// Says why a read-only collection is left out; safe to print.
+    pub(super) fn read_only_warning(&self) -> String {
+        format!(
+            "{} is read-only and is not reloaded, since that would break it; Solr loads the files when it becomes writable",
+            printable(&self.name)
+        )
     }
 }
 

@@ -6,7 +6,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::Serialize;
 
-use super::cloud::SolrCloud;
+use super::cloud::{OwnFiles, SolrCloud};
 use super::layout::CONFIG_FILE;
 use crate::model::{LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
 use crate::plan::{Change, Plan};
@@ -41,6 +41,8 @@ pub struct ConfigsetUsers {
     pub collections: Vec<String>,
     /// Znodes that cannot be read or understood, and so may hide more collections.
     pub unknown: Vec<ZnodePath>,
+    /// The files that each collection names; the standard ones if it has no entry.
+    pub own_files: BTreeMap<String, OwnFiles>,
 }
 
 /// The Solr collections that need a reload because a plan changes their configset.
@@ -129,7 +131,27 @@ impl ConfigsetUsers {
         ConfigsetUsers {
             collections: cloud.users(configset).map(|it| it.name.clone()).collect(),
             unknown: cloud.unknown.clone(),
+            own_files: cloud
+                .users(configset)
+                .map(|it| (it.name.clone(), it.own_files.clone()))
+                .collect(),
         }
+    }
+
+    /// Returns the different choices of files among the collections.
+    pub(super) fn variants(&self) -> BTreeSet<OwnFiles> {
+        let mut all: BTreeSet<OwnFiles> = self.own_files.values().cloned().collect();
+        if all.is_empty() || !self.unknown.is_empty() {
+            all.insert(OwnFiles::default());
+        }
+        all
+    }
+
+    /// Returns the collections that name these files.
+    pub(super) fn naming(&self, own: &OwnFiles) -> impl Iterator<Item = &String> {
+        self.collections
+            .iter()
+            .filter(move |name| self.own_files.get(*name).unwrap_or(&OwnFiles::default()) == own)
     }
 }
 

@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_sources::document::{Document, Format, XmlContents, xml_contents};
-
+use super::cloud::OwnFiles;
 use super::config::{CLASSIC_SCHEMA, SolrConfig};
-use super::configsets::{Configset, SCHEMA_FILES};
+use super::configsets::{Configset, EssentialFile, SCHEMA_FILES};
+use super::documents::Documents;
 use super::layout::{CONFIG_FILE, MISPLACED};
-use super::xml::{FileSet, XINCLUDE, resolve};
+use super::xml::FileSet;
 use crate::model::{LiveNode, LiveTree, printable};
 use crate::plan::Change;
 
@@ -15,9 +15,52 @@ use crate::plan::Change;
 pub(super) struct Files<'a> {
     pub configset: &'a Configset,
     pub live: &'a LiveTree,
+    /// The files that the collections of the configset name.
+    own: &'a BTreeSet<OwnFiles>,
+    /// The configset after the plan.
+    pub planned: Documents,
 }
 
-impl Files<'_> {
+impl<'a> Files<'a> {
+    /// Reads a configset as the plan leaves it.
+    pub fn new(configset: &'a Configset, live: &'a LiveTree, own: &'a BTreeSet<OwnFiles>) -> Files<'a> {
+        let mut files = FileSet::of_live(live, &configset.path);
+        for (name, change) in &configset.changes {
+            match change {
+                Change::Create { data, .. } | Change::Set { data, .. } => {
+                    files.0.insert(name.clone(), data.clone())
+                }
+                Change::Delete { .. } => files.0.remove(name),
+            };
+        }
+        let planned = Documents::of(files, own);
+        Files {
+            configset,
+            live,
+            own,
+            planned,
+        }
+    }
+
+    /// Reads another version of the configset for the same collections.
+    pub fn version(&self, files: FileSet) -> Documents {
+        Documents::of(files, self.own)
+    }
+
+    /// Returns the essential file that the plan deletes, under a standard name or one that a collection gives.
+    pub fn loss(&self) -> Option<EssentialFile> {
+        let is_lost = |file: &str| self.before(file).is_some() && self.after(file).is_none();
+        let of_own = |own: &OwnFiles| {
+            if own.config.as_deref().is_some_and(is_lost) {
+                return Some(EssentialFile::Config);
+            }
+            let is_schema_lost =
+                own.schema.is_some() && is_lost(SolrConfig::of(&self.planned, own).schema_file());
+            is_schema_lost.then_some(EssentialFile::Schema)
+        };
+        self.configset.loses.or_else(|| self.own.iter().find_map(of_own))
+    }
+
     /// Returns a file as it is before the plan.
     pub fn before(&self, file: &str) -> Option<&LiveNode> {
         let top = self.live.find(&self.configset.path)?;
@@ -27,20 +70,6 @@ impl Files<'_> {
         Some(self.live.content(id))
     }
 
-    /// Returns all files as they are after the plan.
-    pub fn all_after(&self) -> FileSet {
-        let mut files = FileSet::of_live(self.live, &self.configset.path);
-        for (name, change) in &self.configset.changes {
-            match change {
-                Change::Create { data, .. } | Change::Set { data, .. } => {
-                    files.0.insert(name.clone(), data.clone())
-                }
-                Change::Delete { .. } => files.0.remove(name),
-            };
-        }
-        files
-    }
-
     fn after(&self, file: &str) -> Option<&[u8]> {
         match self.configset.changes.get(file) {
             Some(change) => change.data(),
@@ -48,60 +77,14 @@ impl Files<'_> {
         }
     }
 
-    /// Parses a file as it is after the plan.
-    pub fn xml(&self, file: &str) -> Option<XmlContents> {
-        xml_contents(&Document::new(self.after(file)?, Format::Xml).text)
-    }
-
     /// Returns the files that a file includes at any depth; `None` if they cannot all be known.
     pub fn included_by(&self, top: &str) -> Option<BTreeSet<String>> {
-        let mut found = BTreeSet::new();
-        let mut pending = vec![top.to_owned()];
-        while let Some(file) = pending.pop() {
-            for included in self.direct_includes(&file)? {
-                if found.insert(included.clone()) {
-                    pending.push(included);
-                }
-            }
-        }
-        Some(found)
-    }
-
-    /// Returns the files that `file` includes after the plan; `None` if they cannot be determined.
-    fn direct_includes(&self, file: &str) -> Option<Vec<String>> {
-        if self.before(file).is_some_and(LiveNode::is_unread) {
+        let xml = self.planned.xml(top);
+        let is_unread = |file: &String| self.before(file).is_some_and(LiveNode::is_unread);
+        if xml.may_include_more || xml.files.iter().any(is_unread) {
             return None;
         }
-        let text = Document::new(self.after(file).unwrap_or_default(), Format::Xml).text;
-        // A file without any of these words includes nothing, and need not be parsed.
-        if !["XInclude", ":include", "<!DOCTYPE", "<!ENTITY"]
-            .iter()
-            .any(|mark| text.contains(mark))
-        {
-            return Some(Vec::new());
-        }
-
-        let XmlContents {
-            elements,
-            external_entities,
-        } = xml_contents(&text)?;
-        // `xml:base` changes how the references below it are resolved, which is not supported here.
-        if elements
-            .iter()
-            .any(|element| element.attributes.contains_key("base"))
-        {
-            return None;
-        }
-        let includes = elements
-            .iter()
-            .filter(|element| element.namespace.as_deref() == Some(XINCLUDE));
-        let references = includes.filter_map(|element| element.attributes.get("href"));
-        Some(
-            references
-                .chain(&external_entities)
-                .filter_map(|reference| resolve(file, reference))
-                .collect(),
-        )
+        Some(xml.files.iter().filter(|file| *file != top).cloned().collect())
     }
 
     /// Returns the warnings about changes that Solr does not load as the commit means them; safe to print.
@@ -116,13 +99,14 @@ impl Files<'_> {
     }
 
     fn misplaced_warning(&self) -> Option<String> {
-        if self.after(CONFIG_FILE).is_some() {
+        if self.after(CONFIG_FILE).is_some() || self.own.iter().any(|own| own.config.is_some()) {
             return None;
         }
         let nested = self
-            .all_after()
+            .planned
+            .files
             .0
-            .into_keys()
+            .keys()
             .find(|file| file.rsplit('/').next() == Some(CONFIG_FILE))?;
         Some(format!("{}/{nested} {MISPLACED}", self.configset.path))
     }
@@ -138,12 +122,12 @@ impl Files<'_> {
         {
             // The plan keeps this file's drift. Apply the omitted change to a copy to get git's version.
             let top = kept.path().name();
+            if self.planned.xml(top).root.is_none() {
+                continue;
+            }
             let mut committed = self.configset.clone();
             committed.changes.insert(top.to_owned(), kept.clone());
-            let in_git = Files {
-                configset: &committed,
-                live: self.live,
-            };
+            let in_git = Files::new(&committed, self.live, self.own);
             let Some(meant) = in_git.included_by(top) else {
                 continue;
             };
@@ -223,10 +207,17 @@ impl Files<'_> {
         warnings
     }
 
-    /// Returns the schema that Solr reads; `None` if that is unknown, or if Solr has yet to convert `schema.xml`.
+    /// Returns the schema that all collections read; `None` if that is unknown, or if Solr has yet to convert `schema.xml`.
     fn schema_in_use(&self) -> Option<String> {
-        SolrConfig::of(&self.all_after())
-            .schema_in_use()
-            .map(str::to_owned)
+        let of = |own: &OwnFiles| {
+            SolrConfig::of(&self.planned, own)
+                .schema_in_use()
+                .map(str::to_owned)
+        };
+        let usual = of(&OwnFiles::default())?;
+        self.own
+            .iter()
+            .all(|own| of(own).as_ref() == Some(&usual))
+            .then_some(usual)
     }
 }

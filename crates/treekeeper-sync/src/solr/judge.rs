@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::cloud::{Collection, Replica};
 use super::response::{Reloaded, before_quotation};
-use crate::model::follow_up::StepResult;
+use crate::model::follow_up::{Reload, StepResult};
 use crate::model::{NAMED_DETAILED_MAX, listed, printable};
 
 /// The messages with which a node reports that it failed to load a core; the second is the wording of Solr 8.
@@ -29,7 +29,7 @@ const NOT_CONFIGURATION: [&str; 12] = [
 /// Everything that is known about the reload of a collection.
 #[derive(Clone, Debug)]
 pub struct Evidence<'a> {
-    pub collection: &'a Collection,
+    pub collection: Collection,
     /// The cores that Solr could not load before the write.
     pub failed_before: &'a BTreeSet<String>,
     /// Whether a collection of the configset was down before the write.
@@ -40,6 +40,8 @@ pub struct Evidence<'a> {
     pub failed: BTreeMap<String, String>,
     /// The cores that have loaded when they were reloaded one by one.
     pub revived: BTreeSet<String>,
+    /// Whether each core needed its own request, which only a configured node can take.
+    pub is_core_by_core: bool,
     /// A phrase for each search handler that no longer answers, with Solr's error.
     pub broken_handlers: BTreeMap<String, String>,
     /// Why search handlers were not checked; safe to print.
@@ -51,13 +53,41 @@ pub struct Evidence<'a> {
 /// The result of the reload of a collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Judgement {
-    /// `None` if all its replicas are on nodes that are not live.
+    /// `None` if it is read-only, or if all its replicas are on nodes that are not live.
     pub result: Option<StepResult>,
     /// The replicas that were not reloaded; safe to print.
     pub warnings: Vec<String>,
 }
 
 impl Evidence<'_> {
+    /// Returns the evidence before any request.
+    pub(super) fn new(collection: Collection, owed: &Reload) -> Evidence<'_> {
+        Evidence {
+            collection,
+            failed_before: &owed.failed_before,
+            was_down: owed.was_down,
+            reloaded: Ok(Reloaded::default()),
+            failed: BTreeMap::new(),
+            revived: BTreeSet::new(),
+            is_core_by_core: false,
+            broken_handlers: BTreeMap::new(),
+            notes: Vec::new(),
+            warnings: Vec::new(),
+        }
+    }
+
+    /// Returns the active cores that may be reloaded, and have neither loaded nor refused the files.
+    pub(super) fn unreached(&self) -> Vec<String> {
+        if self.collection.is_read_only {
+            return Vec::new();
+        }
+        let active = self.collection.replicas.iter().filter(|it| it.is_active());
+        active
+            .filter(|it| !self.has_loaded(it) && !self.has_failed(it))
+            .map(|it| it.core.clone())
+            .collect()
+    }
+
     /// Returns whether Solr has reported an error.
     pub fn has_messages(&self) -> bool {
         !self.failed.is_empty()
@@ -105,7 +135,7 @@ impl Evidence<'_> {
 
     /// Returns whether a core belongs to the collection.
     pub fn has_core(&self, core: &str) -> bool {
-        let Collection { name, replicas, .. } = self.collection;
+        let Collection { name, replicas, .. } = &self.collection;
         replicas.iter().any(|it| it.core == core)
             || (replicas.is_empty() && core.starts_with(&format!("{name}_shard")))
     }
@@ -155,14 +185,22 @@ impl Evidence<'_> {
     pub fn judge(&self) -> Judgement {
         let name = printable(&self.collection.name);
         let replicas = &self.collection.replicas;
-        let reloaded = match &self.reloaded {
-            Ok(reloaded) => reloaded,
-            Err(why) => {
-                let result = Some(StepResult::NoVerdict(why.clone()));
-                let warnings = Vec::new();
-                return Judgement { result, warnings };
-            }
-        };
+        if self.collection.is_read_only {
+            return Judgement {
+                result: None,
+                warnings: vec![self.collection.read_only_warning()],
+            };
+        }
+        // A refusal outranks a missing verdict.
+        if let Err(why) = &self.reloaded {
+            let refusal = self
+                .failures()
+                .find(|result| matches!(result, StepResult::Refused(_)));
+            return Judgement {
+                result: Some(refusal.unwrap_or_else(|| StepResult::NoVerdict(why.clone()))),
+                warnings: Vec::new(),
+            };
+        }
 
         // A replica that neither loaded nor failed gives no evidence about the new files.
         let left = replicas
@@ -170,50 +208,9 @@ impl Evidence<'_> {
             .filter(|replica| !self.has_loaded(replica) && !self.has_failed(replica));
         let (passed_over, offline): (Vec<&Replica>, Vec<&Replica>) =
             left.partition(|replica| replica.is_live);
-        // A recovering core has loaded the old configuration, and Solr reloads only active ones.
-        let is_running =
-            |replica: &&&Replica| matches!(replica.state.as_deref(), Some("recovering" | "active"));
-        // The reason why the reload proves nothing: it missed a running replica, or it reached none.
-        let unproven = match passed_over.iter().find(is_running) {
-Some(replica) if self.collection.has_per_replica_state && replica.is_active() => Some(format!(
- "{name} has perReplicaState, so each core needs its own reload: add the node of {} to `url` in [solr]", named(&[replica]))),
-            Some(replica) => Some(format!(
-                "Solr did not reload {}: it is recovering, or `url` in [solr] names another cluster",
-                named(&[replica])
-            )),
-            None => (!passed_over.is_empty() && !replicas.iter().any(|it| self.has_loaded(it) || self.has_failed(it)))
-                .then(|| {
-                    format!(
-                        "no replica of {name} is active, as when Solr starts with files that it cannot parse; if the log \
-                     of {} says so, deploy a fix or roll back, and then restart that node",
-                        named(&passed_over)
-                    )
-                }),
-        };
 
-        // Failures have three sources: cores that still cannot load, entries of the RELOAD's response (whose
-        // keys name nodes), and search handlers that no longer answer.
-        let of_cores = self
-            .failed
-            .iter()
-            .filter_map(|(core, cause)| self.judge_core(core, cause));
-        let of_keys = reloaded
-            .failed
-            .iter()
-            .filter_map(|(key, message)| self.judge_key(key, message));
-        let of_handlers = self.broken_handlers.iter().map(|(handler, cause)| {
-            let reason = format!("Solr reloaded {name}, but {handler}: {cause}");
-            // The commit is not to blame for a fault of the machine or the network.
-            if NOT_CONFIGURATION.iter().any(|words| cause.contains(words)) {
-                StepResult::NoVerdict(reason)
-            } else {
-                StepResult::Refused(reason)
-            }
-        });
-        let results = of_cores
-            .chain(of_keys)
-            .chain(of_handlers)
-            .chain(unproven.map(StepResult::NoVerdict));
+        let unproven = self.missing_proof(&passed_over);
+        let results = self.failures().chain(unproven.map(StepResult::NoVerdict));
 
         // These cores were already broken, and another replica has loaded the files, so they only get a
         // warning.
@@ -241,6 +238,70 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
                 .map(|(left, why)| format!("the reload of {name} skipped {}, {why}", named(&left)))
                 .collect(),
         }
+    }
+
+    /// Returns why the reload is incomplete: it missed a running replica, or it reached none.
+    fn missing_proof(&self, passed_over: &[&Replica]) -> Option<String> {
+        let name = printable(&self.collection.name);
+        // A recovering core has loaded the old configuration, and Solr reloads only active ones.
+        if let Some(replica) = passed_over
+            .iter()
+            .find(|it| matches!(it.state.as_deref(), Some("recovering" | "active")))
+        {
+            let core = named(&[replica]);
+            if !self.is_core_by_core || !replica.is_active() {
+                return Some(format!(
+                    "Solr did not reload {core}: it is recovering, or `url` in [solr] names another cluster"
+                ));
+            }
+            let has = if self.collection.has_per_replica_state {
+                "perReplicaState"
+            } else {
+                "lost a node"
+            };
+            return Some(format!(
+                "{name} has {has}, so each core needs its own reload: add the node of {core} to `url` in [solr]"
+            ));
+        }
+
+        if passed_over.is_empty()
+            || self
+                .collection
+                .replicas
+                .iter()
+                .any(|it| self.has_loaded(it) || self.has_failed(it))
+        {
+            return None;
+        }
+        Some(format!(
+            "no replica of {name} is active, as when Solr starts with files that it cannot parse; if the log \
+             of {} says so, deploy a fix or roll back, and then restart that node",
+            named(passed_over)
+        ))
+    }
+
+    /// Judges the cores that cannot load, the failures in the RELOAD's result, and the handlers that no longer answer.
+    fn failures(&self) -> impl Iterator<Item = StepResult> {
+        let name = printable(&self.collection.name);
+        let of_cores = self
+            .failed
+            .iter()
+            .filter_map(|(core, cause)| self.judge_core(core, cause));
+        let of_keys = self
+            .reloaded
+            .iter()
+            .flat_map(|reloaded| &reloaded.failed)
+            .filter_map(|(key, message)| self.judge_key(key, message));
+        let of_handlers = self.broken_handlers.iter().map(move |(handler, cause)| {
+            let reason = format!("Solr reloaded {name}, but {handler}: {cause}");
+            // The commit is not to blame for a fault of the machine or the network.
+            if NOT_CONFIGURATION.iter().any(|words| cause.contains(words)) {
+                StepResult::NoVerdict(reason)
+            } else {
+                StepResult::Refused(reason)
+            }
+        });
+        of_cores.chain(of_keys).chain(of_handlers)
     }
 
     /// Judges a core that cannot be loaded; `None` if it was dead before and another replica has loaded the same files.
@@ -272,7 +333,7 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
 
     /// Judges a failure in the RELOAD's result; `None` if the result of a core explains it.
     fn judge_key(&self, key: &str, message: &str) -> Option<StepResult> {
-        let Collection { name, replicas, .. } = self.collection;
+        let Collection { name, replicas, .. } = &self.collection;
         let failure = format!("{} on {}: {message}", printable(name), printable(key));
         if !LOAD_FAILED.iter().any(|words| message.contains(words)) {
             return Some(StepResult::NoVerdict(format!("Solr could not reload {failure}")));
@@ -284,6 +345,12 @@ Some(replica) if self.collection.has_per_replica_state && replica.is_active() =>
             |it: &Replica| it.is_active() && self.covers(key, it) && self.revived.contains(&it.core);
         if self.failed.keys().any(is_running) || replicas.iter().any(has_loaded_since) {
             return None;
+        }
+        if replicas
+            .iter()
+            .any(|it| it.is_active() && self.covers(key, it) && self.failed_before.contains(&it.core))
+        {
+            return Some(StepResult::NoVerdict(format!("Solr could not reload {failure}")));
         }
         Some(StepResult::Refused(format!(
             "Solr refused to reload {failure}; that node's log has the cause"

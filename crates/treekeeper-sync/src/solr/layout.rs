@@ -18,11 +18,12 @@ pub(super) const MISPLACED: &str = "is not at the top of its configset, so Solr 
     directory that holds it, or set `subdirectory = \"conf\"` in the mount of all configsets";
 
 /// The globs below `configs` that only Solr's APIs write.
-const API_WRITES: [&str; 4] = [
+const API_WRITES: [&str; 5] = [
     "._designer_*",
     "*/configoverlay.json",
     "*/params.json",
     "*/_*.json",
+    "*/dataimport.properties",
 ];
 
 /// Returns whether a Solr keeps its top-level znodes below this znode.
@@ -42,7 +43,7 @@ pub fn is_home(tree: &LiveTree, id: NodeId) -> bool {
             .any(|configset| tree.child(configset, CONFIG_FILE).is_some())
 }
 
-/// Returns the globs below a subtree that Solr's Config API, managed resources and Schema Designer write.
+/// Returns the globs below a subtree that Solr's Config API, managed resources, Schema Designer and data imports write.
 pub fn api_writes(subtree: &ZnodePath) -> &'static [&'static str] {
     match subtree.name() {
         "configs" => &API_WRITES,

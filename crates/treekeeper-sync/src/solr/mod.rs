@@ -13,28 +13,35 @@ mod check;
 mod cloud;
 mod config;
 mod configsets;
+mod documents;
 mod files;
+mod handlers;
 mod judge;
+mod large_files;
 pub mod layout;
+mod loader;
+mod overlay;
 mod probe;
 mod reload;
 mod response;
+mod round;
 mod schema;
 #[cfg(test)]
 mod tests;
 mod xml;
 
-pub use api::{Nodes, Unanswered, core_status};
+pub use api::{Configsets, Nodes, Unanswered, core_status};
 pub use cache::Rewrite;
 pub use catch_up::{CatchUp, catch_up};
 pub use check::{ChangedConfigsets, CheckRules, PlanEffect, Reads, Znodes};
 pub use cloud::SolrCloud;
 pub use configsets::{BrokenConfigset, ConfigsetUsers, EssentialFile, NeededReload, is_essential, named};
 pub use judge::Evidence;
+pub use large_files::{LargeFile, NodeLimit};
 pub use probe::{Baseline, Probe, QUERY_DENIED, baseline};
-pub use reload::{Configsets, ReloadResults, reload};
+pub use reload::{ReloadResults, reload};
 pub use response::Response;
 pub use schema::{
-    FindingKind, IndexQuery, Indexes, SchemaCheck, SchemaFinding, contradictions, read_indexes,
+    FindingKind, IndexQuery, Indexes, SchemaCheck, SchemaFinding, abridged, contradictions, read_indexes,
 };
 pub use xml::FileSet;

@@ -3,16 +3,18 @@
 //! Solr loads a handler with a misspelled `qf` or lazy class without an error. Only a handler that answered before the
 //! write can fail a commit.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt};
 
 use super::api::{Nodes, failed_before};
-use super::config::DICTIONARY_PARAMETERS;
+use super::cloud::Collection;
+use super::handlers::{DICTIONARY_PARAMETERS, PING};
 use super::judge::Evidence;
 use super::response::Response;
 use crate::model::follow_up::{Reload, StepResult};
+use crate::model::{NAMED_REVIEW_MAX, listed, printable};
 
 /// The error of a query that the login may not send.
 pub const QUERY_DENIED: &str = "the login lacks the permission `read`";
@@ -23,6 +25,8 @@ const QUERY_MAX: Duration = Duration::from_secs(5);
 /// How often a handler must fail in a row.
 const TRIES: usize = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
+/// The errors of a suggester that only lacks its dictionary.
+const NOT_BUILT: [&str; 2] = ["suggester was not built", "Lookup not supported at this time"];
 
 /// One handler of one collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -38,6 +42,8 @@ pub struct Baseline {
     pub answered: Vec<Probe>,
     /// The handlers of which it is unknown whether they work.
     pub untried: Vec<Probe>,
+    /// The handlers that are not tried after the reload.
+    pub skipped: Vec<Probe>,
     /// Why other handlers will not be checked; safe to print.
     pub notes: BTreeSet<String>,
 }
@@ -46,24 +52,23 @@ pub struct Baseline {
 /// not blamed for earlier failures.
 pub async fn baseline(solr: &impl Nodes, probes: Vec<Probe>) -> Baseline {
     let (nodes, failed_cores) = failed_before(solr).await;
+    let (probes, skipped): (Vec<_>, _) = probes
+        .into_iter()
+        .partition(|probe| solr.checks_handlers() && probe.is_plain());
     let mut baseline = Baseline {
         failed_cores,
+        skipped,
         ..Baseline::default()
     };
 
-    // `is_plain` excludes handler names that could lead outside the collection's URL. No further query starts
-    // once `QUERY_MAX` has passed.
     let began = solr.now();
-    let tried = probes
-        .into_iter()
-        .filter(|probe| solr.checks_handlers() && probe.is_plain())
-        .map(async |probe| {
-            let response = match nodes.first() {
-                Some(node) if solr.now().saturating_sub(began) < QUERY_MAX => probe.send(solr, node).await,
-                _ => Err("Solr did not respond in time".to_owned()),
-            };
-            (probe, response)
-        });
+    let tried = probes.into_iter().map(async |probe| {
+        let response = match nodes.first() {
+            Some(node) if solr.now().saturating_sub(began) < QUERY_MAX => probe.send(solr, node).await,
+            _ => Err("Solr did not respond in time".to_owned()),
+        };
+        (probe, response)
+    });
     for (probe, response) in stream::iter(tried)
         .buffered(solr.parallel())
         .collect::<Vec<_>>()
@@ -71,12 +76,16 @@ pub async fn baseline(solr: &impl Nodes, probes: Vec<Probe>) -> Baseline {
     {
         match response {
             Ok(response) if response.status() == 200 => baseline.answered.push(probe),
+            // The handler is new.
+            Ok(response) if response.status() == 404 => baseline.untried.push(probe),
             // The handler needs more parameters, or is broken already.
-            Ok(_) => {}
+            Ok(_) => baseline.skipped.push(probe),
             Err(why) => {
                 baseline.notes.insert(probe.skipped(&why));
                 // Try the handler after the reload instead, unless the login may not send queries at all.
-                if why != QUERY_DENIED {
+                if why == QUERY_DENIED {
+                    baseline.skipped.push(probe);
+                } else {
                     baseline.untried.push(probe);
                 }
             }
@@ -85,34 +94,72 @@ pub async fn baseline(solr: &impl Nodes, probes: Vec<Probe>) -> Baseline {
     baseline
 }
 
-/// Tries the handlers of a collection that has loaded its files, and adds the results to the evidence.
+/// Tries the handlers on a replica that has loaded the files, and adds the results to the evidence.
 pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, evidence: &mut Evidence<'_>) {
-    let answered = owed
+    let collection = evidence.collection.name.clone();
+    let answered: BTreeSet<&String> = owed
         .handlers
-        .iter()
-        .filter_map(|(handler, collection)| Some((handler, collection.as_ref()?, true)));
-    let untried = owed
+        .keys()
+        .filter(|it| owed.handlers[*it].as_ref() == Some(&collection))
+        .collect();
+    let untried: BTreeSet<&String> = owed
         .untried_handlers
-        .iter()
-        .map(|(handler, collection)| (handler, collection, false));
-    for (handler, collection, has_answered) in answered.chain(untried) {
+        .keys()
+        .filter(|it| owed.untried_handlers[*it] == collection)
+        .collect();
+    let result = evidence.judge().result;
+    if !solr.checks_handlers() || matches!(result, Some(StepResult::Refused(_))) {
+        return;
+    }
+    let targets = targets(evidence);
+
+    let mut skipped: BTreeMap<String, Vec<&String>> = BTreeMap::new();
+    for &handler in answered.iter().chain(untried.difference(&answered)) {
         let probe = Probe {
             collection: collection.clone(),
             handler: handler.clone(),
         };
-        // Each handler is tested in one collection, and only while nothing else has failed there.
-        let is_due =
-            *collection == evidence.collection.name && evidence.judge().result == Some(StepResult::Done);
-        if !is_due || !solr.checks_handlers() || !probe.is_plain() {
-            continue;
+        let response = match probe.repeat(solr, nodes, &targets).await {
+            Ok(response) if response.status() == 200 => continue,
+            Ok(response) => response,
+            Err(why) => {
+                skipped.entry(why).or_default().push(handler);
+                continue;
+            }
+        };
+        // Only a handler that worked before the write counts against the commit.
+        let status = response.status();
+        if answered.contains(handler) {
+            evidence.broken_handlers.insert(
+                format!("{handler} now responds with {status}"),
+                response.error_message(),
+            );
+            return;
         }
-        match probe.repeat(solr, nodes).await {
-Ok(response) if response.status() == 200 => {}
-// Only a handler that worked before the write counts against the commit.
-Ok(response) if has_answered => drop(evidence.broken_handlers.insert(format!("{handler} now responds with {}", response.status()), response.error_message())),
-Ok(response) => evidence.warnings.push(format!("{handler} of {collection} responds with {}, and could not be tried before the write: check it", response.status())),
-Err(why) => evidence.notes.push(probe.skipped(&why)),
+        evidence.warnings.push(format!("{handler} of {collection} responds with {status}, and could not be tried before the write: check it"));
+    }
+    for (why, handlers) in skipped {
+        let note = format!(
+            "{}: handlers not tried in {collection}: {} ({why})",
+            owed.configset.name(),
+            listed(&handlers, NAMED_REVIEW_MAX)
+        );
+        evidence.notes.push(printable(&note).into_owned());
+    }
 }
+
+/// Returns the cores or the collection to query, the best first.
+fn targets(evidence: &Evidence<'_>) -> Vec<String> {
+    let Collection { name, replicas, .. } = &evidence.collection;
+    let loaded: Vec<_> = replicas
+        .iter()
+        .filter(|replica| evidence.has_loaded(replica))
+        .collect();
+    match loaded.first() {
+        // Solr chooses any replica of a collection, so name one unless all have the new files.
+        Some(replica) if loaded.len() < replicas.len() => vec![replica.core.clone(), name.clone()],
+        None if evidence.judge().result != Some(StepResult::Done) => Vec::new(),
+        Some(_) | None => vec![name.clone()],
     }
 }
 
@@ -125,7 +172,7 @@ impl Probe {
                     .chars()
                     .all(|character| character.is_ascii_alphanumeric() || "-_.".contains(character))
         };
-        is_plain(&self.collection) && self.handler.starts_with('/') && self.handler.split('/').all(is_plain)
+        is_plain(&self.collection) && self.handler.starts_with('/') && self.path().split('/').all(is_plain)
     }
 
     /// Sends the query, and returns a response that shows whether the handler works.
@@ -134,12 +181,20 @@ impl Probe {
     /// Returns why there is no such response; safe to print.
     pub async fn send<N: Nodes>(&self, solr: &N, node: &N::Url) -> Result<Response, String> {
         // One core suffices, and a shard that is down must not fail the commit.
-        let mut parameters = vec![("q", TERM), ("rows", "0"), ("distrib", "false")];
+        let mut parameters = vec![
+            if self.handler.ends_with(PING) {
+                ("action", "ping")
+            } else {
+                ("q", TERM)
+            },
+            ("rows", "0"),
+            ("distrib", "false"),
+        ];
         parameters.extend(DICTIONARY_PARAMETERS.map(|name| (name, "false")));
         let response = solr
             .get(
                 node,
-                &format!("/{}{}", self.collection, self.handler),
+                &format!("/{}{}", self.collection, self.path()),
                 &parameters,
                 QUERY_MAX,
             )
@@ -152,16 +207,53 @@ impl Probe {
     }
 
     /// Sends the query until the handler answers, or has failed often enough.
-    async fn repeat<N: Nodes>(&self, solr: &N, nodes: &[&N::Url]) -> Result<Response, String> {
-        let mut response = self.send(solr, nodes[0]).await?;
-        for tries in 1..TRIES {
+    async fn repeat<N: Nodes>(
+        &self,
+        solr: &N,
+        nodes: &[&N::Url],
+        targets: &[String],
+    ) -> Result<Response, String> {
+        let mut response = self.send_to_any(solr, nodes, targets).await?;
+        let mut nodes = nodes.to_vec();
+        for _ in 1..TRIES {
             if response.status() == 200 {
                 break;
             }
+            if NOT_BUILT.iter().any(|words| response.mentions(words)) {
+                return Err("a suggester awaits its build".to_owned());
+            }
             solr.sleep(RETRY_PAUSE).await;
-            response = self.send(solr, nodes[tries % nodes.len()]).await?;
+            nodes.rotate_left(1);
+            response = self.send_to_any(solr, &nodes, targets).await?;
         }
         Ok(response)
+    }
+
+    /// Returns the first response of a node that has one of the targets, or else the last one.
+    async fn send_to_any<N: Nodes>(
+        &self,
+        solr: &N,
+        nodes: &[&N::Url],
+        targets: &[String],
+    ) -> Result<Response, String> {
+        let mut last = Err("no replica has loaded the files".to_owned());
+        let probes = targets.iter().map(|target| Probe {
+            collection: target.clone(),
+            handler: self.handler.clone(),
+        });
+        for probe in probes.filter(Probe::is_plain) {
+            for node in nodes {
+                last = probe.send(solr, node).await;
+                if last.as_ref().is_ok_and(|response| response.status() != 404) {
+                    return last;
+                }
+            }
+        }
+        last
+    }
+
+    fn path(&self) -> &str {
+        self.handler.strip_suffix(PING).unwrap_or(&self.handler)
     }
 
     fn skipped(&self, why: &str) -> String {

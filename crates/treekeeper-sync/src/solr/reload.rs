@@ -1,30 +1,12 @@
 //! The owed reloads: finds the collections, reloads them, and determines the result for each configset.
 
-use std::collections::BTreeMap;
-
-use super::api::{self, Nodes};
-use super::cloud::SolrCloud;
+use super::api::{Configsets, Nodes};
 use super::judge::Evidence;
 use super::probe;
+use super::round::ReloadRound;
 use crate::model::follow_up::{Reload, StepResult};
 use crate::model::skipped::ReplicaChanges;
 use crate::model::{ZnodePath, printable};
-
-/// The configsets of one cluster, in ZooKeeper or in the simulator.
-#[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]
-pub trait Configsets {
-    /// Reads the SolrCloud of each configset that still exists; the error is safe to print.
-    async fn clouds(&self, reloads: &[&Reload]) -> Result<BTreeMap<ZnodePath, SolrCloud>, String>;
-    /// Masks the secrets in Solr's errors: a parser's message can quote a file of the configset.
-    async fn mask(&self, configset: &ZnodePath, evidence: &mut Evidence<'_>);
-    /// Returns whether a commit that passes in this cluster is promoted.
-    fn are_promoted(&self) -> bool;
-
-    /// Shows that the reload of this many collections begins.
-    fn begin_progress(&self, _collections: usize) {}
-    /// Shows that the reload of one collection has ended.
-    fn advance_progress(&self) {}
-}
 
 /// The results of one attempt at the owed reloads.
 #[derive(Debug, Default)]
@@ -87,12 +69,12 @@ async fn attempt(
         Default::default()
     } else {
         configsets.begin_progress(collections.len());
-        let (nodes, silent) = api::responding(solr).await?;
-        let mut all = api::reload_all(solr, &nodes, &collections, || configsets.advance_progress()).await?;
+        let round = ReloadRound::begin(solr, configsets).await?;
+        let mut all = round.reload_all(&collections).await?;
         for (evidence, (_, owed)) in all.iter_mut().zip(&collections) {
-            probe::check(solr, &nodes, owed, evidence).await;
+            probe::check(solr, &round.nodes(), owed, evidence).await;
         }
-        (all, silent)
+        (all, round.silent())
     };
     for (evidence, configset) in evidence.iter_mut().zip(&owners) {
         // Solr's errors can quote a file of the configset, including its secrets.
@@ -148,7 +130,7 @@ fn judge(
         let name = &evidence.collection.name;
         round.warnings.extend(judgement.warnings);
         round.warnings.extend(evidence.warnings.iter().cloned());
-        round.notes.extend(evidence.notes.first().cloned());
+        round.notes.extend(evidence.notes.iter().cloned());
         // Skipped replicas are tracked for a later reload only if the collection is done or entirely offline
         // (`None`). Otherwise its whole reload stays owed, or the status has its failure.
         let is_finished = matches!(judgement.result, None | Some(StepResult::Done));
@@ -177,9 +159,16 @@ fn judge(
         }
         results.extend(judgement.result);
     }
-    // If every collection is offline, nothing shows that Solr can load the files.
+    // If every collection is offline or read-only, nothing shows that Solr can load the files.
     if !all.is_empty() && results.is_empty() && reload.done.is_empty() {
-        results.push(StepResult::NoVerdict("no replica is on a live node".to_owned()));
+        let why = match all.iter().find(|evidence| evidence.collection.is_read_only) {
+            Some(evidence) => format!(
+                "no collection has loaded the files: {} is read-only",
+                printable(&evidence.collection.name)
+            ),
+            None => "no replica is on a live node".to_owned(),
+        };
+        results.push(StepResult::NoVerdict(why));
     }
     results.extend(unknown.map(|path| {
         let path = printable(path.as_str());

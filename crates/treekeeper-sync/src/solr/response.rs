@@ -76,6 +76,11 @@ impl Response {
         one_line(self.body["error"]["msg"].as_str().unwrap_or("see Solr's log"))
     }
 
+    /// Returns whether an error has these words, in its message or in a cause.
+    pub fn mentions(&self, words: &str) -> bool {
+        self.body["error"].to_string().contains(words)
+    }
+
     /// Returns whether Solr or a proxy gave up waiting for the request, which may still be running.
     pub fn is_timeout(&self) -> bool {
         let message = self.body["error"]["msg"].as_str().unwrap_or_default();

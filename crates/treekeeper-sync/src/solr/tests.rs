@@ -35,12 +35,15 @@ fn judge(replicas: &[Replica], response: &Response, cause: Option<&str>, was_bro
         configset: "shop".to_owned(),
         replicas: replicas.to_vec(),
         has_per_replica_state: false,
+        is_read_only: false,
+        own_files: Default::default(),
     };
     let evidence = Evidence {
         broken_handlers: Default::default(),
         notes: Vec::new(),
         warnings: Vec::new(),
-        collection: &collection,
+        collection,
+        is_core_by_core: false,
         failed_before: &BTreeSet::from_iter(was_broken.then(|| CORE.to_owned())),
         was_down: false,
         reloaded: response.reloaded(),
@@ -163,4 +166,15 @@ fn a_dead_replica_neither_hides_a_refusal_nor_fails_a_commit() {
         );
         assert!(judged(results(&[], &["n2"])).contains("refused to reload shop on n2"));
     }
+}
+
+#[test]
+fn a_refusal_outranks_a_missing_verdict() {
+    let judged = judge(
+        &[replica(CORE, NODE, "active")],
+        &Response::new(504, b""),
+        Some("no class"),
+        false,
+    );
+    assert_snapshot!(judged, @"");
 }

@@ -1,6 +1,8 @@
 //! README.md, the page on Solr, and failures of either side, beside a real SolrCloud.
 #![allow(clippy::unwrap_used)]
 
+mod busy;
+mod limits;
 mod replicas;
 mod schema;
 mod secured;

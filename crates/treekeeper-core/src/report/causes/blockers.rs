@@ -83,6 +83,7 @@ fn details(blocker: &Blocker) -> Vec<String> {
         | Blocker::OtherBranch { .. }
         | Blocker::ConfigsetInUse(_)
         | Blocker::BreaksIndex(_)
+        | Blocker::TooLargeForSolr(_)
         | Blocker::OtherCluster(_)
         | Blocker::Protected { .. } => Vec::new(),
     }

@@ -115,7 +115,7 @@ impl PlanFacts {
                 .iter()
                 .filter(|orphan| orphan.stays == OrphanReason::NotRequested)
                 .count(),
-            has_index_findings: !receipt.schema_findings.is_empty(),
+            has_index_findings: receipt.schema_findings.iter().any(|finding| !finding.is_note()),
             // A backup holds exactly the data that git cannot restore.
             destroys_other_data: receipt
                 .backup

@@ -72,7 +72,9 @@ impl SkippedReplicas {
     pub fn sentences(&self) -> Vec<String> {
         let outlook = match &self.failure {
             Some(failure) => format!("the last attempt failed: {}", failure.reason),
-            None => "the daemon or the next sync reloads a replica once it is active".to_owned(),
+            None => {
+                "the daemon or the next sync reloads a replica once it is active and not read-only".to_owned()
+            }
         };
         let sentence = |(configset, cores): (&ZnodePath, &Cores)| {
             let names: Vec<String> = cores

@@ -1,10 +1,11 @@
 //! Warnings about the data of znodes that need no rule: ciphertext, conflict markers, and documents that do not parse.
 
+use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use super::{Finding, content};
 use crate::code::Code;
-use crate::document::{Document, Format};
+use crate::document::{Document, Format, entities};
 use crate::model::protect::Glob;
 use crate::model::secret::SecretNames;
 use crate::model::{Ciphertext, DesiredTree, SharedBytes, ZnodePath};
@@ -21,6 +22,8 @@ pub(super) struct Inspector<'a> {
     secrets: &'a SecretNames,
     /// The mounts in which a single value of sops was reported: a `leaves` file has many.
     reported: BTreeSet<&'a ZnodePath>,
+    /// The paths that XML documents read as entities; only a syntax error makes them worth finding.
+    entity_files: OnceCell<BTreeSet<String>>,
 }
 
 impl<'a> Inspector<'a> {
@@ -31,6 +34,7 @@ impl<'a> Inspector<'a> {
             ruled,
             secrets,
             reported: BTreeSet::new(),
+            entity_files: OnceCell::new(),
         }
     }
 
@@ -57,7 +61,15 @@ impl<'a> Inspector<'a> {
             return None;
         }
         let document = Document::new(content(self.desired, id, format)?, format);
-        let error = document.check().err()?;
+        let mut error = document.check().err()?;
+        if format == Format::Xml
+            && self
+                .entity_files
+                .get_or_init(|| entity_files(self.desired))
+                .contains(path.as_str())
+        {
+            error = document.check_entity().err()?;
+        }
         Some(Finding::of_syntax(
             Code::UNPARSABLE,
             path,
@@ -92,4 +104,14 @@ impl<'a> Inspector<'a> {
         let is_wanted = mount.is_none_or(|it| it.has_content_warnings);
         Some(is_wanted.then(|| Finding::of_content(code, path, data, at, &problem, self.secrets)))
     }
+}
+
+fn entity_files(DesiredTree { tree, .. }: &DesiredTree) -> BTreeSet<String> {
+    let mut paths = BTreeSet::new();
+    for id in tree.walk() {
+        let text = Document::new(&tree.content(id).data, Format::Xml).text;
+        let uris = entities::declared(&text).into_values();
+        paths.extend(uris.filter_map(|uri| entities::resolve(tree.path(id).as_str(), uri)));
+    }
+    paths
 }

@@ -1,12 +1,20 @@
-//! The index-time analyzer of a field type, in a form that is equal for analyzers which produce the same terms.
+//! The analyzers of a field type, in a form that is equal for analyzers which produce the same terms.
 
-use std::collections::BTreeMap;
-use std::hash::{DefaultHasher, Hash, Hasher};
+use std::collections::{BTreeMap, BTreeSet};
 
-use crate::solr::xml::{Element, FileSet, resolve};
+use super::resources::{Resources, Syntax, digest};
+use crate::solr::xml::Element;
 
 /// The attributes whose files are sets of words, in any order.
 const WORD_SETS: [&str; 4] = ["words", "protected", "articles", "tags"];
+/// The steps for synonyms, which are meant to differ between indexing and queries.
+const SYNONYM_STEPS: [&str; 5] = [
+    "filter synonym",
+    "filter synonymgraph",
+    "filter managedsynonym",
+    "filter managedsynonymgraph",
+    "filter flattengraph",
+];
 /// Common attributes with their default values.
 const DEFAULTS: [(&str, &str); 6] = [
     ("ignoreCase", "false"),
@@ -20,54 +28,74 @@ const DEFAULTS: [(&str, &str); 6] = [
 /// The steps that turn a value into terms.
 #[derive(Debug, Default, PartialEq)]
 pub(super) struct Analyzer {
-    /// The components and their attributes, with each file replaced by its digest.
-    steps: Vec<String>,
+    /// The name of each component, and the digest of its attributes and files.
+    steps: Vec<(String, u64)>,
     files: BTreeMap<String, u64>,
 }
 
-/// The resource files of a configset, each of which is read once.
-pub(super) struct Resources<'a> {
-    files: &'a FileSet,
-    digests: BTreeMap<(String, bool), u64>,
-}
-
 impl Analyzer {
-    /// Returns the analyzer of a field type.
-    pub fn of(field_type: &Element, resources: &mut Resources<'_>) -> Analyzer {
-        let mut analyzer = Analyzer::default();
-        // The file that lists an enum's values also determines how they are indexed.
-        if let Some(file) = field_type.attribute("enumsConfig") {
-            analyzer.add_attribute("enumsConfig", file, resources);
+    /// Returns the analyzer of a field type at index time.
+    pub fn for_index(field_type: &Element, resources: &mut Resources<'_>) -> Analyzer {
+        Analyzer::of(field_type, [Some("index"), None, Some("query")], resources)
+    }
+
+    /// Returns the digest of the steps in which the query analyzer differs from this one, apart from synonyms.
+    pub fn asymmetry(&self, field_type: &Element, resources: &mut Resources<'_>) -> Option<u64> {
+        let query = Analyzer::of(field_type, [Some("query"), None, Some("index")], resources);
+        let [ours, theirs] = [self, &query].map(|analyzer| {
+            Vec::from_iter(
+                analyzer
+                    .steps
+                    .iter()
+                    .filter(|(name, _)| !SYNONYM_STEPS.contains(&name.as_str())),
+            )
+        });
+        if ours == theirs {
+            return None;
         }
 
-        // Solr indexes with the query analyzer if there is no other.
+        // The names keep the order of the steps that both have.
+        let [our_set, their_set] = [&ours, &theirs].map(BTreeSet::from_iter);
+        let order: Vec<_> = theirs.iter().map(|(name, _)| name).collect();
+        Some(digest((&our_set ^ &their_set, order)))
+    }
+
+    /// Returns whether a value becomes one term, as sorting needs it.
+    pub fn keeps_values_whole(&self) -> bool {
+        self.steps.iter().any(|(name, _)| name == "tokenizer keyword")
+    }
+
+    /// Reads the first analyzer that has one of these types.
+    fn of(field_type: &Element, types: [Option<&str>; 3], resources: &mut Resources<'_>) -> Analyzer {
+        let mut analyzer = Analyzer::default();
+        // The file with the rules of a collation determines its keys.
+        if let Some(file) = field_type.attribute("custom") {
+            let rules = analyzer.read(file, Syntax::Lines, resources);
+            analyzer.steps.push(("rules".to_owned(), rules));
+        }
+
         let of_type = |wanted| {
             field_type
                 .children
                 .iter()
                 .find(|child| child.name == "analyzer" && child.attribute("type") == wanted)
         };
-        let Some(element) = [Some("index"), None, Some("query")].into_iter().find_map(of_type) else {
+        let Some(element) = types.into_iter().find_map(of_type) else {
             return analyzer;
         };
-        analyzer
-            .steps
-            .extend(element.attribute("class").map(str::to_owned));
+        analyzer.steps.extend(
+            element
+                .attribute("class")
+                .map(|class| ("analyzer".to_owned(), digest(class))),
+        );
 
-        // List the components in the order in which Solr runs them. Attributes with default values are left
-        // out, so that spelling one out is not a change.
+        // This is the order in which Solr runs the components.
         for kind in ["charFilter", "tokenizer", "filter"] {
             for component in element.descendants().filter(|component| component.name == kind) {
+                let settings = analyzer.settings(component, resources);
                 analyzer
                     .steps
-                    .push(format!("{kind} {}", component_name(component)));
-                for (name, value) in &component.attributes {
-                    if !matches!(name.as_str(), "class" | "name" | "base")
-                        && !DEFAULTS.contains(&(name, value))
-                    {
-                        analyzer.add_attribute(name, value, resources);
-                    }
-                }
+                    .push((format!("{kind} {}", component_name(component)), settings));
             }
         }
         analyzer
@@ -90,55 +118,41 @@ impl Analyzer {
         })
     }
 
-    fn add_attribute(&mut self, name: &str, value: &str, resources: &mut Resources<'_>) {
-        let value = match name {
-            "managed" => {
-                &format!("_schema_analysis_stopwords_{value}.json,_schema_analysis_synonyms_{value}.json")
-            }
-            _ => value,
-        };
-        for part in value.split(',') {
-            match resources.digest(part, WORD_SETS.contains(&name)) {
-                Some(digest) => {
-                    self.steps.push(format!("{name}={digest}"));
-                    self.files.insert(part.trim().to_owned(), digest);
+    /// Returns the digest of a component's attributes, without those that spell out a default.
+    fn settings(&mut self, component: &Element, resources: &mut Resources<'_>) -> u64 {
+        let is_snowball = component
+            .attribute("format")
+            .is_some_and(|it| it.eq_ignore_ascii_case("snowball"));
+        let mut settings = Vec::new();
+        for (name, value) in &component.attributes {
+            let setting = match name.as_str() {
+                "class" | "name" | "base" => continue,
+                name if DEFAULTS.contains(&(name, value)) => continue,
+                "managed" => {
+                    let files = format!(
+                        "_schema_analysis_stopwords_{value}.json,_schema_analysis_synonyms_{value}.json"
+                    );
+                    self.read(&files, Syntax::Lines, resources)
                 }
-                None => self.steps.push(format!("{name}={part}")),
-            }
+                "words" if is_snowball => self.read(value, Syntax::Snowball, resources),
+                name if WORD_SETS.contains(&name) => self.read(value, Syntax::Words, resources),
+                _ => self.read(value, Syntax::Lines, resources),
+            };
+            settings.push((name, setting));
         }
-    }
-}
-
-impl<'a> Resources<'a> {
-    /// Returns the resources in these files.
-    pub fn new(files: &'a FileSet) -> Resources<'a> {
-        Resources {
-            files,
-            digests: BTreeMap::new(),
-        }
+        digest((settings, &component.variables))
     }
 
-    /// Returns the digest of a file's lines without blank lines and comments; `None` if there is no such file.
-    fn digest(&mut self, reference: &str, is_set: bool) -> Option<u64> {
-        let file = resolve("", reference)?;
-        let data = self.files.0.get(&file)?;
-        Some(*self.digests.entry((file, is_set)).or_insert_with(|| {
-            let text = data.strip_prefix("\u{feff}".as_bytes()).unwrap_or(data);
-            let lines = text
-                .split(|byte| matches!(byte, b'\r' | b'\n'))
-                .filter(|line| !line.starts_with(b"#"));
-            let mut lines: Vec<&[u8]> = lines
-                .map(<[u8]>::trim_ascii)
-                .filter(|line| !line.is_empty())
-                .collect();
-            if is_set {
-                lines.sort_unstable();
-                lines.dedup();
-            }
-            let mut hasher = DefaultHasher::new();
-            lines.hash(&mut hasher);
-            hasher.finish()
-        }))
+    /// Returns the digest of a value, in which each file counts with its content instead of its name.
+    fn read(&mut self, value: &str, syntax: Syntax, resources: &mut Resources<'_>) -> u64 {
+        let mut parts = Vec::new();
+        for part in value.split(',') {
+            let content = resources.named(part, syntax);
+            self.files
+                .extend(content.map(|content| (part.trim().to_owned(), content)));
+            parts.push(content.ok_or(part));
+        }
+        digest(parts)
     }
 }
 

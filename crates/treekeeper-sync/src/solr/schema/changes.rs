@@ -1,23 +1,21 @@
 //! The comparison of two schemas. It returns only the changes that can do harm.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use super::definition::{Schema, is_match};
+use super::copies;
+use super::definition::{ROOT_FIELD, Schema};
 use super::field::{FORM_PROPERTIES, Family, Field, VECTOR_PROPERTIES};
-use super::finding::{Effect, SchemaChange};
+use super::finding::{Effect, FindingKind, SchemaChange};
 use super::form::{Form, Postings};
 use crate::solr::xml::Gaps;
 
-/// The field by which Solr updates and deletes documents, if the schema has it.
-const ROOT_FIELD: &str = "_root_";
 /// The properties that change the indexed values of a field, but not its form.
-const VALUE_PROPERTIES: [&str; 21] = [
+pub(super) const VALUE_PROPERTIES: [&str; 26] = [
     "termPositions",
     "termOffsets",
     "termPayloads",
     "precisionStep",
     "maxCharsForDocValues",
-    "enumName",
     "geo",
     "prefixTree",
     "maxDistErr",
@@ -33,6 +31,12 @@ const VALUE_PROPERTIES: [&str; 21] = [
     "locale",
     "strength",
     "decomposition",
+    "variant",
+    "alternate",
+    "caseLevel",
+    "caseFirst",
+    "numeric",
+    "variableTop",
 ];
 
 /// Returns the changes from one schema to another.
@@ -52,6 +56,7 @@ pub(super) fn between(old: &Schema, new: &Schema) -> BTreeSet<SchemaChange> {
         if let (Some(before), Some(after)) = (before, after) {
             changes.extend(of_stored_values(before, after));
             changes.extend(of_requests(before, after));
+            changes.extend(of_retrieval(before, after));
         }
         if !is_complete {
             continue;
@@ -68,16 +73,6 @@ pub(super) fn between(old: &Schema, new: &Schema) -> BTreeSet<SchemaChange> {
                 },
             ));
         }
-        if after.is_some_and(Field::is_required)
-            && !before.is_some_and(Field::is_required)
-            && new.unique_key.as_deref() != Some(name)
-        {
-            changes.insert(SchemaChange::new(
-                Effect::RequiresValue,
-                name,
-                "required, without a default",
-            ));
-        }
     }
 
     // Solr updates and deletes documents by `uniqueKey`, or by `_root_` if the schema has that field. After a
@@ -86,26 +81,33 @@ pub(super) fn between(old: &Schema, new: &Schema) -> BTreeSet<SchemaChange> {
         && (is_complete || (old.unique_key.is_some() && new.unique_key.is_some()))
     {
         let [before, after] = [old, new].map(|schema| schema.unique_key.as_deref().unwrap_or("none"));
-        changes.insert(if before.contains("${") || after.contains("${") {
+        changes.insert(if old.is_key_assumed || new.is_key_assumed {
             SchemaChange::new(
                 Effect::Unknown,
                 "uniqueKey",
-                "changed, and depends on a ${property}",
+                format!("{before} -> {after}, but depends on a ${{property}}"),
             )
         } else {
             SchemaChange::new(Effect::Duplicates, "uniqueKey", format!("{before} -> {after}"))
         });
     }
     if is_complete {
-        let has_root = new.fields.contains_key(ROOT_FIELD);
-        if old.fields.contains_key(ROOT_FIELD) != has_root {
+        let has_root = new.has_root();
+        if old.has_root() != has_root {
             changes.insert(SchemaChange::new(
                 Effect::Duplicates,
                 ROOT_FIELD,
                 if has_root { "added" } else { "removed" },
             ));
         }
-        changes.extend(of_copies(old, new));
+        for name in new.required().difference(&old.required()) {
+            changes.insert(SchemaChange::new(
+                Effect::RequiresValue,
+                name,
+                "required, without a default",
+            ));
+        }
+        changes.extend(copies::between(old, new));
     }
     changes
 }
@@ -128,6 +130,21 @@ pub(super) fn of_gaps(subject: &str, old: &Gaps, new: &Gaps) -> Vec<SchemaChange
 
 /// Returns the worst effect that a new definition has on the values which were indexed under the old one.
 pub(super) fn of_stored_values(old: &Field, new: &Field) -> Option<SchemaChange> {
+    let mut change = with_defaults(old, new)?;
+    // Another class breaks the index whatever the other attributes are.
+    let is_same_class = old.field_type.class == new.field_type.class;
+    let mut assumed = old.assumed().chain(new.assumed());
+    if change.effect.kind() == FindingKind::Index
+        && assumed.any(|name| is_same_class || matches!(name, "type" | "class"))
+    {
+        change.is_assumed = true;
+        change.cause += ", unless Solr sets the ${property}";
+    }
+    Some(change)
+}
+
+/// Returns the same effect, given that each property has its default.
+fn with_defaults(old: &Field, new: &Field) -> Option<SchemaChange> {
     // If a definition is a dynamic field's pattern, the change is reported under the more specific name.
     let change = |effect, cause: String| Some(SchemaChange::new(effect, narrower(old, new), cause));
     let analyzer = old.field_type.analyzer.difference(&new.field_type.analyzer);
@@ -162,6 +179,22 @@ pub(super) fn of_stored_values(old: &Field, new: &Field) -> Option<SchemaChange>
         };
         return change(effect, cause(old, new));
     }
+    if is_vector(new) && !is_same_class {
+        return change(Effect::Unknown, cause(old, new));
+    }
+    if let (Some(before), Some(after)) = (&old.field_type.enum_values, &new.field_type.enum_values)
+        && !after.starts_with(before)
+    {
+        return change(
+            Effect::Misreads,
+            "enum values were inserted, removed or moved".to_owned(),
+        );
+    }
+    let is_only_stored = after == Form::default() && !old.is("indexed") && !new.is("indexed");
+    // A Trie class and its Point class store a number in the same way.
+    if is_only_stored && old.number().is_some() && old.number() == new.number() {
+        return None;
+    }
     // The form is the same, but another class reads the old values differently, unless both hold text.
     if !is_same_class
         && ![old, new]
@@ -172,7 +205,7 @@ pub(super) fn of_stored_values(old: &Field, new: &Field) -> Option<SchemaChange>
     }
 
     // The values of a field that is only stored depend on no other property.
-    if after == Form::default() && !new.is("indexed") {
+    if is_only_stored {
         return None;
     }
     // The remaining changes leave the index valid, but apply to old documents only after reindexing.
@@ -203,7 +236,11 @@ fn of_requests(old: &Field, new: &Field) -> Option<SchemaChange> {
             "multiValued true -> false",
         ));
     }
-    let loses_sorting = old.can_sort() && !new.can_sort() && form != Form::default();
+    // Only a text field that keeps its values whole is meant for sorting.
+    let is_prose =
+        new.field_type.family == Some(Family::Text) && !new.field_type.analyzer.keeps_values_whole();
+    let is_incidental = is_prose && new.property("uninvertible").is_empty();
+    let loses_sorting = !is_incidental && old.can_sort() && !new.can_sort() && form != Form::default();
     loses_sorting.then(|| {
         SchemaChange::new(
             Effect::BreaksSorting,
@@ -216,62 +253,17 @@ fn of_requests(old: &Field, new: &Field) -> Option<SchemaChange> {
     })
 }
 
-/// Returns the effects of the changes to `copyField` rules and to their destinations.
-fn of_copies(old: &Schema, new: &Schema) -> Vec<SchemaChange> {
-    let has_source = |schema: &Schema, source: &str| {
-        schema.lookup(source).is_some()
-            || (source.contains('*') && schema.names().any(|name| is_match(source, name)))
+/// Returns the effect on a field whose values can no longer be read back.
+fn of_retrieval(old: &Field, new: &Field) -> Option<SchemaChange> {
+    if !old.is_retrievable() || new.is_retrievable() {
+        return None;
+    }
+    let (effect, cause) = if new.is("docValues") {
+        (Effect::BreaksRequests, "no longer returned by default")
+    } else {
+        (Effect::ErasesValues, "now neither stored nor in docValues")
     };
-
-    let mut changes = Vec::new();
-    for (source, destination) in new.copies.difference(&old.copies) {
-        // No old document has a field that is new itself.
-        if has_source(old, source) {
-            changes.push(SchemaChange::new(
-                Effect::LacksCopies,
-                source,
-                format!("new copyField to {destination}"),
-            ));
-        }
-    }
-
-    for (source, destination) in old.copies.difference(&new.copies) {
-        if has_source(new, source) && new.written(destination).is_some() {
-            changes.push(SchemaChange::new(
-                Effect::StopsCopying,
-                source,
-                format!("no longer copied to {destination}"),
-            ));
-        }
-    }
-
-    for destination in overfilled(new).difference(&overfilled(old)) {
-        changes.push(SchemaChange::new(
-            Effect::RefusesSeveralValues,
-            destination,
-            "single-valued, but copyField can give it several values",
-        ));
-    }
-    changes
-}
-
-/// Returns the single-valued fields to which several values can be copied.
-fn overfilled(schema: &Schema) -> BTreeSet<&str> {
-    let mut sources: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (source, destination) in &schema.copies {
-        if !destination.contains('*')
-            && schema
-                .lookup(destination)
-                .is_some_and(|field| !field.is("multiValued"))
-        {
-            sources.entry(destination).or_default().push(source);
-        }
-    }
-    let has_several = |source: &str| {
-        source.contains('*') || schema.lookup(source).is_some_and(|field| field.is("multiValued"))
-    };
-    sources.retain(|_, sources| sources.len() > 1 || has_several(sources[0]));
-    sources.into_keys().collect()
+    Some(SchemaChange::new(effect, narrower(old, new), cause))
 }
 
 /// Describes the edit that has changed a field's form or class.

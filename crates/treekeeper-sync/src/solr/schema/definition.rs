@@ -4,10 +4,13 @@ use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use super::analyzer::{Analyzer, Resources};
+use super::analyzer::Analyzer;
 use super::field::{Family, Field, FieldType};
-use crate::solr::config::SolrConfig;
-use crate::solr::xml::{Element, Gaps};
+use super::resources::{Resources, digest, whole};
+use crate::solr::xml::{Element, Gaps, Xml};
+
+/// The field by which Solr updates and deletes documents, if the schema has it.
+pub(super) const ROOT_FIELD: &str = "_root_";
 
 /// The definitions in a schema and its includes.
 #[derive(Debug, Default)]
@@ -18,20 +21,24 @@ pub(super) struct Schema {
     /// The source and the destination of each `copyField`.
     pub copies: BTreeSet<(String, String)>,
     pub unique_key: Option<String>,
-    /// The files that the schema consists of.
-    pub files: BTreeSet<String>,
+    /// Whether a node can override the unique key with a property.
+    pub is_key_assumed: bool,
+    pub types: BTreeMap<String, Arc<FieldType>>,
     pub gaps: Gaps,
+    /// The position of each pattern in `dynamic_fields`, by the length of its fixed part.
+    patterns: BTreeMap<usize, BTreeMap<String, usize>>,
 }
 
 impl Schema {
-    /// Parses the schema of a configuration.
-    pub fn of(config: &SolrConfig<'_>) -> Schema {
-        let xml = config.files.xml(config.schema_file());
-        let version = xml.root.as_ref().and_then(|root| root.attribute("version"));
-        // The version selects the defaults of fields. NaN marks it as unknown, as when it is a `${property}`.
-        let version = version.map_or(1.0, |version| version.trim().parse().unwrap_or(f32::NAN));
+    /// Collects the definitions of a document.
+    pub fn of(xml: &Xml, resources: &mut Resources<'_>) -> Schema {
+        let Some(root) = &xml.root else {
+            return Schema {
+                gaps: xml.gaps.clone(),
+                ..Schema::default()
+            };
+        };
 
-        let mut resources = Resources::new(config.files);
         let mut types = BTreeMap::new();
         for element in xml
             .elements()
@@ -39,7 +46,7 @@ impl Schema {
         {
             types.insert(
                 text(element, "name"),
-                Arc::new(field_type(element, version, &mut resources)),
+                Arc::new(field_type(element, root, resources)),
             );
         }
         let field = |element: &Element| {
@@ -54,6 +61,7 @@ impl Schema {
                 name: text(element, "name"),
                 attributes: element.attributes.clone(),
                 field_type,
+                variables: element.variables.clone(),
             }
         };
 
@@ -67,7 +75,10 @@ impl Schema {
                         .copies
                         .insert((text(element, "source"), text(element, "dest"))),
                 ),
-                "uniqueKey" => schema.unique_key = Some(element.text.clone()),
+                "uniqueKey" => {
+                    schema.unique_key = Some(element.text.clone());
+                    schema.is_key_assumed = !element.variables.is_empty();
+                }
                 _ => {}
             }
         }
@@ -87,6 +98,7 @@ impl Schema {
             let field = Field {
                 name: name.clone(),
                 attributes: BTreeMap::new(),
+                variables: BTreeMap::new(),
                 field_type,
             };
             if name.contains('*') {
@@ -99,9 +111,13 @@ impl Schema {
         schema
             .dynamic_fields
             .sort_by_key(|field| Reverse(field.name.len()));
+        for (position, Field { name, .. }) in schema.dynamic_fields.iter().enumerate() {
+            let same_length = schema.patterns.entry(name.len().saturating_sub(1)).or_default();
+            same_length.entry(name.clone()).or_insert(position);
+        }
         Schema {
-            files: xml.files,
-            gaps: xml.gaps,
+            types,
+            gaps: xml.gaps.clone(),
             ..schema
         }
     }
@@ -116,11 +132,23 @@ impl Schema {
 
     /// Returns the definition for a name. A pattern stands for the names that no narrower pattern matches.
     pub fn lookup(&self, name: &str) -> Option<&Field> {
-        self.fields.get(name).or_else(|| {
-            self.dynamic_fields
-                .iter()
-                .find(|field| is_match(&field.name, name))
-        })
+        if let Some(field) = self.fields.get(name) {
+            return Some(field);
+        }
+        let position = self
+            .patterns
+            .range(..=name.len())
+            .rev()
+            .find_map(|(&length, patterns)| {
+                let by_start = name
+                    .get(..length)
+                    .and_then(|start| patterns.get(&format!("{start}*")));
+                let by_end = name
+                    .get(name.len() - length..)
+                    .and_then(|end| patterns.get(&format!("*{end}")));
+                by_start.into_iter().chain(by_end).min()
+            });
+        self.dynamic_fields.get(*position?)
     }
 
     /// Returns the definition for a name, unless Solr ignores its values.
@@ -128,18 +156,32 @@ impl Schema {
         self.lookup(name).filter(|field| field.is_written())
     }
 
+    /// Returns whether Solr uses [`ROOT_FIELD`]. A dynamic field counts only if it has the type of the unique key.
+    pub fn has_root(&self) -> bool {
+        let type_of = |name: &str| Some(&self.lookup(name)?.field_type.name);
+        let key_type = self.unique_key.as_deref().and_then(type_of);
+        self.fields.contains_key(ROOT_FIELD) || (key_type.is_some() && type_of(ROOT_FIELD) == key_type)
+    }
+
+    /// Returns the fields that clients must send, apart from the unique key.
+    pub fn required(&self) -> BTreeSet<&str> {
+        let is_key = |name: &str| self.unique_key.as_deref() == Some(name);
+        let is_required = |name: &str| self.written(name).is_some_and(Field::is_required);
+        let mut required: BTreeSet<&str> = self
+            .names()
+            .filter(|name| is_required(name) && !is_key(name))
+            .collect();
+        for (source, destination) in &self.copies {
+            if is_key(source) || is_required(source) {
+                required.remove(destination.as_str());
+            }
+        }
+        required
+    }
+
     /// Returns whether a name is a field, or may be defined in a part that is unknown.
     pub fn may_have(&self, name: &str) -> bool {
-        !self.gaps.is_empty() || self.lookup(name).is_some()
-    }
-}
-
-/// Returns whether a name matches a pattern, which can begin or end with `*`.
-pub(super) fn is_match(pattern: &str, name: &str) -> bool {
-    match (pattern.strip_prefix('*'), pattern.strip_suffix('*')) {
-        (Some(suffix), _) => name.ends_with(suffix),
-        (None, Some(prefix)) => name.starts_with(prefix),
-        (None, None) => pattern == name,
+        !self.gaps.is_empty() || name.contains('$') || self.lookup(name).is_some()
     }
 }
 
@@ -154,18 +196,34 @@ fn subfields(field: &Field) -> Vec<(String, String)> {
     }
 }
 
-fn field_type(element: &Element, version: f32, resources: &mut Resources<'_>) -> FieldType {
-    let class = element.attribute("class").unwrap_or_default();
-    let class = class
-        .trim_start_matches("org.apache.solr.schema.")
-        .trim_start_matches("solr.");
+fn field_type(element: &Element, schema: &Element, resources: &mut Resources<'_>) -> FieldType {
+    let analyzer = Analyzer::for_index(element, resources);
+    let plugins = element
+        .children
+        .iter()
+        .filter(|child| child.name != "analyzer" || child.attribute("type") == Some("multiterm"));
+    let version_variable = schema.variables.get_key_value("version");
     FieldType {
         name: text(element, "name"),
-        class: class.to_owned(),
-        family: Family::of(class),
+        class: element.class().to_owned(),
+        family: Family::of(element.class()),
         attributes: element.attributes.clone(),
-        analyzer: Analyzer::of(element, resources),
-        version,
+        variables: element
+            .variables
+            .iter()
+            .chain(version_variable)
+            .map(|(name, value)| (name.clone(), value.clone()))
+            .collect(),
+        asymmetry: analyzer.asymmetry(element, resources),
+        analyzer,
+        plugins: plugins
+            .map(|plugin| digest((whole(plugin), resources.named_in(plugin))))
+            .collect(),
+        enum_values: resources.enum_values(element),
+        // The version selects the defaults of fields. NaN marks it as unknown.
+        version: schema
+            .attribute("version")
+            .map_or(1.0, |version| version.trim().parse().unwrap_or(f32::NAN)),
     }
 }
 

@@ -27,6 +27,8 @@ pub(super) struct Field {
     /// The name, or the pattern.
     pub name: String,
     pub attributes: BTreeMap<String, String>,
+    /// The attributes with a `${property}`, as they are written.
+    pub variables: BTreeMap<String, String>,
     pub field_type: Arc<FieldType>,
 }
 
@@ -39,7 +41,14 @@ pub(super) struct FieldType {
     /// `None` for a class whose rules are unknown.
     pub family: Option<Family>,
     pub attributes: BTreeMap<String, String>,
+    pub variables: BTreeMap<String, String>,
     pub analyzer: Analyzer,
+    /// The digest of what the query analyzer does differently, if anything.
+    pub asymmetry: Option<u64>,
+    /// The digests of the other children, such as a similarity.
+    pub plugins: Vec<u64>,
+    /// The values of an enum, whose positions the index holds.
+    pub enum_values: Option<Arc<[String]>>,
     /// The version of the schema.
     pub version: f32,
 }
@@ -58,6 +67,8 @@ pub(super) enum Family {
     Point(u8),
     LatLon,
     PrefixTree,
+    /// A prefix tree that also keeps each shape.
+    Geometry,
     Collation,
     Vector,
     Binary,
@@ -70,7 +81,7 @@ impl Family {
     pub fn of(class: &str) -> Option<Family> {
         Some(match class {
             "StrField" | "UUIDField" => Family::String,
-            "TextField" => Family::Text,
+            "TextField" | "PreAnalyzedField" => Family::Text,
             "SortableTextField" => Family::SortableText,
             "NestPathField" => Family::NestPath,
             "BoolField" => Family::Bool,
@@ -80,12 +91,24 @@ impl Family {
             "IntPointField" | "FloatPointField" => Family::Point(4),
             "LongPointField" | "DoublePointField" | "DatePointField" => Family::Point(8),
             "LatLonPointSpatialField" => Family::LatLon,
-            "SpatialRecursivePrefixTreeFieldType" | "DateRangeField" => Family::PrefixTree,
+            "SpatialRecursivePrefixTreeFieldType"
+            | "SpatialTermQueryPrefixTreeFieldType"
+            | "DateRangeField" => Family::PrefixTree,
             "CollationField" | "ICUCollationField" => Family::Collation,
-            "DenseVectorField" => Family::Vector,
+            "RptWithGeometrySpatialField" => Family::Geometry,
+            "DenseVectorField" | "ScalarQuantizedDenseVectorField" | "BinaryQuantizedDenseVectorField" => {
+                Family::Vector
+            }
             "BinaryField" => Family::Binary,
-            "PointType" | "LatLonType" | "BBoxField" | "CurrencyFieldType" | "RankField"
-            | "RandomSortField" | "ExternalFileField" => Family::Indirect,
+            "PointType"
+            | "LatLonType"
+            | "BBoxField"
+            | "CurrencyField"
+            | "SpatialPointVectorFieldType"
+            | "CurrencyFieldType"
+            | "RankField"
+            | "RandomSortField"
+            | "ExternalFileField" => Family::Indirect,
             _ => return None,
         })
     }
@@ -107,14 +130,16 @@ impl Field {
             "maxCharsForDocValues" if self.field_type.family == Some(Family::NestPath) => "-1",
             "maxCharsForDocValues" => "1024",
             "geo" => "true",
-            "termPositions" | "termOffsets" | "termPayloads" => "false",
+            "termPositions" | "termOffsets" | "termPayloads" | "numeric" | "caseLevel" => "false",
             _ => "",
         })
     }
 
     /// Returns the effective value of a boolean property.
     pub fn is(&self, name: &str) -> bool {
-        use Family::{Binary, Collation, Indirect, NestPath, PrefixTree, SortableText, Text, Vector};
+        use Family::{
+            Binary, Collation, Geometry, Indirect, NestPath, PrefixTree, SortableText, Text, Vector,
+        };
 
         if let Some(value) = self.stated(name) {
             return value.eq_ignore_ascii_case("true");
@@ -124,11 +149,12 @@ impl Field {
             ("stored", Some(NestPath)) => false,
             ("indexed" | "stored", _) => true,
             ("multiValued", _) => version < 1.1,
+            ("useDocValuesAsStored", _) => version >= 1.6,
             ("uninvertible", _) => version < 1.7,
             ("docValues", Some(SortableText | NestPath)) => true,
-            ("docValues", Some(Text | PrefixTree | Vector | Binary | Indirect)) => false,
+            ("docValues", Some(Text | PrefixTree | Geometry | Vector | Binary | Indirect)) => false,
             ("docValues", _) => version >= 1.7,
-            ("omitNorms" | "omitTermFreqAndPositions", Some(PrefixTree | NestPath)) => true,
+            ("omitNorms" | "omitTermFreqAndPositions", Some(PrefixTree | Geometry | NestPath)) => true,
             ("omitNorms" | "omitTermFreqAndPositions", Some(Text | SortableText))
             | ("omitNorms", Some(Collation)) => false,
             ("omitNorms", _) => version > 1.4,
@@ -147,6 +173,32 @@ impl Field {
         self.is("required") && self.stated("default").is_none()
     }
 
+    /// Returns whether a search can return the field's values.
+    pub fn is_retrievable(&self) -> bool {
+        self.is("stored") || (self.is("docValues") && self.is("useDocValuesAsStored"))
+    }
+
+    /// Returns the attributes that decide the form, and whose values a node can override with a property.
+    pub fn assumed(&self) -> impl Iterator<Item = &str> {
+        let inherited = self
+            .field_type
+            .variables
+            .keys()
+            .filter(|name| !self.attributes.contains_key(*name));
+        self.variables
+            .keys()
+            .chain(inherited)
+            .map(String::as_str)
+            .filter(|name| decides_form(name))
+    }
+
+    /// Returns `Int`, `Long`, `Float`, `Double` or `Date` for a Trie or Point class.
+    pub fn number(&self) -> Option<&str> {
+        self.field_type.family?;
+        let class = self.field_type.class.strip_suffix("Field")?;
+        class.strip_prefix("Trie").or(class.strip_suffix("Point"))
+    }
+
     /// Returns whether Solr can sort and facet on this field.
     pub fn can_sort(&self) -> bool {
         self.is("docValues") || (self.is("indexed") && self.is("uninvertible"))
@@ -155,16 +207,12 @@ impl Field {
     /// Returns the field's form in the index, or why it is unknown.
     pub fn form(&self) -> Result<Form, &'static str> {
         // The form is the set of structures that Lucene keeps for the field. It is unknown if a
-        // `${property}`, which only Solr can resolve, is in a deciding attribute or in the schema's version
+        // `${property}`, which has no default, is in a deciding attribute or in the schema's version
         // (NaN).
-        let decides = |name: &str| {
-            FORM_PROPERTIES.contains(&name)
-                || VECTOR_PROPERTIES.contains(&name)
-                || matches!(name, "type" | "class")
-        };
+
         let mut attributes = self.attributes.iter().chain(&self.field_type.attributes);
         if self.field_type.version.is_nan()
-            || attributes.any(|(name, value)| value.contains("${") && decides(name))
+            || attributes.any(|(name, value)| value.contains("${") && decides_form(name))
         {
             return Err("depends on a ${property}");
         }
@@ -200,7 +248,8 @@ impl Field {
             _ => Form {
                 postings: self.postings(),
                 has_norms: !self.is("omitNorms"),
-                has_term_vectors: self.is("termVectors") && family != Family::Trie,
+                has_term_vectors: self.is("termVectors")
+                    && !matches!(family, Family::Trie | Family::PrefixTree | Family::Geometry),
                 ..form
             },
         })
@@ -233,6 +282,9 @@ impl Field {
     }
 
     fn doc_values(&self, family: Family) -> DocValues {
+        if family == Family::Geometry && self.is("indexed") {
+            return DocValues::Binary;
+        }
         if !self.is("docValues") {
             return DocValues::None;
         }
@@ -245,4 +297,13 @@ impl Field {
             (_, false) => DocValues::Sorted,
         }
     }
+}
+
+fn decides_form(attribute: &str) -> bool {
+    FORM_PROPERTIES.contains(&attribute)
+        || VECTOR_PROPERTIES.contains(&attribute)
+        || matches!(
+            attribute,
+            "type" | "class" | "version" | "enumName" | "enumsConfig"
+        )
 }

@@ -6,9 +6,14 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use crate::model::listed;
+use crate::solr::xml::Element;
 
 /// The most fields and collections that a message names.
 pub(super) const FINDING_NAMES_MAX: usize = 8;
+/// The most findings of a configset that are printed.
+pub(super) const FINDINGS_SHOWN_MAX: usize = 20;
+/// The `change` of the finding that names what no rule covers.
+pub(super) const NOT_CHECKED: &str = "not checked";
 
 /// A change of a Solr configset that can do harm although Solr loads it.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -51,6 +56,14 @@ pub(super) struct SchemaChange {
     pub effect: Effect,
     pub cause: String,
     pub subject: String,
+    /// Whether the effect rests on a guess about a property or about the schema in use, and so never blocks.
+    pub is_assumed: bool,
+}
+
+/// A fault of one version of a configset. Its cause continues the sentence "SUBJECT is".
+pub(super) struct Contradiction<'a> {
+    pub element: &'a Element,
+    pub fault: SchemaChange,
 }
 
 /// The consequence of a change, the worst first.
@@ -60,12 +73,18 @@ pub(super) enum Effect {
     RefusesAndFails,
     Refuses,
     Misreads,
+    DropsDocuments,
+    FailsToLoad,
+    RefusesUpdates,
+    ErasesValues,
     NeedsReindex,
     LacksCopies,
     StopsCopying,
     BreaksRequests,
     RequiresValue,
     RefusesSeveralValues,
+    RefusesOwnValues,
+    RefusesText,
     BreaksSorting,
     Contradicts,
     Unknown,
@@ -74,10 +93,36 @@ pub(super) enum Effect {
 /// The evidence of the indexes on one change.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct Holders {
+    /// The collections that have the changed schema, or may.
+    pub users: BTreeSet<String>,
     /// The collections with values that the change affects.
     pub known: BTreeSet<String>,
     /// The collections that may have such values, each with the reason why that is unknown.
     pub possible: BTreeMap<String, String>,
+}
+
+impl SchemaFinding {
+    /// Returns whether this is the note that names the changes which no rule covers.
+    pub fn is_note(&self) -> bool {
+        self.change == NOT_CHECKED
+    }
+}
+
+/// Returns the first findings of each configset; the message of the last one counts those that are left out.
+pub fn abridged<'a>(findings: impl Iterator<Item = &'a SchemaFinding>) -> Vec<SchemaFinding> {
+    let mut shown = Vec::new();
+    for all in Vec::from_iter(findings).chunk_by(|one, next| one.configset == next.configset) {
+        shown.extend(all.iter().take(FINDINGS_SHOWN_MAX).copied().cloned());
+        if let Some(last) = shown.last_mut()
+            && all.len() > FINDINGS_SHOWN_MAX
+        {
+            last.message += &format!(
+                " The JSON output has {} more in `schema_findings`.",
+                all.len() - FINDINGS_SHOWN_MAX
+            );
+        }
+    }
+    shown
 }
 
 impl SchemaChange {
@@ -87,6 +132,22 @@ impl SchemaChange {
             effect,
             subject: subject.to_owned(),
             cause: cause.into(),
+            is_assumed: false,
+        }
+    }
+}
+
+impl<'a> Contradiction<'a> {
+    /// Returns a fault at an element.
+    pub fn new(
+        element: &'a Element,
+        effect: Effect,
+        subject: &str,
+        cause: impl Into<String>,
+    ) -> Contradiction<'a> {
+        Contradiction {
+            element,
+            fault: SchemaChange::new(effect, subject, cause),
         }
     }
 }
@@ -103,8 +164,13 @@ impl Effect {
             | Effect::BreaksRequests
             | Effect::RequiresValue
             | Effect::RefusesSeveralValues
+            | Effect::RefusesOwnValues
+            | Effect::RefusesText
+            | Effect::ErasesValues
             | Effect::BreaksSorting => FindingKind::Clients,
-            Effect::Contradicts => FindingKind::Contradiction,
+            Effect::DropsDocuments | Effect::FailsToLoad | Effect::RefusesUpdates | Effect::Contradicts => {
+                FindingKind::Contradiction
+            }
             Effect::Unknown => FindingKind::Unknown,
         }
     }
@@ -138,6 +204,22 @@ impl Effect {
             Effect::RefusesSeveralValues => {
                 return format!("{names} would refuse documents with several values");
             }
+            Effect::RefusesOwnValues => {
+                return format!("{names} would refuse documents that also set {them}");
+            }
+            Effect::RefusesText => {
+                return format!("{names} would refuse documents whose text does not parse");
+            }
+            Effect::ErasesValues => {
+                return format!(
+                    "Searches in {names} would not return {them}, and atomic updates would erase {them}"
+                );
+            }
+            Effect::DropsDocuments => {
+                return format!("{names} would accept updates through {them} and store nothing");
+            }
+            Effect::RefusesUpdates => return format!("{names} would refuse documents"),
+            Effect::FailsToLoad => return format!("Solr would fail to load {names}"),
             Effect::BreaksSorting => return format!("Sorting and faceting on {them} would fail in {names}"),
             Effect::Contradicts => return format!("Requests to {names} that rely on {them} would fail"),
             Effect::Unknown => return format!("treekeeper cannot judge the effect on {names}"),
@@ -149,7 +231,7 @@ impl Effect {
             _ => "these fields",
         };
         let hold = |count| if count == 1 { "holds" } else { "hold" };
-        let Some(Holders { known, possible }) = holders else {
+        let Some(Holders { known, possible, .. }) = holders else {
             return format!("If {names} {} {data}, {harm}", hold(users.len()));
         };
         let mut sentences = Vec::new();
@@ -177,6 +259,19 @@ impl Effect {
 }
 
 impl Holders {
+    /// Returns whether no index has affected values.
+    pub fn is_empty(&self) -> bool {
+        self.known.is_empty() && self.possible.is_empty()
+    }
+
+    /// Adds the holders of the same change in another schema.
+    pub fn add(&mut self, other: Holders) {
+        self.users.extend(other.users);
+        self.known.extend(other.known);
+        self.possible.extend(other.possible);
+        self.possible.retain(|name, _| !self.known.contains(name));
+    }
+
     /// Returns the collections that are affected, or may be.
     pub fn all(&self) -> Vec<String> {
         self.known.iter().chain(self.possible.keys()).cloned().collect()

@@ -10,6 +10,7 @@ use serde_json::Value;
 use super::form::Form;
 use crate::model::{Revision, printable};
 use crate::solr::api::{COLLECTIONS, Nodes};
+use crate::solr::large_files::{NodeLimit, read_limits};
 use crate::solr::response::before_quotation;
 
 /// How long one request may take if its answer can block the sync.
@@ -17,12 +18,19 @@ const REQUEST_MAX: Duration = Duration::from_secs(30);
 /// How long all requests may take if they can only cause warnings, as in a rollback.
 const ADVISORY_MAX: Duration = Duration::from_secs(5);
 
+/// How long a collection is asked again while segments are omitted, and how long all collections are.
+const RETRY_MAX: Duration = Duration::from_secs(5);
+const RETRIES_MAX: Duration = Duration::from_secs(20);
+const RETRY_PAUSE: Duration = Duration::from_millis(200);
+
 /// A request for the fields of collections.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct IndexQuery {
     pub collections: BTreeSet<String>,
     /// Whether the answer cannot block the operation.
     pub is_advisory: bool,
+    /// Whether the nodes' limits for the size of a file are needed too.
+    pub reads_limits: bool,
     /// The commit of a daemon's poll. A recent answer to an equal query may then be repeated.
     pub polled: Option<Revision>,
 }
@@ -31,6 +39,7 @@ pub struct IndexQuery {
 #[derive(Clone, Debug, Default)]
 pub struct Indexes {
     pub(super) by_collection: BTreeMap<String, Index>,
+    pub limits: Vec<NodeLimit>,
     /// Whether an earlier answer is repeated. That can keep a sync blocked, but never permits a write.
     pub is_repeated: bool,
 }
@@ -43,6 +52,8 @@ pub(super) struct Index {
     pub has_segments: bool,
     /// Why the collection may have more segments; safe to print.
     pub gap: Option<String>,
+    /// The shards of which one response has listed every segment.
+    complete_shards: BTreeSet<String>,
 }
 
 /// Asks for the segments of one collection at a time, since each response can have megabytes.
@@ -69,7 +80,17 @@ pub async fn read_indexes(solr: &impl Nodes, query: &IndexQuery) -> Indexes {
             match solr.get(node, COLLECTIONS, &parameters, deadline).await {
                 Ok(response) => match response.body() {
                     Ok(body) => {
-                        index = Some(Index::of(&body[collection]));
+                        let index = index.insert(Index::of(&body[collection]));
+                        // During indexing, a response often has a segment that no searcher has opened yet.
+                        let until = (solr.now() + RETRY_MAX).min(began + RETRIES_MAX);
+                        while index.gap.is_some() && !query.is_advisory && solr.now() < until {
+                            solr.sleep(RETRY_PAUSE).await;
+                            if let Ok(again) = solr.get(node, COLLECTIONS, &parameters, RETRY_MAX).await
+                                && let Ok(body) = again.body()
+                            {
+                                index.add(&body[collection]);
+                            }
+                        }
                         break;
                     }
                     // The error of a failed core can quote a secret of its configset.
@@ -86,6 +107,9 @@ pub async fn read_indexes(solr: &impl Nodes, query: &IndexQuery) -> Indexes {
             collection.clone(),
             index.unwrap_or_else(|| Index::unknown(failure.clone())),
         );
+    }
+    if query.reads_limits {
+        indexes.limits = read_limits(solr).await;
     }
     indexes
 }
@@ -108,39 +132,50 @@ impl Index {
 
     /// Parses the status of one collection.
     pub fn of(status: &Value) -> Index {
-        let Some(shards) = status["shards"].as_object().filter(|shards| !shards.is_empty()) else {
-            return Index::unknown("Solr listed no shards".to_owned());
-        };
-        let mut index = Index::default();
-        // A shard that was split serves no requests.
-        for (name, shard) in shards.iter().filter(|(_, shard)| shard["state"] != "inactive") {
-            if index.add_segments(&shard["leader"]["segInfos"]).is_none() {
-                index.gap = Some(format!(
-                    "Solr omitted segments of {}, whose leader may be inactive or committing",
-                    printable(name)
-                ));
-            }
-        }
+        let mut index = Index::unknown("Solr listed no shards".to_owned());
+        index.add(status);
         index
     }
 
-    /// Adds the segments of a leader; `None` if the response lacks any.
-    fn add_segments(&mut self, infos: &Value) -> Option<()> {
-        let count = infos["info"]["numSegments"].as_u64();
-        if count == Some(0) {
-            return Some(());
-        }
-        let segments = infos["segments"].as_object()?;
-        for segment in segments.values() {
-            self.has_segments = true;
-            for (name, field) in segment["fields"].as_object()? {
-                let form = field["flags"].as_str().and_then(Form::of_flags);
-                self.fields.entry(name.clone()).or_default().insert(form);
+    /// Adds the segments of the shards that earlier responses have not listed completely.
+    pub fn add(&mut self, status: &Value) {
+        let Some(shards) = status["shards"].as_object().filter(|shards| !shards.is_empty()) else {
+            return;
+        };
+        self.gap = None;
+        for (name, shard) in shards {
+            // A shard that was split serves no requests.
+            if shard["state"] == "inactive" || self.complete_shards.contains(name) {
+                continue;
+            }
+            match self.add_segments(&shard["leader"]["segInfos"]) {
+                Ok(()) => drop(self.complete_shards.insert(name.clone())),
+                Err(why) => self.gap = Some(format!("Solr omitted segments of {}{why}", printable(name))),
             }
         }
-        if count.is_some_and(|count| count > segments.len() as u64) {
-            return None;
+    }
+
+    /// Adds the segments of a leader. If the response lacks any, the error ends a sentence about the shard.
+    fn add_segments(&mut self, infos: &Value) -> Result<(), &'static str> {
+        let count = infos["info"]["numSegments"].as_u64();
+        if count == Some(0) {
+            return Ok(());
         }
-        Some(())
+        let segments = infos["segments"]
+            .as_object()
+            .ok_or(", whose leader may be inactive")?;
+        self.has_segments |= !segments.is_empty();
+        let opened: Vec<_> = segments
+            .values()
+            .filter_map(|segment| segment["fields"].as_object())
+            .collect();
+        for (name, field) in opened.iter().copied().flatten() {
+            let form = field["flags"].as_str().and_then(Form::of_flags);
+            self.fields.entry(name.clone()).or_default().insert(form);
+        }
+        if opened.len() < segments.len() || count.is_some_and(|count| count > opened.len() as u64) {
+            return Err("; a Solr commit that opens a searcher lets the check decide");
+        }
+        Ok(())
     }
 }

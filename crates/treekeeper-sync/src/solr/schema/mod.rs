@@ -1,19 +1,28 @@
 //! The check of a schema change.
 //!
-//! `definition` reads a schema into the effective properties of its fields, and `changes` compares two of them. `check`
-//! turns the changes into findings, with the help of the collections' segments if Solr can be asked.
+//! `definition` reads a schema into the effective properties of its fields, and `changes` compares two of them.
+//! `contradictions` finds what one version shows to be wrong, and `unjudged` names every change that no rule covers.
+//! `check` turns all that into findings, with the help of the collections' segments if Solr can be asked.
 
 mod analyzer;
 mod changes;
 mod check;
+mod comparison;
+mod contradictions;
+mod copies;
 mod definition;
 mod field;
 mod finding;
 mod form;
 mod index;
+mod resources;
 #[cfg(test)]
 mod tests;
+mod unjudged;
+mod updates;
+mod validate;
 
-pub use check::{SchemaCheck, contradictions};
-pub use finding::{FindingKind, SchemaFinding};
+pub use check::SchemaCheck;
+pub use finding::{FindingKind, SchemaFinding, abridged};
 pub use index::{IndexQuery, Indexes, read_indexes};
+pub use validate::contradictions;

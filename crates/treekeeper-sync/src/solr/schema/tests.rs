@@ -1,5 +1,8 @@
 //! Findings for pairs of configsets. The slow tests compare the rules with a real Solr.
 
+mod reading;
+mod rules;
+
 use serde_json::{Value, json};
 
 use super::index::Index;
@@ -87,7 +90,7 @@ fn the_segments_decide() {
     for (before, after, flags, blocks) in cases {
         let indexes = Indexes {
             by_collection: [("products".to_owned(), Index::of(&status(flags)))].into(),
-            is_repeated: false,
+            ..Indexes::default()
         };
         let findings =
             check(&files(before, &[]), &files(after, &[]), &SecretPaths::default()).findings(Some(&indexes));
@@ -153,7 +156,7 @@ fn an_unknown_part_is_reported_only_if_it_changed() {
     ];
     for (fields, why) in [
         (price("own"), "custom or unknown class"),
-        (price("${type:pint}"), "${property}"),
+        (price("${type}"), "${property}"),
         (include("gone.xml"), "gone.xml is missing"),
         (include("../one.xml"), "outside the configset"),
         (include("file:///etc/passwd"), "outside the configset"),
@@ -190,7 +193,7 @@ fn parameters_may_use_aliases_macros_and_local_parameters() {
             &[("solrconfig.xml", &config)],
         )
     };
-    let valid = "<str name='qf'>price^2 a_s who ${more:a b} $other t_${lang}</str><str name='f.who.qf'>price</str>
+    let valid = "<str name='qf'>price^2 a_s who ${more:price b_s} $other t_${lang}</str><str name='f.who.qf'>price</str>
         <arr name='facet.field'><str>{!ex=a key='The price'}price</str></arr><str name='update.chain'>${chain}</str>";
     assert_eq!(messages(&with(""), &with(valid)), "");
     assert_eq!(
@@ -215,4 +218,20 @@ fn the_defaults_that_solr_writes_out_for_a_nest_path_are_no_change() {
     );
     assert_eq!(messages(&schema(""), &written), "");
     assert_eq!(messages(&written, &schema("")), "");
+}
+
+#[test]
+fn every_opened_segment_counts_and_responses_complete_each_other() {
+    let opened = json!({"fields": {"price": {"flags": INT}}});
+    let shard = |first: &Value| json!({"leader": {"segInfos": {"segments": {"_0": first, "_1": opened}}}});
+    let mut index = Index::of(&json!({"shards": {"a": shard(&json!({})), "b": shard(&json!({}))}}));
+    assert!(index.fields.contains_key("price"));
+
+    index.add(&json!({"shards": {"a": shard(&opened), "b": shard(&json!({}))}}));
+    assert_eq!(
+        index.gap.as_deref(),
+        Some("Solr omitted segments of b; a Solr commit that opens a searcher lets the check decide")
+    );
+    index.add(&json!({"shards": {"a": shard(&json!({})), "b": shard(&opened)}}));
+    assert_eq!(index.gap, None);
 }

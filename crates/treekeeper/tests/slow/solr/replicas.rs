@@ -10,7 +10,7 @@ use crate::support::other_client::OtherClient;
 use crate::support::server::Server;
 
 /// Returns whether the node's own core takes a word as a synonym of "sofa".
-fn has_synonym(node: &SolrNode, word: &str) -> bool {
+pub fn has_synonym(node: &SolrNode, word: &str) -> bool {
     let status = node.ask("admin/cores?action=STATUS", "");
     let core = status["status"].as_object().unwrap().keys().next().unwrap();
     let analysis = node.ask(

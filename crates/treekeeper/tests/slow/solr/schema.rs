@@ -24,6 +24,9 @@ const SCHEMA: &str = "<schema name='s' version='1.6'><uniqueKey>id</uniqueKey>
   <analyzer type='index'><tokenizer name='standard'/><filter name='stop' words='stopwords.txt'/><!--A--></analyzer>
   <analyzer type='query'><tokenizer name='standard'/><filter name='stop' words='stopwords.txt'/><!--A--><!--Q--></analyzer>
 </fieldType>
+<fieldType name='level' class='solr.EnumFieldType' enumsConfig='enums.xml' enumName='e' docValues='true'/>
+<fieldType name='shape' class='solr.SpatialRecursivePrefixTreeFieldType'/>
+<fieldType name='ruled' class='solr.CollationField' custom='rules.txt'/>
 <field name='id' type='key'/><field name='sku' type='key'/><field name='_version_' type='plong'/>
 <field name='all' type='key'/><field name='main' type='key'/><field name='kind' type='key'/>
 FIELD<!--S--></schema>";
@@ -34,13 +37,18 @@ const CONFIG: &str = "<config><luceneMatchVersion>9.0</luceneMatchVersion>
 <requestHandler name='/plain' class='solr.SearchHandler'><lst name='defaults'>
   <str name='df'>main</str><str name='facet'>true</str><str name='facet.field'>kind</str></lst></requestHandler>
 <requestHandler name='/find' startup='lazy' class='solr.SearchHandler'><lst name='defaults'>
-  <str name='defType'>edismax</str><str name='qf'>sku^2</str></lst></requestHandler><!--C--></config>";
+  <str name='defType'>edismax</str><str name='qf'>sku^2</str></lst></requestHandler>
+<requestHandler name='/set' class='solr.SearchHandler' useParams='p'><lst name='defaults'><str name='defType'>edismax</str></lst></requestHandler>
+<requestHandler name='/up' class='solr.PingRequestHandler'><lst name='defaults'><str name='q'>id:ping</str></lst></requestHandler>
+<updateRequestProcessorChain name='c' default='true'><!--P--><processor class='solr.RunUpdateProcessorFactory'/></updateRequestProcessorChain>
+<schemaFactory class='ManagedIndexSchemaFactory'><bool name='mutable'>false</bool></schemaFactory><!--C--></config>";
 
 /// The result, the definition of `a_num_s`, and either its new definition or a replacement in all files.
 ///
 /// - `refuses`: the sync is blocked, and after the override Solr refuses the document.
 /// - `misreads`: the sync is blocked, and after the override Solr gives other results.
 /// - `warns`: there is a warning, and Solr gives other results or refuses the document for another reason.
+/// - `notes`: the same happens, and the change is named as not checked.
 /// - `fails`: a handler no longer answers, and the commit is rolled back.
 /// - `harmless`: there is no finding, and no difference.
 const CASES: &str = "\
@@ -72,6 +80,9 @@ refuses  | * | <!--S--> => <dynamicField name='*_num_s' type='pint'/>
 refuses  | * | <!--S--> => <dynamicField name='a_n*' type='pint'/>
 refuses  | * | <!--S--> => <field name='a_num_s' type='text'/>
 refuses  | box | DoublePointField' docValues='true' => DoublePointField'
+refuses  | shape | SpatialRecursivePrefixTreeFieldType => RptWithGeometrySpatialField
+misreads | level | <value>private => <value>staff</value><value>private
+misreads | string | <!--S--> => <dynamicField name='_r*' type='key'/>
 misreads | pint | pfloat
 misreads | plong | pdouble
 misreads | plong | pdate
@@ -87,6 +98,18 @@ warns    | string | /find => /search
 warns    | string | <!--C--> => <initParams path='/update/**'><lst name='defaults'><str name='update.chain'>x</str></lst></initParams>
 warns    | string | <!--S--> => <copyField source='sku' dest='all'/><copyField source='id' dest='all'/>
 warns    | string docValues='false' | '1.6' => '1.7'
+warns    | string | RunUpdate => LogUpdate
+warns    | string | <!--P--> => <processor class='solr.AddSchemaFieldsUpdateProcessorFactory'><str name='defaultFieldType'>key</str></processor>
+warns    | string | <!--P--> => <processor class='solr.TimestampUpdateProcessorFactory'><str name='fieldName'>at</str></processor>
+warns    | string | <!--S--> => <field name='new' type='pdate' default='now'/>
+warns    | string | string stored='false'
+warns    | ruled | < 0 < 3 => < 3 < 0
+warns    | string | <!--S--> => <field name='new' type='pint'/><copyField source='sku' dest='new'/>
+warns    | string | <!--S--> => <copyField source='sku' dest='a_num_s'/>
+notes    | text | <!--Q--> => <filter name='porterStem'/>
+fails    | string | sku^3 => skus^3
+fails    | string | sku^4 => skus^4
+fails    | string | id:ping => idd:ping
 fails    | string | 'main' => 'other'
 fails    | string | 'kind' => 'other'
 fails    | string | sku^2 => skus^2
@@ -99,12 +122,16 @@ harmless | string | keyword
 harmless | text | text indexed='true' omitNorms='false' termVectors='false'
 harmless | text | <tokenizer name='standard' => <tokenizer class='solr.StandardTokenizerFactory'
 harmless | string stored='false' | string
-harmless | string | string stored='false'
+harmless | key | key stored='false'
+harmless | level | </enum> => <value>staff</value></enum>
+harmless | tint indexed='false' docValues='false' | pint indexed='false' docValues='false'
+harmless | shape | shape termVectors='true'
 harmless | text | >9.0< => >LATEST<
 harmless | knn | 'cosine' => 'cosine' hnswMaxConnections='20'
 harmless | key | key sortMissingFirst='true'
 harmless | text | text multiValued='true'
-harmless | string | string multiValued='true'";
+harmless | string | string multiValued='true'
+notes    | string | name='string' => name='string' postingsFormat='Nope'";
 
 fn field(definition: &str) -> String {
     match definition.split_once(' ').unwrap_or((definition, "")) {
@@ -121,6 +148,17 @@ fn commit(shop: &Shop, definition: &str, edit: impl Fn(&str) -> String) {
         ),
         ("solrconfig.xml", CONFIG),
         ("stopwords.txt", "with\n"),
+        ("rules.txt", "< 0 < 3"),
+        ("params.json", r#"{"params": {"p": {"qf": "sku^3"}}}"#),
+        (
+            "enums.xml",
+            "<enumsConfig><enum name='e'><value>private</value><value>public</value></enum></enumsConfig>",
+        ),
+        (
+            "configoverlay.json",
+            r#"{"requestHandler": {"/over": {"name": "/over", "class": "solr.SearchHandler",
+                "defaults": {"defType": "edismax", "qf": "sku^4"}}}}"#,
+        ),
     ] {
         shop.edit(name, |_| edit(text));
     }
@@ -162,12 +200,20 @@ fn check(solr: &SolrNode, shop: &Shop, [expected, before, after]: [&str; 3]) {
     let value = match before {
         "knn" => json!([1, 2, 3]),
         "box" => json!("ENVELOPE(1,2,4,3)"),
+        "level" => json!("private"),
+        "shape" => json!("1,2"),
         "text" => json!("running with dogs"),
         _ => json!("30"),
     };
     add("a", &value).unwrap();
     let search = || search(solr, &value, after.contains("1.7"));
     let results = search();
+    let stored = || {
+        solr.try_ask("products/select?q=id:1", "")
+            .map(|mut it| it["response"]["docs"][0].take())
+            .unwrap_or_default()
+    };
+    let was_returned = !stored()["a_num_s"].is_null();
 
     match after.split_once(" => ") {
         Some((from, to)) => commit(shop, before, |text| text.replace(from, to)),
@@ -182,6 +228,10 @@ fn check(solr: &SolrNode, shop: &Shop, [expected, before, after]: [&str; 3]) {
     println!("  {} {}", reply["reasons"], reply["warnings"]);
     if expected != "fails" {
         assert_eq!(reply["schema_findings"].is_null(), expected == "harmless");
+        assert_eq!(
+            reply["schema_findings"][0]["change"] == "not checked",
+            expected == "notes"
+        );
     }
     if exit == 3 {
         assert_eq!(search(), results);
@@ -201,7 +251,8 @@ fn check(solr: &SolrNode, shop: &Shop, [expected, before, after]: [&str; 3]) {
         .as_ref()
         .is_err_and(|error| error.contains("cannot change field"));
     assert_eq!(is_refused, expected == "refuses", "{added:?}");
-    let works = added.is_ok() && old_results == results && search() == results;
+    let is_stored = stored()["sku"] == "b" && (!was_returned || !stored()["a_num_s"].is_null());
+    let works = added.is_ok() && is_stored && old_results == results && search() == results;
     assert_eq!(
         works,
         matches!(expected, "fails" | "harmless"),

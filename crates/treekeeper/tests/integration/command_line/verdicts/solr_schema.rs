@@ -1,5 +1,6 @@
 //! A schema that would break an index is refused, and so is a commit after which a search handler fails.
 
+use insta::assert_snapshot;
 use serde_json::json;
 use treekeeper_testkit::waiting::wait;
 
@@ -211,5 +212,56 @@ fn validate_names_the_line_of_a_contradiction() {
     assert!(
         said.contains("prize is not a field") && said.contains("solrconfig.xml:2"),
         "{said}"
+    );
+}
+
+#[test]
+fn a_sync_names_what_nothing_has_checked() {
+    let shop = indexed();
+    let commit = |field: &str| {
+        shop.fixture.commit(
+            "next",
+            &[
+                (
+                    "treekeeper.toml",
+                    "[[mount]]\nat = '/configs'\nfrom = 'c'\nlayout = 'files'\n",
+                ),
+                ("c/logs/solrconfig.xml", "<config/>"),
+                (
+                    "c/shop/solrconfig.xml",
+                    "<config><requestHandler name='/select' class='my.Handler'/></config>",
+                ),
+                ("c/shop/managed-schema.xml", &schema("Int")),
+                ("c/new/solrconfig.xml", "<config/>"),
+                (
+                    "c/new/de/schema.xml",
+                    "<!DOCTYPE schema [<!ENTITY a SYSTEM '../a.xml'>]><schema>&a;</schema>",
+                ),
+                (
+                    "c/new/a.xml",
+                    &format!("<fieldType name='string'/>\n<field name='a' type='{field}'/>"),
+                ),
+            ],
+        )
+    };
+    commit("strnig");
+    assert_snapshot!(shop.said("sync --quiet", 0), @"");
+    let validated = shop
+        .fixture
+        .treekeeper
+        .run_in(&shop.fixture.repository.path(), &["validate", "."]);
+    assert_snapshot!(validated.expect(0).stderr, @"");
+
+    // Solr caches a schema at any depth, and keeps the position of an import in the configset.
+    let session = shop.fixture.session();
+    session.create("/configs/new/dataimport.properties", b"last_index_time=1");
+    let version = || session.try_get("/configs/new/de/schema.xml").unwrap().1.version;
+    let before = version();
+    commit("string");
+    shop.run("sync").expect(0);
+    assert!(version() > before);
+    assert_eq!(
+        session.text("/configs/new/dataimport.properties"),
+        "last_index_time=1"
     );
 }

@@ -1,0 +1,126 @@
+//! The request handlers of a configuration, and which of them a query can test.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::config::SolrConfig;
+use super::xml::Element;
+
+/// The handlers that Solr also has without a definition.
+const IMPLICIT_HANDLERS: [&str; 26] = [
+    "/admin/",
+    "/admin/file",
+    "/admin/logging",
+    "/admin/luke",
+    "/admin/mbeans",
+    "/admin/ping",
+    "/admin/plugins",
+    "/admin/properties",
+    "/admin/segments",
+    "/admin/system",
+    "/admin/threads",
+    "/analysis/document",
+    "/analysis/field",
+    "/config",
+    "/debug/dump",
+    "/export",
+    "/get",
+    "/graph",
+    "/replication",
+    "/sql",
+    "/stream",
+    "/terms",
+    "/update",
+    "/update/csv",
+    "/update/json",
+    "/update/json/docs",
+];
+/// The parameters that make a query build or load a dictionary.
+pub(super) const DICTIONARY_PARAMETERS: [&str; 6] = [
+    "spellcheck.build",
+    "spellcheck.reload",
+    "suggest.build",
+    "suggest.buildAll",
+    "suggest.reload",
+    "suggest.reloadAll",
+];
+/// Follows the path of a ping handler, which is tested with its own query.
+pub(super) const PING: &str = "?action=ping";
+
+/// The handlers of a changed configuration, by the path of their test.
+#[derive(Clone, Debug, Default)]
+pub(super) struct HandlerTests {
+    pub testable: BTreeSet<String>,
+    /// The handlers for which no query is known that is cheap and changes nothing.
+    pub untestable: BTreeSet<String>,
+    pub removed: BTreeSet<String>,
+}
+
+impl HandlerTests {
+    /// Sorts the handlers of two versions. The query is sent to both, so it must suit both.
+    pub fn of(old: &SolrConfig<'_>, new: &SolrConfig<'_>) -> HandlerTests {
+        let mut before = testability(old);
+        let mut tests = HandlerTests::default();
+        for (path, is_testable) in testability(new) {
+            if before.remove(&path) != Some(false) && is_testable {
+                tests.testable.insert(path);
+            } else {
+                tests.untestable.insert(path);
+            }
+        }
+        tests.removed = before.into_keys().collect();
+        tests
+    }
+}
+
+/// Returns the handlers that Solr no longer has under the configuration `new`.
+pub(super) fn removed<'a>(old: &SolrConfig<'a>, new: &SolrConfig<'_>) -> Vec<&'a str> {
+    if !new.xml.gaps.is_empty() {
+        return Vec::new();
+    }
+    let kept = by_name(new);
+    by_name(old)
+        .into_keys()
+        .filter(|name| !kept.contains_key(name) && !IMPLICIT_HANDLERS.contains(name))
+        .collect()
+}
+
+fn by_name<'a>(config: &SolrConfig<'a>) -> BTreeMap<&'a str, &'a Element> {
+    config
+        .enabled("requestHandler")
+        .map(|handler| (handler.key(), handler))
+        .collect()
+}
+
+/// Returns whether a query can test each handler, apart from those for updates and administration.
+fn testability(config: &SolrConfig<'_>) -> BTreeMap<String, bool> {
+    let mut building = config.parameters();
+    building
+        .retain(|it| it.is_invariant && DICTIONARY_PARAMETERS.contains(&it.name) && it.value.text != "false");
+    let may_all_build = building.iter().any(|it| it.owner.name != "requestHandler");
+    let building: BTreeSet<&str> = building.iter().map(|it| it.owner.key()).collect();
+
+    let mut handlers = by_name(config);
+    // Before Solr 10, the default handler serves `/select` if no handler has that name.
+    let default = handlers
+        .values()
+        .find(|it| it.attribute("default") == Some("true"));
+    if let Some(&default) = default.or(handlers.get("standard"))
+        && !default.key().starts_with('/')
+        && !handlers.contains_key("/select")
+    {
+        handlers.remove(default.key());
+        handlers.insert("/select", default);
+    }
+
+    let mut all = BTreeMap::new();
+    for (path, handler) in handlers {
+        let is_cheap = !may_all_build && !building.contains(handler.key());
+        match handler.class() {
+            "SearchHandler" => all.insert(path.to_owned(), is_cheap),
+            "PingRequestHandler" => all.insert(format!("{path}{PING}"), is_cheap),
+            _ if IMPLICIT_HANDLERS.contains(&path) || path.starts_with("/update") => continue,
+            _ => all.insert(path.to_owned(), false),
+        };
+    }
+    all
+}

@@ -1,0 +1,124 @@
+//! A field is found wherever Solr finds it, and only certain knowledge blocks.
+
+use insta::assert_snapshot;
+
+use super::{INT, Index, Indexes, SchemaCheck, TYPES, files, include, messages, price, status};
+use crate::model::{SecretPaths, ZnodePath};
+use crate::solr::cloud::OwnFiles;
+use crate::solr::documents::Documents;
+use crate::solr::{ConfigsetUsers, FileSet};
+
+/// Changes the type of `price`, which the index holds, and returns whether each finding blocks.
+fn blocks(schema: Option<&str>, configset: impl Fn(&str) -> FileSet) -> Vec<bool> {
+    let own = OwnFiles {
+        config: None,
+        schema: schema.map(str::to_owned),
+    };
+    let name = "products".to_owned();
+    let [before, after] = ["pint", "plong"].map(|kind| Documents::of(configset(kind), [&own]));
+    let users = ConfigsetUsers {
+        collections: vec![name.clone()],
+        unknown: Vec::new(),
+        own_files: [(name.clone(), own)].into(),
+    };
+    let mut check = SchemaCheck::of(
+        &ZnodePath::fixed("/configs/shop"),
+        [&before, &after],
+        &users,
+        &SecretPaths::default(),
+    );
+    check.may_block = true;
+    let indexes = Indexes {
+        by_collection: [(name, Index::of(&status(&[INT])))].into(),
+        ..Indexes::default()
+    };
+    check
+        .findings(Some(&indexes))
+        .iter()
+        .filter(|it| !it.is_note())
+        .map(|it| it.blocks)
+        .collect()
+}
+
+#[test]
+fn entity_files_are_part_of_the_schema() {
+    let schema = format!("<?xml version='1.0'?><!DOCTYPE schema [<!-- <!ENTITY a SYSTEM 'gone'> -->
+        <!ENTITY a SYSTEM 'x/a.xml'><!ENTITY b PUBLIC 'id' \"b.xml\">]><schema version='1.6'>{TYPES}&a;<!-- &a; --></schema>");
+    let with = |kind: &str| {
+        files(
+            "",
+            &[
+                ("schema.xml", &schema),
+                (
+                    "x/a.xml",
+                    "\u{feff}<?xml encoding='UTF-8'?><field name='é' type='pint'/>\r\n&b;",
+                ),
+                ("b.xml", &price(kind)),
+            ],
+        )
+    };
+    assert_eq!(blocks(None, with), [true]);
+
+    let looping = files("", &[("schema.xml", &schema), ("x/a.xml", "&a;&a;")]);
+    assert!(messages(&with("pint"), &looping).contains("cycle"));
+}
+
+#[test]
+fn the_schema_that_a_collection_names_decides() {
+    let nested = format!(
+        "<!-- <a> --><schema version='1.6'>{TYPES}{}</schema>",
+        include("../price.xml")
+    );
+    let beside = |kind: &str| {
+        files(
+            "",
+            &[
+                ("de/main.xml", &nested),
+                ("en/main.xml", "<schema/>"),
+                ("price.xml", &price(kind)),
+            ],
+        )
+    };
+    let alone = |kind: &str| {
+        let mut files = beside(kind);
+        files.0.remove("schema.xml");
+        files
+    };
+    assert_eq!(blocks(Some("de/main.xml"), beside), [true]);
+    assert!(blocks(Some("en/main.xml"), beside).is_empty());
+    assert_eq!(blocks(None, beside), [false]);
+    assert_eq!(blocks(None, alone), [true]);
+}
+
+#[test]
+fn the_default_of_a_property_only_warns() {
+    assert_eq!(
+        blocks(None, |kind| files(&price(&format!("${{type:{kind}}}")), &[])),
+        [false]
+    );
+}
+
+#[test]
+fn names_are_read_in_the_declared_encoding() {
+    let said = |encoding| {
+        let [before, after] = ["pint", "plong"].map(|kind| {
+            let head = format!("<?xml version='1.0' encoding='{encoding}'?><field type='{kind}' name='");
+            let mut files = files(&include("a.xml"), &[]);
+            files.0.insert(
+                "a.xml".to_owned(),
+                [head.as_bytes(), b"\xf6\xe2\xe5\xf2'/>"].concat().into(),
+            );
+            files
+        });
+        messages(&before, &after)
+    };
+    assert!(said("windows-1251").starts_with("цвет: pint -> plong"));
+    assert_snapshot!(said("IBM855"), @"");
+}
+
+#[test]
+fn repeated_includes_are_bounded_by_their_elements() {
+    let dense = format!("<fields>{}</fields>", "<a/>".repeat(10_000));
+    let after = files(&include("dense.xml").repeat(900), &[("dense.xml", &dense)]);
+    assert!(messages(&files("", &[]), &after).contains("150000 elements"));
+}

@@ -1,0 +1,172 @@
+//! Every change is judged by a rule, known to be harmless, or named as not checked.
+
+use insta::assert_snapshot;
+
+use super::{check, files, messages};
+use crate::model::SecretPaths;
+use crate::solr::abridged;
+use crate::solr::xml::FileSet;
+
+const FIELDS: &str = "<uniqueKey>id</uniqueKey><field name='id' type='string'/><field name='count' type='pint'/>
+    <fieldType name='level' class='solr.EnumFieldType' enumsConfig='enums.xml' enumName='e'/><field name='access' type='level'/>
+    <fieldType name='date' class='solr.DatePointField'/><field name='seen' type='date' default='NOW/DAY'/>
+    <fieldType name='tint' class='solr.TrieIntField'/><field name='pages' type='tint' indexed='false'/>
+    <fieldType name='shape' class='solr.SpatialRecursivePrefixTreeFieldType'/><field name='area' type='shape'/>
+    <fieldType name='knn' class='solr.ScalarQuantizedDenseVectorField' similarityFunction='cosine'/><field name='near' type='knn'/>
+    <fieldType name='ruled' class='solr.CollationField' custom='rules.txt'/><field name='heading' type='ruled'/>
+    <fieldType name='de' class='solr.TextField'>
+      <analyzer type='index'><filter name='stop' words='de.txt' format='snowball'/></analyzer>
+      <analyzer type='query'><filter name='stop' words='de.txt' format='snowball'/><!--Q--></analyzer>
+    </fieldType><field name='body' type='de'/>
+    <fieldType name='hints' class='solr.TextField'><analyzer><tokenizer name='letter'/></analyzer></fieldType><!--S-->";
+
+const CONFIG: &str = "<config><query><filterCache size='512'/><maxBooleanClauses>1024</maxBooleanClauses></query>
+    <updateHandler><updateLog/><updateLog /><autoCommit><maxTime>15000</maxTime></autoCommit></updateHandler>
+    <requestHandler name='/a'><lst name='defaults'><str name='qf'>body^2</str><str name='sort'>id asc</str></lst></requestHandler>
+    <searchComponent name='s'><lst name='suggester'><str name='name'>titles</str><str name='field'>body</str>
+      <str name='suggestAnalyzerFieldType'>hints</str></lst></searchComponent>
+    <searchComponent name='top'><str name='config-file'>elevate.xml</str></searchComponent>
+    <updateRequestProcessorChain name='tidy' default='${tidy:true}'><!--P-->
+      <processor class='solr.RunUpdateProcessorFactory'/></updateRequestProcessorChain>
+    <schemaFactory class='ClassicIndexSchemaFactory'/><!--C--></config>";
+
+fn configset() -> FileSet {
+    files(
+        FIELDS,
+        &[
+            ("solrconfig.xml", CONFIG),
+            (
+                "enums.xml",
+                "<enumsConfig><enum name='e'><value>private</value><value>public</value></enum></enumsConfig>",
+            ),
+            ("rules.txt", "< a < b"),
+            ("de.txt", "aber | but"),
+            ("unused.txt", "spare"),
+            ("xslt/a.xsl", "template"),
+            ("elevate.xml", "<elevate><query text='sofa'/></elevate>"),
+            (
+                "params.json",
+                r#"{"params": {"p": {"qf": "id body", "": {"v": 0}}}}"#,
+            ),
+            (
+                "configoverlay.json",
+                r#"{"requestHandler": {"/b": {"defaults": {"df": "count"}}}}"#,
+            ),
+        ],
+    )
+}
+
+/// Applies a replacement, which is written as `OLD => NEW`, to all files.
+fn edited(edit: &str) -> FileSet {
+    let (from, to) = edit.trim().split_once(" =>").expect("an arrow");
+    let mut files = configset();
+    for data in files.0.values_mut() {
+        *data = String::from_utf8_lossy(data)
+            .replace(from, to.trim())
+            .into_bytes()
+            .into();
+    }
+    assert_ne!(files.0, configset().0, "{edit}");
+    files
+}
+
+fn said(edits: &str) -> String {
+    let all: Vec<String> = edits
+        .lines()
+        .map(|edit| messages(&configset(), &edited(edit)))
+        .collect();
+    assert!(!all.contains(&String::new()), "{all:#?}");
+    all.join("\n")
+}
+
+#[test]
+fn harmless_changes_pass_in_silence() {
+    let edits = r#"'512' => '9'
+        15000 => 60000
+        <!--C--> => <!-- A comment -->
+        id asc => id <!-- first -->  asc
+        >id</uniqueKey> => ><!-- the key -->id</uniqueKey>
+        <elevate> => <elevate > <!-- pinned -->
+        <str name='name'>titles</str><str name='field'>body</str> => <str name="field">body</str> <str name="name">titles</str>
+        "v": 0 => "v":7
+        body^2 => body^3 id
+        <updateLog /> =>
+        | but => | however
+        spare => other
+        </enum> => <value>staff</value></enum>
+        TrieIntField => IntPointField
+        type='shape' => type='shape' termVectors='true'
+        <!--Q--> => <filter name='synonymGraph' synonyms='unused.txt'/>
+        <!--S--> => <field name='new' type='de'/>
+        <!--S--> => <dynamicField name='*' type='ignored'/>"#;
+    for edit in edits.lines() {
+        assert_eq!(messages(&configset(), &edited(edit)), "", "{edit}");
+    }
+}
+
+#[test]
+fn a_change_without_a_rule_is_named() {
+    let edits = "<!--P--> => <processor class='com.example.Dedupe'/>
+        ${tidy:true} => ${other:true}
+        >hints< => >de<
+        'letter' => 'standard'
+        id asc => id desc
+        body^2 => body^x
+        1024 => 8
+        sofa => couch
+        template => other
+        {\"params\" => {params
+        <!--C--> => <codecFactory class='x'/><indexConfig><lockType>none</lockType></indexConfig>
+        <!--Q--> => <filter name='porterStem'/>
+        <!--S--> => <similarity class='x'/>
+        <!--S--> => <field name='new' type='own'/>
+        name='de' => name='de' postingsFormat='Nope'";
+    assert_snapshot!(said(edits), @"");
+}
+
+#[test]
+fn likely_harm_has_a_rule() {
+    let edits = r#"<value>public => <value>staff</value><value>public
+        SpatialRecursivePrefixTreeFieldType => RptWithGeometrySpatialField
+        cosine => euclidean
+        <!--S--> => <dynamicField name='*' type='string'/>
+        < a < b => < b < a
+        aber => oder
+        RunUpdate => LogUpdate
+        <!--P--> => <processor class='solr.AddSchemaFieldsUpdateProcessorFactory'/>
+        <!--P--> => <processor class='solr.TimestampUpdateProcessorFactory'><str name='fieldName'>at</str></processor>
+        NOW/DAY => now
+        name='id' => name='id' stored='false'
+        >body< => >bodi<
+        id body => id bodi
+        "count" => "cont"
+        <!--S--> => <field name='new' type='strnig'/><field name='id' type='string'/>
+        <!--S--> => <copyField source='x*' dest='gone'/>
+        <!--Q--> => <filter name='synonymGraph' synonyms='gone.txt'/>
+        <!--S--> => <copyField source='body' dest='count'/><copyField source='id' dest='heading'/>
+        <!--S--> => <field name='new' type='de' required='true'/><copyField source='id' dest='new'/>"#;
+    assert_snapshot!(said(edits), @"");
+}
+
+#[test]
+fn the_note_quotes_nothing_that_is_encrypted() {
+    let findings = check(
+        &configset(),
+        &edited("'tidy' => 'hunter2'"),
+        &SecretPaths::everything(),
+    )
+    .findings(None);
+    assert_snapshot!(findings[0].message, @"shop: not checked: changes that involve an encrypted file");
+    assert!(!format!("{findings:?}").contains("hunter2"));
+}
+
+#[test]
+fn only_the_first_findings_are_printed() {
+    let fields: String = (10..60)
+        .map(|n| format!("<field name='f{n}' type='t{n}'/>"))
+        .collect();
+    let all = check(&files("", &[]), &files(&fields, &[]), &SecretPaths::default()).findings(None);
+    let shown = abridged(all.iter());
+    assert_eq!((all.len(), shown.len()), (50, 20));
+    assert_snapshot!(shown[19].message, @"");
+}

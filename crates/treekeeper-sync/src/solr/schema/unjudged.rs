@@ -1,0 +1,351 @@
+//! Names the changes that no rule judges and that are not known to be harmless.
+//!
+//! An entry in one of these lists makes a change pass in silence, so it needs a rule or evidence from a real Solr.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use super::changes::{VALUE_PROPERTIES, of_stored_values};
+use super::definition::Schema;
+use super::field::{FORM_PROPERTIES, Field, FieldType, VECTOR_PROPERTIES};
+use super::resources::{Resources, Syntax, digest, outline, whole};
+use crate::solr::cloud::OwnFiles;
+use crate::solr::config::SolrConfig;
+use crate::solr::documents::Documents;
+use crate::solr::overlay::{self, JSON_FILES, PARAMETER_SET};
+use crate::solr::xml::{Element, Xml};
+
+/// The elements that only group settings.
+const SECTIONS: [&str; 4] = ["query", "updateHandler", "indexConfig", "requestDispatcher"];
+const HARMLESS_SETTINGS: [&str; 19] = [
+    "autoCommit",
+    "autoSoftCommit",
+    "cache",
+    "commitWithin",
+    "documentCache",
+    "enableLazyFieldLoading",
+    "fieldValueCache",
+    "filterCache",
+    "infoStream",
+    "luceneMatchVersion",
+    "maxBufferedDocs",
+    "maxWarmingSearchers",
+    "queryResultCache",
+    "queryResultMaxDocsCached",
+    "queryResultWindowSize",
+    "ramBufferSizeMB",
+    "slowQueryThresholdMillis",
+    "useColdSearcher",
+    "useFilterForSortedQuery",
+];
+const HARMLESS_ATTRIBUTES: [&str; 6] = [
+    "name",
+    "base",
+    "sortMissingFirst",
+    "sortMissingLast",
+    "hnswMaxConnections",
+    "hnswBeamWidth",
+];
+/// The attributes of fields that have a rule, besides those in the tables of properties.
+const JUDGED_ATTRIBUTES: [&str; 9] = [
+    "type",
+    "class",
+    "stored",
+    "required",
+    "default",
+    "uninvertible",
+    "useDocValuesAsStored",
+    "positionIncrementGap",
+    "custom",
+];
+/// The fields whose mere presence changes how Solr indexes.
+const SPECIAL_FIELDS: [&str; 2] = ["_nest_path_", "_nest_parent_"];
+
+/// The digests of the parts of one version that no rule covers, by their labels.
+#[derive(Default)]
+pub(super) struct Parts(BTreeMap<String, Vec<u64>>);
+
+impl Parts {
+    /// Collects the parts of a configuration, and those of its schema that are not fields.
+    pub fn of(config: &SolrConfig<'_>, xml: &Xml, schema: &Schema, resources: &mut Resources<'_>) -> Parts {
+        let mut parts = Parts::default();
+        for element in &config.parts {
+            parts.add_setting(element, schema, resources);
+        }
+        for element in xml.root.iter().flat_map(|root| &root.children) {
+            parts.add_definition(element);
+        }
+        for name in SPECIAL_FIELDS
+            .into_iter()
+            .filter(|name| schema.fields.contains_key(*name))
+        {
+            parts.add(format!("field \"{name}\""), 0);
+        }
+        parts
+    }
+
+    /// Returns the labels of the parts that were added, changed or removed.
+    pub fn differences(&self, new: &Parts) -> BTreeSet<String> {
+        let labels = self
+            .0
+            .keys()
+            .chain(new.0.keys())
+            .collect::<BTreeSet<_>>()
+            .into_iter();
+        labels
+            .filter(|label| self.0.get(*label) != new.0.get(*label))
+            .cloned()
+            .collect()
+    }
+
+    fn add(&mut self, label: String, digest: u64) {
+        let digests = self.0.entry(label).or_default();
+        if digests.last() != Some(&digest) {
+            digests.push(digest);
+        }
+    }
+
+    fn add_setting(&mut self, element: &Element, schema: &Schema, resources: &mut Resources<'_>) {
+        let (content, files) = match element.name.as_str() {
+            name if HARMLESS_SETTINGS.contains(&name) || !element.is_enabled() => return,
+            name if SECTIONS.contains(&name) => {
+                for child in &element.children {
+                    self.add_setting(child, schema, resources);
+                }
+                if element.attributes.is_empty() {
+                    return;
+                }
+                (outline(element, &|_| None), Vec::new())
+            }
+            "searchComponent" => {
+                let is_dictionary = |child: &Element| matches!(child.key(), "suggester" | "spellchecker");
+                let mut files = Vec::new();
+                for child in &element.children {
+                    if is_dictionary(child) {
+                        let name = child.setting("name").map_or("default", |name| &name.text);
+                        self.add(
+                            format!("{} \"{name}\"", child.key()),
+                            digest((whole(child), resources.named_in(child))),
+                        );
+                    } else {
+                        files.extend(resources.named_in(child));
+                    }
+                }
+                (
+                    outline(element, &|child| (!is_dictionary(child)).then(|| whole(child))),
+                    files,
+                )
+            }
+            "requestHandler" | "initParams" | PARAMETER_SET => (
+                outline(element, &|child| parameter(child, schema)),
+                resources.named_in(element),
+            ),
+            // The file that it names is the schema, which has its own rules.
+            "schemaFactory" => (whole(element), Vec::new()),
+            _ => (whole(element), resources.named_in(element)),
+        };
+        self.add(element.label(), digest((content, files)));
+    }
+
+    fn add_definition(&mut self, element: &Element) {
+        match element.name.as_str() {
+            "fields" | "types" => {
+                for child in &element.children {
+                    self.add_definition(child);
+                }
+            }
+            "copyField" if element.attribute("maxChars").is_some() => {
+                let [source, destination] =
+                    ["source", "dest"].map(|end| element.attribute(end).unwrap_or_default());
+                self.add(
+                    format!("maxChars of the copyField from \"{source}\" to \"{destination}\""),
+                    whole(element),
+                );
+            }
+            "field" | "dynamicField" | "fieldType" | "fieldtype" | "copyField" => {}
+            "uniqueKey" if element.variables.is_empty() => {}
+            _ => self.add(element.label(), whole(element)),
+        }
+    }
+}
+
+/// Returns the digest of a parameter or a list of them, without what is judged or harmless.
+fn parameter(element: &Element, schema: &Schema) -> Option<u64> {
+    let is_name_with_boost = |word: &str| {
+        let (name, boost) = word.split_once('^').unwrap_or((word, "1"));
+        !name.contains(['$', '{', '*'])
+            && boost.parse::<f32>().is_ok()
+            && schema
+                .lookup(name)
+                .map_or(schema.gaps.is_empty(), |field| field.is("indexed"))
+    };
+    let is_literal = element.variables.is_empty() && !element.text.is_empty();
+    match element.key() {
+        "rows" if is_literal && element.text.parse::<u16>().is_ok() => None,
+        "df" if is_literal && !element.text.contains([' ', '^']) && is_name_with_boost(&element.text) => {
+            Some(digest("df"))
+        }
+        "qf" if is_literal && element.text.split_whitespace().all(is_name_with_boost) => Some(digest("qf")),
+        _ => Some(outline(element, &|child| parameter(child, schema))),
+    }
+}
+
+/// Returns the labels of the unjudged changes to fields, and to the types that the configuration names.
+pub(super) fn of_fields(old: &Schema, new: &Schema, config: &SolrConfig<'_>) -> BTreeSet<String> {
+    let types_in_use = |schema: &Schema| -> BTreeSet<String> {
+        schema
+            .names()
+            .filter_map(|name| Some(schema.written(name)?.field_type.name.clone()))
+            .collect()
+    };
+    let proven = types_in_use(old);
+
+    let mut labels = BTreeSet::new();
+    for name in old.names().chain(new.names()).collect::<BTreeSet<_>>() {
+        let Some(after) = new.written(name) else { continue };
+        match old.written(name) {
+            Some(before) if before == after => {}
+            Some(before) => labels.extend(of_changed(before, after)),
+            None if proven.contains(&after.field_type.name) => {
+                let own = unjudged_attributes(after)
+                    .into_keys()
+                    .filter(|name| after.attributes.contains_key(*name));
+                labels.extend(own.map(|attribute| attribute_label(attribute, after, after)));
+            }
+            None => {
+                labels.extend(
+                    unjudged_attributes(after)
+                        .into_keys()
+                        .map(|attribute| attribute_label(attribute, after, after)),
+                );
+                let kind = &after.field_type;
+                if kind.family.is_none() && !kind.class.is_empty() {
+                    labels.insert(type_label(kind));
+                }
+            }
+        }
+    }
+
+    // Suggesters and spellcheckers can use a type that no field has.
+    let compared = &proven & &types_in_use(new);
+    for name in config
+        .elements()
+        .map(|element| &element.text)
+        .filter(|name| !compared.contains(*name))
+    {
+        if let Some(before) = old.types.get(name)
+            && new.types.get(name) != Some(before)
+        {
+            labels.insert(type_label(before));
+        }
+    }
+    labels
+}
+
+fn of_changed(old: &Field, new: &Field) -> Vec<String> {
+    let [old_type, new_type] = [old, new].map(|field| &field.field_type);
+    // Two classes differ in many ways, and the finding already names the field.
+    if old_type.class != new_type.class && of_stored_values(old, new).is_some() {
+        return Vec::new();
+    }
+
+    let [before, after] = [old, new].map(unjudged_attributes);
+    let changed = before
+        .keys()
+        .chain(after.keys())
+        .filter(|name| before.get(*name) != after.get(*name));
+    let mut labels: Vec<String> = changed.map(|name| attribute_label(name, old, new)).collect();
+    if old_type.asymmetry != new_type.asymmetry {
+        labels.push(format!("query analyzer of {}", type_label(new_type)));
+    }
+    if old_type.plugins != new_type.plugins {
+        labels.push(type_label(new_type));
+    }
+    labels
+}
+
+/// Returns the attributes of a field and its type that have no rule, or whose values only Solr knows.
+fn unjudged_attributes(field: &Field) -> BTreeMap<&String, &String> {
+    let tables: [&[&str]; 5] = [
+        &FORM_PROPERTIES,
+        &VECTOR_PROPERTIES,
+        &VALUE_PROPERTIES,
+        &JUDGED_ATTRIBUTES,
+        &HARMLESS_ATTRIBUTES,
+    ];
+    let mut attributes = field.stated_attributes();
+    attributes.retain(|name, value| match name.as_str() {
+        "enumsConfig" | "enumName" => field.field_type.enum_values.is_none(),
+        "large" | "autoGeneratePhraseQueries" => *value != "false",
+        name => !tables.iter().any(|table| table.contains(&name)),
+    });
+    attributes.extend(field.field_type.variables.iter().chain(&field.variables));
+    attributes
+}
+
+fn attribute_label(attribute: &str, old: &Field, new: &Field) -> String {
+    if [old, new]
+        .iter()
+        .any(|field| field.attributes.contains_key(attribute))
+    {
+        return format!("{attribute} of field \"{}\"", new.name);
+    }
+    format!("{attribute} of {}", type_label(&new.field_type))
+}
+
+fn type_label(field_type: &FieldType) -> String {
+    format!("type \"{}\"", field_type.name)
+}
+
+/// Returns the labels of the changed files that no comparison has read.
+pub(super) fn of_files(
+    versions: [&Documents; 2],
+    variants: &BTreeSet<OwnFiles>,
+    resources: &mut [Resources<'_>; 2],
+) -> Vec<String> {
+    let mut covered = &resources[0].used | &resources[1].used;
+    let mut may_name_any = false;
+    for version in versions {
+        let configs = variants.iter().map(|own| SolrConfig::of(version, own).xml);
+        for xml in configs.chain(version.schemas().map(|file| version.xml(file))) {
+            covered.extend(xml.files.iter().cloned());
+            may_name_any |= !xml.gaps.is_empty()
+                || xml
+                    .elements()
+                    .flat_map(Element::values)
+                    .any(|value| value.contains("${") && is_inert(value));
+        }
+    }
+    let is_parsed = |file: &&str| {
+        versions
+            .iter()
+            .all(|it| !it.has(file) || overlay::json(&it.files, file).is_some())
+    };
+    covered.extend(JSON_FILES.into_iter().filter(is_parsed).map(str::to_owned));
+
+    let all: BTreeSet<&String> = versions
+        .iter()
+        .flat_map(|version| version.files.0.keys())
+        .collect();
+    let mut labels = Vec::new();
+    for file in all
+        .into_iter()
+        .filter(|file| !covered.contains(*file) && (may_name_any || !is_inert(file)))
+    {
+        // A directory is an empty znode.
+        let [before, after] =
+            versions.map(|version| version.files.0.get(file).filter(|data| !data.is_empty()));
+        if before != after && resources[0].file(file, Syntax::Lines) != resources[1].file(file, Syntax::Lines)
+        {
+            labels.push(format!("file \"{file}\""));
+        }
+    }
+    labels
+}
+
+/// Returns whether a file has no effect unless the configuration or the schema names it.
+fn is_inert(file: &str) -> bool {
+    let name = file.rsplit('/').next().unwrap_or(file);
+    name.starts_with('.')
+        || matches!(name, "README" | "LICENSE")
+        || matches!(name.rsplit('.').next(), Some("txt" | "md" | "bak"))
+}

@@ -1,0 +1,107 @@
+//! The warnings of `validate` about the configsets of one commit.
+
+use std::collections::BTreeSet;
+
+use treekeeper_sources::document::{Document, Format};
+
+use super::contradictions::{missing_files, of_config, of_schema};
+use super::definition::Schema;
+use super::finding::{Contradiction, FINDINGS_SHOWN_MAX};
+use super::resources::Resources;
+use crate::code::Code;
+use crate::layer::validation::Finding;
+use crate::model::secret::SecretNames;
+use crate::model::{DesiredTree, ZnodePath};
+use crate::solr::cloud::OwnFiles;
+use crate::solr::config::SolrConfig;
+use crate::solr::documents::Documents;
+use crate::solr::layout::{CONFIG_FILE, MISPLACED, configset_of};
+use crate::solr::overlay::JSON_FILES;
+use crate::solr::xml::{FileSet, path_of};
+
+/// Returns a warning for the first contradictions in each configset, apart from those in encrypted files.
+pub fn contradictions(desired: &DesiredTree, secrets: &SecretNames) -> Vec<Finding> {
+    let tree = &desired.tree;
+    let mut found = Vec::new();
+    for id in tree.walk().filter(|id| tree.name(*id) == CONFIG_FILE) {
+        let path = tree.path(id);
+        let Some(configset) = path.parent() else { continue };
+        if desired.encrypted.contains_key(&path) {
+            continue;
+        }
+        if configset_of(&configset).is_some_and(|top| tree.find(&top.join(CONFIG_FILE)).is_none()) {
+            found.push(Finding::of_content(
+                Code::MISPLACED_CONFIG,
+                &path,
+                &tree.content(id).data,
+                0,
+                MISPLACED,
+                secrets,
+            ));
+        }
+
+        let documents = Documents::of(FileSet::of_desired(desired, &configset), []);
+        let all = of_configset(desired, &configset, &documents);
+        for (count, Contradiction { element, fault }) in (1..=FINDINGS_SHOWN_MAX).zip(&all) {
+            let mut problem = format!("contradicts its configset: {} is {}", fault.subject, fault.cause);
+            if count == FINDINGS_SHOWN_MAX && all.len() > count {
+                problem += &format!(" (and {} more)", all.len() - count);
+            }
+            let data = &documents.files.0[&*element.file];
+            // The JSON parser keeps no offsets.
+            let at = if JSON_FILES.contains(&&*element.file) {
+                Document::new(data, Format::Json)
+                    .text
+                    .find(&element.text)
+                    .unwrap_or(0)
+            } else {
+                element.at
+            };
+            found.push(Finding::of_content(
+                Code::CONTRADICTORY_CONFIGSET,
+                &path_of(&configset, &element.file),
+                data,
+                at,
+                &problem,
+                secrets,
+            ));
+        }
+    }
+    found
+}
+
+fn of_configset<'a>(
+    desired: &DesiredTree,
+    configset: &ZnodePath,
+    documents: &'a Documents,
+) -> Vec<Contradiction<'a>> {
+    let config = SolrConfig::of(documents, &OwnFiles::default());
+    let main = config.schema_file();
+    let is_encrypted = |file: &str| desired.encrypted.contains_key(&path_of(configset, file));
+    // A mount that does not trim can add to files that only ZooKeeper has.
+    let has_all_files = desired
+        .mounted
+        .iter()
+        .rfind(|it| configset.is_within(&it.at))
+        .is_some_and(|mount| mount.trims);
+
+    let mut resources = Resources::new(&documents.files);
+    let mut found = Vec::new();
+    for file in [main].into_iter().chain(config.other_schemas()) {
+        let xml = documents.xml(file);
+        let schema = Schema::of(xml, &mut resources);
+        if (file == main || !documents.has(main)) && !config.files().any(is_encrypted) {
+            found.extend(of_config(&config, &schema));
+        }
+        if xml.files.iter().any(|file| is_encrypted(file)) {
+            continue;
+        }
+        found.extend(of_schema(xml, &schema));
+        if has_all_files {
+            found.extend(missing_files(xml, documents));
+        }
+    }
+    let mut seen = BTreeSet::new();
+    found.retain(|it| seen.insert(it.fault.clone()));
+    found
+}

@@ -98,7 +98,11 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
 
 /// Returns the step that replaces a failed commit by a new one.
 pub fn push_fix() -> Step {
-    Step::new(StepKind::Decide, "push a fix, and then see how to deploy it").showing(Subject::NewStatus)
+    Step::new(
+        StepKind::Decide,
+        "push a fix or a revert, and then see how to deploy it",
+    )
+    .showing(Subject::NewStatus)
 }
 
 /// Returns the wait for hosts that have not converged.
@@ -132,10 +136,13 @@ pub fn drift(conflicts: &[ZnodePath]) -> Vec<Step> {
     } else {
         conflicts
     };
-    let keep = Step::new(
+    let mut keep = Step::new(
         StepKind::Decide,
         "to keep the live values, capture them in a clone and commit",
     );
+    if !conflicts.is_empty() {
+        keep = keep.which("replaces git's edit there (repeat it in a second commit to keep both)");
+    }
     vec![look, keep.by(StepAction::Capture(named.to_vec()))]
 }
 

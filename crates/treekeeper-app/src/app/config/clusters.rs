@@ -65,7 +65,10 @@ impl Sources {
         Err(Problem::usage(message).with_hint(if names.is_empty() {
             "omit --cluster, or add a section [clusters.NAME]".to_owned()
         } else {
-            format!("pass --cluster with one of {}", listed(&names, 10))
+            format!(
+                "pass --cluster with one of {}; `fleet` shows them all",
+                listed(&names, 10)
+            )
         }))
     }
 

@@ -19,6 +19,8 @@ use crate::promotion::Wait;
 use crate::report::remedies::safe_steps::{self, push_fix, safe_steps};
 use crate::report::remedies::{Command, SyncCommand, consequence, overrides_of};
 
+const OVERWRITES: &str = "overwrites data that is not in git (with a backup)";
+
 /// The conditions of a cluster, since the steps of each depend on the others.
 struct Situation<'a> {
     conditions: &'a [Condition],
@@ -191,18 +193,26 @@ impl Situation<'_> {
                 Decide,
                 "look for a cause outside the tree: the rollback has not helped",
             )],
-            Is::Unloaded(_) | Is::RolledBack(_) if self.may_have_fix() => Vec::new(),
+            Is::RolledBack(verdict) if self.may_have_fix() => {
+                Vec::from_iter(self.review_of_fix(&verdict.commit))
+            }
+            Is::Unloaded(_) if self.may_have_fix() => Vec::new(),
             Is::Unloaded(_) | Is::RolledBack(_) => vec![push_fix()],
 
             Is::Stopped(_) if self.failed.is_some() => Vec::from_iter(self.resume_despite_failure()),
-            Is::Stopped(_) | Is::Pinned(_) | Is::HostsPaused | Is::SyncsPaused(_) | Is::HealingPaused(_) => {
-                Vec::from_iter(lifting(condition))
-            }
+            Is::Stopped(_) | Is::Pinned(_) => self
+                .before_lifting()
+                .into_iter()
+                .chain(lifting(condition))
+                .collect(),
+            Is::HostsPaused | Is::SyncsPaused(_) | Is::HealingPaused(_) => Vec::from_iter(lifting(condition)),
             Is::OffPin(commit) => vec![
                 Step::inspect("preview the lost rollback to", self.preview(commit.as_str(), [])).of(commit),
             ],
             Is::StopDue => vec![wait("wait until a daemon or a sync has applied the stored stop")],
 
+            // The steps for the conflict cover its drift.
+            Is::Drifted { .. } if self.has_conflict() => Vec::new(),
             // Over a failed tree, drift may be the hotfix.
             Is::Drifted { .. } if self.failed.is_some() => for_drift(None),
             Is::Drifted { repairable, .. } => for_drift(repairable.as_ref().map(SyncCommand::repair)),
@@ -217,6 +227,11 @@ impl Situation<'_> {
                 .iter()
                 .flat_map(|attempt| self.past_blockers(attempt))
                 .collect(),
+            Is::HeldBack(HeldBack {
+                commit,
+                wait: Wait::Rejected(_),
+                ..
+            }) if self.failed.is_none() => safe_steps(&LiftBlocker::Rejected(commit.clone()), Command::Serve),
             Is::HeldBack(held) => vec![held_back(held)],
             Is::Behind(_) | Is::Applying { .. } if self.has(Kind::Locked) => {
                 vec![wait("wait for the holder of the lock").showing(Subject::Lock)]
@@ -293,6 +308,39 @@ impl Situation<'_> {
             || self.conditions.iter().any(is_on_its_way)
     }
 
+    /// Returns the review of a commit that a hold keeps back after a rollback. It may only add to the failed change.
+    fn review_of_fix(&self, failed: &Revision) -> Option<Step> {
+        let is_held = [Kind::Stopped, Kind::Pinned, Kind::HostsPaused, Kind::SyncsPaused]
+            .into_iter()
+            .any(|kind| self.has(kind));
+        (is_held && !self.has(Kind::Refused)).then(|| {
+            Step::inspect(
+                "check that the next sync does not bring back the change of",
+                Subject::Plan,
+            )
+            .of(failed)
+        })
+    }
+
+    /// Returns what must come before the end of a hold, because that lets the newest commit in.
+    fn before_lifting(&self) -> Option<Step> {
+        self.conditions.iter().find_map(|condition| match condition {
+            Condition::RolledBack(verdict) if self.may_have_fix() => self.review_of_fix(&verdict.commit),
+            Condition::HeldBack(_) if self.has(Kind::Pinned) && !self.may_have_fix() => Some(push_fix()),
+            _ => None,
+        })
+    }
+
+    fn has_conflict(&self) -> bool {
+        let attempt = self.next_commit().and_then(|next| next.attempt.as_ref());
+        attempt.is_some_and(|attempt| {
+            attempt
+                .blockers
+                .iter()
+                .any(|blocker| matches!(blocker.lift(), LiftBlocker::Conflict(_)))
+        })
+    }
+
     /// Returns the ways to replace the failed tree that is live.
     fn recovery(&self) -> Vec<Step> {
         // An operator who is already rolling back has chosen the target.
@@ -358,7 +406,7 @@ impl Situation<'_> {
             preview = preview.which("can harm a Solr index");
         }
         if plan.destroys_other_data {
-            preview = preview.which("deletes or overwrites data that is not in git");
+            preview = preview.which("can delete or overwrite data that is not in git");
         }
         let needs_only_force = command
             .overrides
@@ -417,7 +465,10 @@ impl Situation<'_> {
                 LiftBlocker::Convergence => self.has(Kind::FailedOnHosts),
                 _ => false,
             };
-            if !has_other_steps {
+            if matches!(lift, LiftBlocker::DeleteBudget(_)) && !self.has(Kind::Refused) {
+                steps.push(Step::inspect("review the deletions", Subject::Plan));
+                steps.push(Step::new(Decide, "if they are not intended, revert them in git"));
+            } else if !has_other_steps {
                 steps.extend(safe_steps(&lift, attempt.command));
             }
         }
@@ -458,7 +509,7 @@ impl Situation<'_> {
             return None;
         }
 
-        let Some(command) = attempt.accepted() else {
+        let Some(mut command) = attempt.accepted() else {
             let subject = match deployer {
                 Deployer::Rollback => self.preview(attempt.commit.as_ref()?.as_str(), []),
                 Deployer::Sync | Deployer::Apply => Subject::Plan,
@@ -468,6 +519,14 @@ impl Situation<'_> {
                 subject,
             ));
         };
+        let is_about_drift =
+            |lift: &LiftBlocker| matches!(lift, LiftBlocker::Drift | LiftBlocker::Conflict(_));
+        if self.has(Kind::Drifted)
+            && attempt.plan.as_ref()?.destroys_other_data
+            && !lifts.iter().any(is_about_drift)
+        {
+            command.consequences.push(OVERWRITES);
+        }
         if attempt.is_of_other_branch {
             // A command that names its commit would not change the branch.
             let flags = command
@@ -508,7 +567,7 @@ impl Situation<'_> {
                     step = step.which("ends the pause of the hosts");
                 }
                 if attempt.plan.as_ref()?.destroys_other_data {
-                    step = step.which("overwrites data that is not in git (with a backup)");
+                    step = step.which(OVERWRITES);
                     step.kind = Decide;
                 }
                 Some(step)

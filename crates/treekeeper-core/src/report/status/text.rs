@@ -26,6 +26,7 @@ impl ClusterStatus {
             .chain(self.target())
             .chain(self.known.pending_release())
             .chain(of_incident)
+            .chain(self.verdict().map(|verdict| &verdict.commit))
             .map(ToString::to_string)
             .collect()
     }

@@ -7,7 +7,7 @@ use treekeeper_core::action::{
 use treekeeper_core::model::pauses::Hold;
 use treekeeper_core::model::{CommandLine, ZnodePath, short_version};
 use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::status::{ClusterStatus, Kind, capitalized};
+use treekeeper_core::report::status::{ClusterStatus, Condition, Kind, capitalized};
 use treekeeper_core::report::subjects::quoted_subject;
 
 use crate::server::form::address;
@@ -157,14 +157,25 @@ pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Stri
         Some(format!("nothing is deployed yet, because {}", hold.message()))
     };
 
+    let relapse = || {
+        let Condition::RolledBack(verdict) = status.find(Kind::RolledBack)? else {
+            return None;
+        };
+        Some(format!(
+            "{:.12} has failed here; check in the plan that the next sync does not bring its change back",
+            verdict.commit
+        ))
+    };
+
     match action {
+        ActionKind::Resume if failed.is_none() => relapse(),
         ActionKind::Resume if status.has(Kind::Stopped) => Some(format!(
             "resuming keeps {} live, and hosts deploy it; roll back instead, unless it is not the cause",
             failed?
         )),
         ActionKind::Heal => Some(format!("this replaces any hotfix by the values of {}", failed?)),
         ActionKind::Sync => Some(format!("{} is live; check that this plan fixes it", failed?)),
-        ActionKind::Unpin => held_by(&[Kind::Stopped]),
+        ActionKind::Unpin => held_by(&[Kind::Stopped]).or_else(relapse),
         ActionKind::Approve | ActionKind::Promote | ActionKind::Retry => {
             held_by(&[Kind::Stopped, Kind::Pinned, Kind::HostsPaused, Kind::SyncsPaused])
         }

@@ -1,6 +1,7 @@
 //! The steps of reviews, conflicts and interruptions, and of a cluster without a daemon.
 
 use crate::support::fixture::{APP_FILES, Fixture};
+use crate::support::treekeeper::Treekeeper;
 
 const MOUNT: &str = "on_drift = 'never-overwrite'\n[[mount]]\nat = '/app'\nfrom = 'app'\nlayout = 'files'\n";
 
@@ -143,4 +144,32 @@ fn a_commit_that_failed_elsewhere_is_suspect_even_while_git_is_down() {
     assert!(fleet.contains("  suspect "), "{fleet}");
     fixture.treekeeper.run(&offered(&status, "rollback")).expect(0);
     assert_eq!(fixture.json("prod-1", "/app")["v"], "first");
+}
+
+#[test]
+fn the_first_status_on_a_machine_sees_a_blocked_commit() {
+    let fixture = Fixture::synced(&[("app.zk", "/app\n  /a\n  /b\n")]);
+    fixture.commit_tree("/app\n");
+    let laptop = Treekeeper::new(fixture.connect(), fixture.repository.path());
+    laptop.configure("delete.znodes_max = 1");
+    let status = laptop.stdout(&["status"]);
+    assert!(
+        status.contains("state     blocked") && status.contains("revert them in git"),
+        "{status}"
+    );
+    assert_eq!(offered(&status, ""), ["plan"]);
+}
+
+#[test]
+fn a_commit_on_top_of_a_failed_one_is_reviewed_before_the_pin_goes() {
+    let fixture = Fixture::synced(APP_FILES);
+    fixture.configure("[health]\nrun = ['false']\nevery = '1s'\nfailures = 1");
+    fixture.commit_value("bad");
+    fixture.run("sync --wait").expect(9);
+    fixture.configure("");
+    fixture.run("rollback 1").expect(0);
+    fixture.commit_value("still bad");
+    let status = fixture.run("status --fetch").stdout;
+    assert!(status.contains("does not bring back the change"), "{status}");
+    assert_eq!(offered(&status, ""), ["plan"]);
 }

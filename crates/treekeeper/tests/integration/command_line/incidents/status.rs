@@ -45,7 +45,7 @@ fn status_shows_hosts_and_what_ails_them() {
     failed    <first short> "Edit"
     cause     the deploy failed on web-2
     next      preview the rollback to the previous deployment: `treekeeper rollback 1 --dry-run --force`
-    next      push a fix, and then see how to deploy it: `treekeeper status --fetch`
+    next      push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
     sync      synced
     health    degraded
     version   <first>
@@ -109,7 +109,7 @@ fn status_shows_hosts_and_what_ails_them() {
             "commit": null,
             "kind": "decide",
             "role": "viewer",
-            "text": "push a fix, and then see how to deploy it"
+            "text": "push a fix or a revert, and then see how to deploy it"
           }
         ]
       },
@@ -195,7 +195,7 @@ fn status_shows_hosts_and_what_ails_them() {
           "commit": null,
           "kind": "decide",
           "role": "viewer",
-          "text": "push a fix, and then see how to deploy it"
+          "text": "push a fix or a revert, and then see how to deploy it"
         }
       ],
       "observed": {

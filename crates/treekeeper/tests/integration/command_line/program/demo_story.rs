@@ -164,7 +164,7 @@ fn the_whole_story() {
        stopped   by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers
        next      roll back to a8bcc9df25be "Revert "A bigger pool"", which lifts ALL STOP and pins the cluster until you unpin it:
            `treekeeper rollback a8bcc9df25be --force`
-       next      push a fix, and then see how to deploy it:
+       next      push a fix or a revert, and then see how to deploy it:
            `treekeeper status --fetch`
        next      only if the commit is not the cause, lift the stop, which leaves the failed commit live: `treekeeper resume`
        sync      synced

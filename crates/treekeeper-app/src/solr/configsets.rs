@@ -83,7 +83,7 @@ impl Configsets for LiveConfigsets<'_> {
     }
 
     fn report_wait(&self, message: &str) {
-        tracing::warn!(target: NOTE, "{message}");
+        tracing::info!(target: NOTE, "{message}");
     }
 }
 

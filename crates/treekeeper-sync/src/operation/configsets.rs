@@ -235,22 +235,16 @@ impl Operation {
             .chain(abridged(findings).into_iter().map(Blocker::BreaksIndex))
     }
 
-    /// Adds the findings that do not block to the warnings and notes.
+    /// Adds the findings that do not block to the warnings.
     pub(super) fn report_findings(&mut self) {
         let findings = self
             .receipt
             .schema_findings
             .iter()
-            .filter(|finding| !finding.blocks);
-        let (notes, warnings): (Vec<_>, Vec<_>) = findings.partition(|finding| finding.is_note());
-        self.receipt.warnings.extend(
-            abridged(warnings.into_iter())
-                .into_iter()
-                .map(|finding| finding.message),
-        );
+            .filter(|finding| !finding.blocks && !finding.is_note());
         self.receipt
-            .notes
-            .extend(notes.into_iter().map(|finding| finding.message.clone()));
+            .warnings
+            .extend(abridged(findings).into_iter().map(|finding| finding.message));
     }
 
     /// Asks Solr for its state if a reload will follow a plan that has passed the gates, and continues with the hooks.

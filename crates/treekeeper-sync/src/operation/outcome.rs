@@ -269,6 +269,14 @@ impl Receipt {
         }
     }
 
+    /// Returns the notes about unchecked changes of configsets, which even a quiet command prints.
+    pub fn unchecked(&self) -> impl Iterator<Item = String> {
+        self.schema_findings
+            .iter()
+            .filter(|finding| finding.is_note())
+            .map(|finding| finding.message.clone())
+    }
+
     /// Returns the blockers that have refused a sync, or that would refuse a sync of the plan.
     pub fn found_blockers(&self) -> &[Blocker] {
         match &self.outcome {

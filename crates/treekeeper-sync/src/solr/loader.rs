@@ -92,10 +92,10 @@ impl<'a> Loader<'a> {
             return None;
         };
 
-        self.bytes += data.len();
         self.includes += 1;
         self.open.push(file.to_owned());
         let result = self.check_limits(self.open.len()).and_then(|()| {
+            self.bytes += data.len();
             if has_unknown_encoding(data) {
                 self.xml.may_include_more = true;
                 return Err("is in an unknown encoding".to_owned());
@@ -150,6 +150,7 @@ impl<'a> Loader<'a> {
         // `xml:base` changes how the references below it are resolved, which is not supported here.
         self.xml.may_include_more |= has_includes && flat.iter().any(|it| it.attributes.contains_key("base"));
         self.elements += flat.len();
+        self.check_limits(depth)?;
         self.siblings(&mut flat.into_iter(), usize::MAX, &expanded, depth)
     }
 
@@ -188,7 +189,10 @@ impl<'a> Loader<'a> {
         let mut siblings = Vec::new();
         for _ in 0..count {
             let Some(next) = flat.next() else { break };
-            self.check_limits(depth)?;
+            // The elements around an include that is beyond a limit are still worth comparing.
+            if depth > DEPTH_MAX || self.bytes > EXPANDED_BYTES_MAX {
+                self.check_limits(depth)?;
+            }
             let (file, at) = source.origin(next.at);
             let mut element = Element {
                 name: next.name,

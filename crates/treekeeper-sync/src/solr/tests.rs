@@ -176,5 +176,5 @@ fn a_refusal_outranks_a_missing_verdict() {
         Some("no class"),
         false,
     );
-    assert_snapshot!(judged, @"");
+    assert_snapshot!(judged, @r#"Some(Refused("Solr refused to reload shop: no class")) []"#);
 }

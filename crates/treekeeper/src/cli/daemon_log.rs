@@ -129,6 +129,7 @@ impl DaemonLog {
     fn retried(&mut self, receipt: &Receipt) {
         if follow_up::errors(receipt) != self.last_errors || receipt.follow_up.end == FollowUpEnd::Done {
             say::warnings(&receipt.warnings);
+            say::lines(&summary::notes(receipt));
         }
         if !self.quiet {
             say::lines(&summary::followed_up(receipt));

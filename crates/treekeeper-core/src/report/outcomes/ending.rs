@@ -122,6 +122,7 @@ impl Ending {
                 .flatten()
                 .cloned()
                 .chain(follow_up::manual_reloads(receipt))
+                .chain(receipt.unchecked())
                 .chain(receipt.unfollowed.clone())
                 .collect(),
             reloads: receipt.reloads.clone(),
@@ -194,6 +195,11 @@ pub fn lines(receipt: &Receipt, command: Command) -> Vec<Line> {
     if matches!(receipt.outcome, Outcome::Planned) {
         lines.extend(follow_up::manual_reloads(receipt).map(Line::Warning));
     }
+    lines.extend(
+        receipt
+            .unchecked()
+            .map(|note| Line::Text(format!("note: {note}"))),
+    );
     // A daemon logs this note once, and not with each outcome.
     if command != Command::Serve {
         lines.extend(receipt.unfollowed.clone().map(Line::Warning));

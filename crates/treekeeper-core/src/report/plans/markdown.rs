@@ -182,6 +182,11 @@ fn warnings(receipt: &Receipt, out: &mut String) {
         out.push_str(&format!("\nWarning: {}\n", span(warning)));
     }
     left_out(warnings.len(), REASONS_MAX, "warning", out);
+    let notes: Vec<String> = receipt.unchecked().chain(receipt.notes.clone()).collect();
+    for note in notes.iter().take(REASONS_MAX) {
+        out.push_str(&format!("\nNote: {}\n", span(note)));
+    }
+    left_out(notes.len(), REASONS_MAX, "note", out);
     for note in follow_up::planned_reloads(&receipt.reloads)
         .into_iter()
         .chain(restricted(receipt))

@@ -81,6 +81,11 @@ impl MaskedPlan {
                         .chain(receipt.unfollowed.clone())
                         .map(Line::Warning),
                 );
+                lines.extend(
+                    receipt
+                        .unchecked()
+                        .map(|note| Line::Text(format!("note: {note}"))),
+                );
                 lines.extend(summary::notes(receipt));
                 if !quiet {
                     lines.extend(ending::backup(receipt));

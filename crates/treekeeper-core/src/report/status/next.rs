@@ -324,11 +324,19 @@ impl Situation<'_> {
 
     /// Returns what must come before the end of a hold, because that lets the newest commit in.
     fn before_lifting(&self) -> Option<Step> {
-        self.conditions.iter().find_map(|condition| match condition {
-            Condition::RolledBack(verdict) if self.may_have_fix() => self.review_of_fix(&verdict.commit),
-            Condition::HeldBack(_) if self.has(Kind::Pinned) && !self.may_have_fix() => Some(push_fix()),
+        let rolled_back = self.conditions.iter().find_map(|condition| match condition {
+            Condition::RolledBack(verdict) => Some(&verdict.commit),
             _ => None,
-        })
+        });
+        match (rolled_back, self.may_have_fix()) {
+            (Some(failed), true) => self.review_of_fix(failed),
+            _ if !self.has(Kind::Pinned) => None,
+            (_, true) => Some(Step::inspect(
+                "check that the next sync does not bring back what was rolled back",
+                Subject::Plan,
+            )),
+            (_, false) => self.has(Kind::HeldBack).then(push_fix),
+        }
     }
 
     fn has_conflict(&self) -> bool {

@@ -195,10 +195,14 @@ fn parameters_may_use_aliases_macros_and_local_parameters() {
     };
     let valid = "<str name='qf'>price^2 a_s who ${more:price b_s} $other t_${lang}</str><str name='f.who.qf'>price</str>
         <arr name='facet.field'><str>{!ex=a key='The price'}price</str></arr><str name='update.chain'>${chain}</str>";
-    assert_eq!(messages(&with(""), &with(valid)), "");
+    assert_eq!(
+        messages(&with(""), &with(valid)),
+        "shop: not checked: handler \"/a\""
+    );
     assert_eq!(
         messages(&with(""), &with(&valid.replace("}price", "}prize"))),
-        "prize: not a field, but named in facet.field of /a. Requests to products that rely on it would fail."
+        "prize: not a field, but named in facet.field of /a. Requests to products that rely on it would fail.\n\
+         shop: not checked: handler \"/a\""
     );
 }
 

@@ -121,7 +121,23 @@ fn a_change_without_a_rule_is_named() {
         <!--S--> => <similarity class='x'/>
         <!--S--> => <field name='new' type='own'/>
         name='de' => name='de' postingsFormat='Nope'";
-    assert_snapshot!(said(edits), @"");
+    assert_snapshot!(said(edits), @r#"
+    shop: not checked: update chain "tidy"
+    shop: not checked: update chain "tidy"
+    shop: not checked: suggester "titles"
+    shop: not checked: type "hints"
+    shop: not checked: handler "/a"
+    shop: not checked: handler "/a"
+    shop: not checked: maxBooleanClauses
+    shop: not checked: search component "top"
+    shop: not checked: file "xslt/a.xsl"
+    shop: not checked: paramset "p", file "params.json"
+    shop: not checked: codecFactory, lockType
+    shop: not checked: query analyzer of type "de"
+    shop: not checked: similarity
+    shop: not checked: type "own"
+    shop: not checked: postingsFormat of type "de"
+    "#);
 }
 
 #[test]
@@ -145,7 +161,33 @@ fn likely_harm_has_a_rule() {
         <!--Q--> => <filter name='synonymGraph' synonyms='gone.txt'/>
         <!--S--> => <copyField source='body' dest='count'/><copyField source='id' dest='heading'/>
         <!--S--> => <field name='new' type='de' required='true'/><copyField source='id' dest='new'/>"#;
-    assert_snapshot!(said(edits), @"");
+    assert_snapshot!(said(edits), @r#"
+    access: enum values were inserted, removed or moved. If products holds this field, Solr would misread the old values, and return wrong results.
+    area: SpatialRecursivePrefixTreeFieldType -> RptWithGeometrySpatialField. If products holds this field, Solr would refuse new documents and fail queries on it.
+    near: similarityFunction cosine -> euclidean. If products holds this field, Solr would refuse new documents and fail queries on it.
+    _root_: added. If products holds documents, Solr could duplicate old documents instead of updating them, and fail to delete them.
+    heading: rules.txt changed, which Solr reads at index time. Searches in products can miss old documents until you reindex them.
+    body: de.txt changed, which Solr reads at index time. Searches in products can miss old documents until you reindex them.
+    update chain "tidy": without RunUpdateProcessorFactory. products would accept updates through it and store nothing.
+    update chain "tidy": in schemaless mode, but the schema is not mutable. products would refuse documents.
+    at: not a field, but update chain "tidy" writes it. products would refuse documents.
+    shop: not checked: update chain "tidy"
+    seen: given a default that its type cannot parse. products would refuse documents.
+    id: now neither stored nor in docValues. Searches in products would not return it, and atomic updates would erase it.
+    id: the uniqueKey, which a search across shards must read back, but is not stored. Requests to products that rely on it would fail.
+    bodi: not a field, but a suggester reads it. Requests to products that rely on it would fail.
+    shop: not checked: suggester "titles"
+    bodi: not a field, but named in qf of p. Requests to products that rely on it would fail.
+    cont: not a field, but named in df of /b. Requests to products that rely on it would fail.
+    id: defined twice. Solr would fail to load products.
+    new: of the undefined type strnig. Solr would fail to load products.
+    gone: not a field, but named in a copyField. Solr would fail to load products.
+    gone.txt: not in the configset, but a field type reads it. Solr would fail to load products.
+    body, id: new copyField to count, heading. Searches in products can miss old documents until you reindex them.
+    count, heading: single-valued, and now filled by copyField. products would refuse documents that also set them.
+    count: a number or date, but copyField gives it text. products would refuse documents whose text does not parse.
+    id: new copyField to new. Searches in products can miss old documents until you reindex them.
+    "#);
 }
 
 #[test]
@@ -168,5 +210,5 @@ fn only_the_first_findings_are_printed() {
     let all = check(&files("", &[]), &files(&fields, &[]), &SecretPaths::default()).findings(None);
     let shown = abridged(all.iter());
     assert_eq!((all.len(), shown.len()), (50, 20));
-    assert_snapshot!(shown[19].message, @"");
+    assert_snapshot!(shown[19].message, @"f29: of the undefined type t29. Solr would fail to load products. The JSON output has 30 more in `schema_findings`.");
 }

@@ -58,6 +58,8 @@ fn a_refused_commit_is_rolled_back_and_not_deployed_again() {
         shop.node().is_slow = is_slow;
         let bad = shop.commit("bad", BAD);
         insta::allow_duplicates! { assert_snapshot!(shop.said("sync", 9), @r#"
+        waiting for the reload of shop
+        waiting for the reload of shop
         ~ /configs/shop/solrconfig.xml
         Synced to <bad short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
         Rolled back to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction.

@@ -177,7 +177,7 @@ fn only_a_handler_that_answered_before_fails_a_commit() {
     for (before, after, setting, exit, words) in [
         (200, 400, "", 9, "/select now responds with 400"),
         (200, 500, "", 9, "Rolled back"),
-        (200, 503, "", 0, "was checked: URL responded with 503"),
+        (200, 503, "", 0, "/select (URL responded with 503)"),
         (503, 400, "", 0, "warning: /select of shop responds with 400"),
         (400, 500, "", 0, "Reloaded"),
         (403, 400, "", 0, "permission `read`"),
@@ -245,12 +245,37 @@ fn a_sync_names_what_nothing_has_checked() {
         )
     };
     commit("strnig");
-    assert_snapshot!(shop.said("sync --quiet", 0), @"");
+    for command in ["plan --quiet", "plan --format markdown", "plan --json"] {
+        assert!(
+            shop.said(command, 0).contains("shop: not checked: handler"),
+            "{command}"
+        );
+    }
+    assert_snapshot!(shop.said("sync", 0), @r#"
+    warning: /../logs/select: handler removed. Clients of shop that use it would break.
+    note: shop: not checked: handler "/select"
+    + /configs/new
+    + /configs/new/a.xml
+    + /configs/new/de
+    + /configs/new/de/schema.xml
+    + /configs/new/solrconfig.xml
+    ~ /configs/shop/solrconfig.xml
+    note: new: not in use, so no collection has loaded the files
+    note: shop: handlers not tried in shop: /select
+    Synced to <next short>: 5 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
+    Reloaded the collection shop.
+    "#);
     let validated = shop
         .fixture
         .treekeeper
         .run_in(&shop.fixture.repository.path(), &["validate", "."]);
-    assert_snapshot!(validated.expect(0).stderr, @"");
+    assert_snapshot!(validated.expect(0).stderr, @"
+    warning[TK0586]: /configs/new/a.xml contradicts its configset: a is of the undefined type strnig
+     --> ./c/new/a.xml:2:1
+      |
+    2 | <field name='a' type='strnig'/>
+      | ^
+    ");
 
     // Solr caches a schema at any depth, and keeps the position of an import in the configset.
     let session = shop.fixture.session();

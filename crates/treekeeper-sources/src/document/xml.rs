@@ -80,7 +80,7 @@ fn own_text(element: Node<'_, '_>) -> String {
         .children()
         .filter(Node::is_text)
         .filter_map(|part| part.text());
-    parts.collect::<String>().trim().to_owned()
+    parts.collect()
 }
 
 /// Checks a document with one root element.

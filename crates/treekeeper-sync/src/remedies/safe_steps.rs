@@ -45,7 +45,9 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
             "start their agents, or require fewer hosts in [hosts] (`list`, `min`)".into()
         }
         LiftBlocker::Canaries => "start the agent on a canary, or change `canary` in [hosts]".into(),
-        LiftBlocker::Rewritten => "restore the branch, or pull and rebase it onto the deployed commit".into(),
+        LiftBlocker::Rewritten => {
+            "restore the branch, or `git merge` the deployed commit into it and push".into()
+        }
         LiftBlocker::Behind => "pull, or rebase onto the deployed commit".into(),
         LiftBlocker::Takeover => "use the repository and the settings of the earlier syncs".into(),
         LiftBlocker::OtherCluster(root) => format!(
@@ -136,13 +138,11 @@ pub fn drift(conflicts: &[ZnodePath]) -> Vec<Step> {
     } else {
         conflicts
     };
-    let mut keep = Step::new(
+    let keep = Step::new(
         StepKind::Decide,
         "to keep the live values, capture them in a clone and commit",
-    );
-    if !conflicts.is_empty() {
-        keep = keep.which("replaces git's edit there (repeat it in a second commit to keep both)");
-    }
+    )
+    .which("replaces newer edits there (redo them in a second commit)");
     vec![look, keep.by(StepAction::Capture(named.to_vec()))]
 }
 

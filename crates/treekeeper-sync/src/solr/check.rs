@@ -322,9 +322,18 @@ impl PlanEffect {
                 .iter()
                 .chain(&baseline.skipped)
                 .filter(|probe| names.contains(&probe.collection));
-            let (collections, handlers): (BTreeSet<_>, BTreeSet<_>) =
-                own.map(|probe| (&probe.collection, &probe.handler)).unzip();
-            if !handlers.is_empty() {
+            let mut untried: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+            for probe in own {
+                untried
+                    .entry(&probe.handler)
+                    .or_default()
+                    .insert(&probe.collection);
+            }
+            let mut groups: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+            for (handler, collections) in untried {
+                groups.entry(collections).or_default().insert(handler);
+            }
+            for (collections, handlers) in groups {
                 let [collections, handlers] =
                     [collections, handlers].map(|all| listed(&Vec::from_iter(all), NAMED_REVIEW_MAX));
                 notes.push(

@@ -197,7 +197,8 @@ impl<'a> Loader<'a> {
             let mut element = Element {
                 name: next.name,
                 attributes: next.attributes,
-                text: next.text,
+                text: next.text.trim().to_owned(),
+                is_padded: next.text.trim() != next.text,
                 variables: BTreeMap::new(),
                 children: self.siblings(flat, next.children, source, depth + 1)?,
                 file,

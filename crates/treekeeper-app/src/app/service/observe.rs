@@ -284,7 +284,7 @@ impl ClusterService {
             return noted().await;
         }
         // Without a fresh tip, report nothing rather than a tip that the cluster contradicts.
-        ahead.filter(|ahead| ahead.target == current)
+        ahead.filter(|ahead| ahead.target == current && !is_rolled_back)
     }
 
     /// Records the commit that a sync would deploy, and its blockers.

@@ -315,7 +315,7 @@ impl Situation<'_> {
             .any(|kind| self.has(kind));
         (is_held && !self.has(Kind::Refused)).then(|| {
             Step::inspect(
-                "check that the next sync does not bring back the change of",
+                "check the next sync, and first push a revert if it brings back the change of",
                 Subject::Plan,
             )
             .of(failed)
@@ -332,7 +332,7 @@ impl Situation<'_> {
             (Some(failed), true) => self.review_of_fix(failed),
             _ if !self.has(Kind::Pinned) => None,
             (_, true) => Some(Step::inspect(
-                "check that the next sync does not bring back what was rolled back",
+                "check the next sync, and first push a revert if it brings back what was rolled back",
                 Subject::Plan,
             )),
             (_, false) => self.has(Kind::HeldBack).then(push_fix),

@@ -37,7 +37,9 @@ impl ClusterStatus {
         let mut lines = vec![headline.clone(), row("state", self.word().into_str())];
         if let Some(failed) = self.failed_tree() {
             lines.push(row("failed", &subjects.name(failed.commit.as_str())));
-            lines.extend(changed(failed).map(|paths| row("changed", &paths)));
+            lines.extend(
+                changed(failed).map(|paths| row("changed", &format!("{paths} (since the last good commit)"))),
+            );
             lines.push(row("cause", &failed.reason()));
             lines.extend(self.stop_origin().map(|origin| row("stopped", &origin)));
         }

@@ -22,7 +22,7 @@ pub(crate) const FORMS: [Form; 8] = [
     Form { kind: ActionKind::Reject, address: "/fleet/reject", title: "Reject",
         about: "No further cluster gets this commit. No cluster is pinned, and newer commits move on as usual." },
     Form { kind: ActionKind::Retry, address: "/fleet/retry", title: "Retry",
-        about: "The commit is deployed and watched again. It still needs its approval and its window." },
+        about: "The commit is deployed and watched again. Later stages follow at once, unless they have an approval or a window." },
     Form { kind: ActionKind::Rollback, address: "/fleet/rollback", title: "Roll back",
         about: "Deploys this commit to every cluster of the stage, and pins them there until you unpin them." },
     Form { kind: ActionKind::Stop, address: "/fleet/stop", title: "Stop",

@@ -160,8 +160,8 @@ pub(super) fn missing_files<'a>(xml: &'a Xml, documents: &Documents) -> Vec<Cont
             .filter_map(|value| resolve("", value))
         {
             // Solr also finds the resources in Lucene's libraries.
-            if file.contains('.') && !file.contains('$') && !file.starts_with("org/") && !documents.has(&file)
-            {
+            let is_in_library = file.starts_with("org/") || file.ends_with(".dict");
+            if file.contains('.') && !file.contains('$') && !is_in_library && !documents.has(&file) {
                 found.push(Contradiction::new(
                     element,
                     Effect::FailsToLoad,

@@ -103,7 +103,7 @@ fn parses_text(schema: &Schema, rule: &Rule) -> bool {
 /// Returns the single-valued fields to which several values can be copied.
 fn overfilled(schema: &Schema) -> BTreeSet<&str> {
     let mut sources: BTreeMap<&str, Vec<&str>> = BTreeMap::new();
-    for (source, destination) in &schema.copies {
+    for (source, destination) in schema.copies.iter().chain(&schema.repeated_copies) {
         if !destination.contains('*')
             && schema
                 .lookup(destination)

@@ -20,6 +20,8 @@ pub(super) struct Schema {
     pub dynamic_fields: Vec<Field>,
     /// The source and the destination of each `copyField`.
     pub copies: BTreeSet<(String, String)>,
+    /// The rules that are written more than once, each of which copies again.
+    pub repeated_copies: Vec<(String, String)>,
     pub unique_key: Option<String>,
     /// Whether a node can override the unique key with a property.
     pub is_key_assumed: bool,
@@ -70,11 +72,10 @@ impl Schema {
             match element.name.as_str() {
                 "field" => drop(schema.fields.insert(text(element, "name"), field(element))),
                 "dynamicField" => schema.dynamic_fields.push(field(element)),
-                "copyField" => drop(
-                    schema
-                        .copies
-                        .insert((text(element, "source"), text(element, "dest"))),
-                ),
+                "copyField" => {
+                    let rule = (text(element, "source"), text(element, "dest"));
+                    schema.repeated_copies.extend(schema.copies.replace(rule));
+                }
                 "uniqueKey" => {
                     schema.unique_key = Some(element.text.clone());
                     schema.is_key_assumed = !element.variables.is_empty();

@@ -16,9 +16,7 @@ use crate::solr::xml::{Element, Xml};
 
 /// The elements that only group settings.
 const SECTIONS: [&str; 4] = ["query", "updateHandler", "indexConfig", "requestDispatcher"];
-const HARMLESS_SETTINGS: [&str; 19] = [
-    "autoCommit",
-    "autoSoftCommit",
+const HARMLESS_SETTINGS: [&str; 17] = [
     "cache",
     "commitWithin",
     "documentCache",
@@ -60,16 +58,21 @@ const JUDGED_ATTRIBUTES: [&str; 9] = [
 /// The fields whose mere presence changes how Solr indexes.
 const SPECIAL_FIELDS: [&str; 2] = ["_nest_path_", "_nest_parent_"];
 
-/// The digests of the parts of one version that no rule covers, by their labels.
+/// The parts of one version that no rule covers.
 #[derive(Default)]
-pub(super) struct Parts(BTreeMap<String, Vec<u64>>);
+pub(super) struct Parts {
+    /// The digests, by the label of the part.
+    digests: BTreeMap<String, Vec<u64>>,
+    /// The automatic commits that are turned on. Their times are harmless, but their end is not.
+    commits: BTreeSet<String>,
+}
 
 impl Parts {
     /// Collects the parts of a configuration, and those of its schema that are not fields.
     pub fn of(config: &SolrConfig<'_>, xml: &Xml, schema: &Schema, resources: &mut Resources<'_>) -> Parts {
         let mut parts = Parts::default();
         for element in &config.parts {
-            parts.add_setting(element, schema, resources);
+            parts.add_setting(element, resources);
         }
         for element in xml.root.iter().flat_map(|root| &root.children) {
             parts.add_definition(element);
@@ -86,30 +89,32 @@ impl Parts {
     /// Returns the labels of the parts that were added, changed or removed.
     pub fn differences(&self, new: &Parts) -> BTreeSet<String> {
         let labels = self
-            .0
+            .digests
             .keys()
-            .chain(new.0.keys())
+            .chain(new.digests.keys())
             .collect::<BTreeSet<_>>()
             .into_iter();
         labels
-            .filter(|label| self.0.get(*label) != new.0.get(*label))
+            .filter(|label| self.digests.get(*label) != new.digests.get(*label))
+            .chain(self.commits.difference(&new.commits))
             .cloned()
             .collect()
     }
 
     fn add(&mut self, label: String, digest: u64) {
-        let digests = self.0.entry(label).or_default();
+        let digests = self.digests.entry(label).or_default();
         if digests.last() != Some(&digest) {
             digests.push(digest);
         }
     }
 
-    fn add_setting(&mut self, element: &Element, schema: &Schema, resources: &mut Resources<'_>) {
+    fn add_setting(&mut self, element: &Element, resources: &mut Resources<'_>) {
         let (content, files) = match element.name.as_str() {
             name if HARMLESS_SETTINGS.contains(&name) || !element.is_enabled() => return,
+            "autoCommit" | "autoSoftCommit" => return self.add_commit(element),
             name if SECTIONS.contains(&name) => {
                 for child in &element.children {
-                    self.add_setting(child, schema, resources);
+                    self.add_setting(child, resources);
                 }
                 if element.attributes.is_empty() {
                     return;
@@ -135,15 +140,31 @@ impl Parts {
                     files,
                 )
             }
-            "requestHandler" | "initParams" | PARAMETER_SET => (
-                outline(element, &|child| parameter(child, schema)),
-                resources.named_in(element),
-            ),
+            "requestHandler" | "initParams" | PARAMETER_SET => {
+                (outline(element, &parameter), resources.named_in(element))
+            }
             // The file that it names is the schema, which has its own rules.
             "schemaFactory" => (whole(element), Vec::new()),
             _ => (whole(element), resources.named_in(element)),
         };
         self.add(element.label(), digest((content, files)));
+    }
+
+    fn add_commit(&mut self, element: &Element) {
+        let is_limit = |child: &Element| child.name.starts_with("max") && !child.text.starts_with(['-', '0']);
+        if !element.children.iter().any(is_limit) {
+            // The overlay, which comes last, can turn off what the XML has turned on.
+            self.commits.remove(&element.name);
+            return;
+        }
+        self.commits.insert(element.name.clone());
+        let keeps_searcher = element
+            .children
+            .iter()
+            .any(|child| child.name == "openSearcher" && child.text == "false");
+        if element.name == "autoCommit" && !keeps_searcher {
+            self.commits.insert("openSearcher".to_owned());
+        }
     }
 
     fn add_definition(&mut self, element: &Element) {
@@ -168,24 +189,23 @@ impl Parts {
     }
 }
 
-/// Returns the digest of a parameter or a list of them, without what is judged or harmless.
-fn parameter(element: &Element, schema: &Schema) -> Option<u64> {
-    let is_name_with_boost = |word: &str| {
-        let (name, boost) = word.split_once('^').unwrap_or((word, "1"));
-        !name.contains(['$', '{', '*'])
-            && boost.parse::<f32>().is_ok()
-            && schema
-                .lookup(name)
-                .map_or(schema.gaps.is_empty(), |field| field.is("indexed"))
-    };
-    let is_literal = element.variables.is_empty() && !element.text.is_empty();
+/// Returns the digest of a parameter or a list of them, without what is harmless.
+fn parameter(element: &Element) -> Option<u64> {
     match element.key() {
-        "rows" if is_literal && element.text.parse::<u16>().is_ok() => None,
-        "df" if is_literal && !element.text.contains([' ', '^']) && is_name_with_boost(&element.text) => {
-            Some(digest("df"))
-        }
-        "qf" if is_literal && element.text.split_whitespace().all(is_name_with_boost) => Some(digest("qf")),
-        _ => Some(outline(element, &|child| parameter(child, schema))),
+        _ if !element.variables.is_empty() || element.text.is_empty() => Some(outline(element, &parameter)),
+        "rows" if element.text.parse::<u16>().is_ok() => None,
+        "df" => Some(digest((whole(element), element.is_padded))),
+        "qf" => Some(digest(BTreeSet::from_iter(
+            element.text.split_whitespace().map(without_boost),
+        ))),
+        _ => Some(whole(element)),
+    }
+}
+
+fn without_boost(word: &str) -> &str {
+    match word.split_once('^') {
+        Some((name, boost)) if boost.parse::<f32>().is_ok_and(|boost| boost >= 0.0) => name,
+        _ => word,
     }
 }
 
@@ -254,6 +274,9 @@ fn of_changed(old: &Field, new: &Field) -> Vec<String> {
         .chain(after.keys())
         .filter(|name| before.get(*name) != after.get(*name));
     let mut labels: Vec<String> = changed.map(|name| attribute_label(name, old, new)).collect();
+    if old.attributes.get("default") != new.attributes.get("default") {
+        labels.push(attribute_label("default", old, new));
+    }
     if old_type.asymmetry != new_type.asymmetry {
         labels.push(format!("query analyzer of {}", type_label(new_type)));
     }

@@ -271,6 +271,18 @@ fn check_all(version: &'static str) {
     let solr = SolrNode::of_version(version, &connect, "");
     solr.open_shop(1);
     let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
+    // `init` leaves the JSON files to Solr's APIs.
+    let file = shop.repository.path().join("treekeeper.toml");
+    let settings = fs::read_to_string(&file).unwrap();
+    fs::write(
+        file,
+        String::from_iter(
+            settings
+                .split_inclusive('\n')
+                .filter(|line| !line.contains("Solr's APIs")),
+        ),
+    )
+    .unwrap();
     for case in CASES.lines() {
         println!("{case}");
         fs::write(shop.repository.path().join("README"), case).unwrap();

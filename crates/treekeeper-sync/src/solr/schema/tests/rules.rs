@@ -89,7 +89,7 @@ fn harmless_changes_pass_in_silence() {
         <elevate> => <elevate > <!-- pinned -->
         <str name='name'>titles</str><str name='field'>body</str> => <str name="field">body</str> <str name="name">titles</str>
         "v": 0 => "v":7
-        body^2 => body^3 id
+        body^2 => body^3
         <updateLog /> =>
         | but => | however
         spare => other
@@ -113,6 +113,9 @@ fn a_change_without_a_rule_is_named() {
         id asc => id desc
         body^2 => body^x
         1024 => 8
+        15000 => -1
+        body^2 => id^2
+        default='NOW/DAY' =>
         sofa => couch
         template => other
         {\"params\" => {params
@@ -152,6 +155,7 @@ fn likely_harm_has_a_rule() {
         <!--P--> => <processor class='solr.AddSchemaFieldsUpdateProcessorFactory'/>
         <!--P--> => <processor class='solr.TimestampUpdateProcessorFactory'><str name='fieldName'>at</str></processor>
         NOW/DAY => now
+        <!--S--> => <field name='n' type='de'/><copyField source='n' dest='id'/><copyField source='n' dest='id'/>
         name='id' => name='id' stored='false'
         >body< => >bodi<
         id body => id bodi

@@ -170,6 +170,6 @@ fn a_commit_on_top_of_a_failed_one_is_reviewed_before_the_pin_goes() {
     fixture.run("rollback 1").expect(0);
     fixture.commit_value("still bad");
     let status = fixture.run("status --fetch").stdout;
-    assert!(status.contains("does not bring back"), "{status}");
+    assert!(status.contains("if it brings back"), "{status}");
     assert_eq!(offered(&status, ""), ["plan"]);
 }

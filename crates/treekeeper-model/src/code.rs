@@ -248,7 +248,7 @@ codes! {
     /// The repository's HEAD names another branch than the cluster follows.
     OTHER_BRANCH = "TK1032";
     /// A Solr node could not read a file of a configset.
-    TOO_LARGE_FOR_SOLR = "TK1033";
+    SOLR_BUFFER = "TK1033";
     /// Whether the write was applied could not be determined.
     OUTCOME_UNKNOWN = "TK1101";
     /// The ZooKeeper session was lost.

@@ -241,7 +241,7 @@ impl Blocker {
             Blocker::OtherCluster(_) => Code::OTHER_CLUSTER,
             Blocker::ConfigsetInUse(_) => Code::CONFIGSET_IN_USE,
             Blocker::BreaksIndex(_) => Code::BREAKS_INDEX,
-            Blocker::TooLargeForSolr(_) => Code::TOO_LARGE_FOR_SOLR,
+            Blocker::TooLargeForSolr(_) => Code::SOLR_BUFFER,
             Blocker::NoFiles { .. } => Code::NO_FILES,
             Blocker::OtherBranch { .. } => Code::OTHER_BRANCH,
         }

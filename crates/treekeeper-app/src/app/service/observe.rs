@@ -266,14 +266,10 @@ impl ClusterService {
         let is_rolled_back =
             cluster.pin().is_some() || reading.verdict.as_ref().is_some_and(|it| it.commit != current);
         // A tip with no new commits is outdated if another machine has deployed past it, or if a rollback
-        // implies a newer commit. A cluster that is deployed only by commit id needs no tip.
+        // implies a newer commit. Without a known tip, only a rollback or a stage justifies a fetch.
         let is_outdated = match &ahead {
             Some(ahead) => ahead.commits == 0 && (is_rolled_back || ahead.target != current),
-            None => {
-                is_rolled_back
-                    || self.stage().is_some()
-                    || cluster.state.state().is_some_and(|it| it.branch.is_some())
-            }
+            None => is_rolled_back || self.stage().is_some(),
         };
         if !is_outdated || fetch == Fetch::First || self.newest.is_some() {
             return ahead;

@@ -57,7 +57,10 @@ impl ClusterStatus {
             told.iter()
                 .any(|text| text.to_lowercase().contains(&message.to_lowercase()))
         };
-        let sync = self.sync();
+        let mut sync = self.sync();
+        if sync.reason.is_none() && self.known.git_at().is_none() {
+            sync.message = "with the deployed commit; newer commits are unknown".to_owned();
+        }
         let health = self.health();
         for (name, word, message) in [
             ("sync", sync.status.into_str(), &sync.message),

@@ -132,6 +132,9 @@ fn a_change_without_a_rule_is_named() {
     shop: not checked: handler "/a"
     shop: not checked: handler "/a"
     shop: not checked: maxBooleanClauses
+    shop: not checked: autoCommit, openSearcher
+    shop: not checked: handler "/a"
+    shop: not checked: default of field "seen"
     shop: not checked: search component "top"
     shop: not checked: file "xslt/a.xsl"
     shop: not checked: paramset "p", file "params.json"
@@ -177,12 +180,16 @@ fn likely_harm_has_a_rule() {
     at: not a field, but update chain "tidy" writes it. products would refuse documents.
     shop: not checked: update chain "tidy"
     seen: given a default that its type cannot parse. products would refuse documents.
+    shop: not checked: default of field "seen"
+    id: single-valued, but copyField can give it several values. products would refuse documents with several values.
     id: now neither stored nor in docValues. Searches in products would not return it, and atomic updates would erase it.
     id: the uniqueKey, which a search across shards must read back, but is not stored. Requests to products that rely on it would fail.
     bodi: not a field, but a suggester reads it. Requests to products that rely on it would fail.
     shop: not checked: suggester "titles"
     bodi: not a field, but named in qf of p. Requests to products that rely on it would fail.
+    shop: not checked: paramset "p"
     cont: not a field, but named in df of /b. Requests to products that rely on it would fail.
+    shop: not checked: handler "/b"
     id: defined twice. Solr would fail to load products.
     new: of the undefined type strnig. Solr would fail to load products.
     gone: not a field, but named in a copyField. Solr would fail to load products.

@@ -89,20 +89,21 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
       /dubbo/config       dubbo/config (files, 3 znodes)
 
     Not managed:
-      /clickhouse/eu                 ClickHouse's runtime state
-      /clickhouse/tables             ClickHouse's runtime state
-      /clickhouse/task_queue         ClickHouse's runtime state
-      /collections                   Solr's runtime state
-      /dubbo/org.Shop                Dubbo's registry
-      /live_nodes                    Solr's runtime state
-      /services                      runtime state: ephemeral or sequential znodes
-      /app/queue/item-0*             sequential znodes
-      /configs/._designer_*          written by Solr's APIs
-      /configs/*/configoverlay.json  written by Solr's APIs
-      /configs/*/params.json         written by Solr's APIs
-      /configs/*/_*.json             written by Solr's APIs
-      /configs/shop/.gitignore       a file with this name has a special meaning to git
-      /dubbo/config/mapping          written by Dubbo's providers
+      /clickhouse/eu                    ClickHouse's runtime state
+      /clickhouse/tables                ClickHouse's runtime state
+      /clickhouse/task_queue            ClickHouse's runtime state
+      /collections                      Solr's runtime state
+      /dubbo/org.Shop                   Dubbo's registry
+      /live_nodes                       Solr's runtime state
+      /services                         runtime state: ephemeral or sequential znodes
+      /app/queue/item-0*                sequential znodes
+      /configs/._designer_*             written by Solr's APIs
+      /configs/*/configoverlay.json     written by Solr's APIs
+      /configs/*/params.json            written by Solr's APIs
+      /configs/*/_*.json                written by Solr's APIs
+      /configs/*/dataimport.properties  written by Solr's APIs
+      /configs/shop/.gitignore          a file with this name has a special meaning to git
+      /dubbo/config/mapping             written by Dubbo's providers
 
     Excluded because they contain secrets (see [ownership] in treekeeper.toml):
       /config/shop,prod/db/password  its name or its place marks it as a secret
@@ -163,6 +164,7 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
       "/configs/*/configoverlay.json",  # written by Solr's APIs
       "/configs/*/params.json",  # written by Solr's APIs
       "/configs/*/_*.json",  # written by Solr's APIs
+      "/configs/*/dataimport.properties",  # written by Solr's APIs
       "/configs/shop/.gitignore",  # a file with this name has a special meaning to git
       "/configs/shop/db.properties",  # contains a secret
       "/dubbo/config/mapping",  # written by Dubbo's providers
@@ -228,12 +230,13 @@ fn chroots_and_files_that_exist_are_respected() {
       /solr/configs  solr/configs (files, 3 znodes)
 
     Not managed:
-      /kafka                              Kafka's runtime state
-      /solr/live_nodes                    Solr's runtime state
-      /solr/configs/._designer_*          written by Solr's APIs
-      /solr/configs/*/configoverlay.json  written by Solr's APIs
-      /solr/configs/*/params.json         written by Solr's APIs
-      /solr/configs/*/_*.json             written by Solr's APIs
+      /kafka                                Kafka's runtime state
+      /solr/live_nodes                      Solr's runtime state
+      /solr/configs/._designer_*            written by Solr's APIs
+      /solr/configs/*/configoverlay.json    written by Solr's APIs
+      /solr/configs/*/params.json           written by Solr's APIs
+      /solr/configs/*/_*.json               written by Solr's APIs
+      /solr/configs/*/dataimport.properties  written by Solr's APIs
 
     Excluded because they contain secrets (see [ownership] in treekeeper.toml):
       /app/s*                line 1: password=•••

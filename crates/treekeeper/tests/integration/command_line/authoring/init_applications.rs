@@ -91,6 +91,7 @@ fn known_applications_are_recognized_at_any_depth_and_keep_what_they_create_late
       /search/eu/configs/*/configoverlay.json  written by Solr's APIs
       /search/eu/configs/*/params.json      written by Solr's APIs
       /search/eu/configs/*/_*.json          written by Solr's APIs
+      /search/eu/configs/*/dataimport.properties  written by Solr's APIs
     ");
     expect_idle_sync(&fixture);
     fill_state(

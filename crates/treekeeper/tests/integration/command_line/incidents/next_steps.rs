@@ -147,12 +147,13 @@ fn a_commit_that_failed_elsewhere_is_suspect_even_while_git_is_down() {
 }
 
 #[test]
-fn the_first_status_on_a_machine_sees_a_blocked_commit() {
+fn a_status_says_that_it_has_not_fetched_and_then_offers_a_revert() {
     let fixture = Fixture::synced(&[("app.zk", "/app\n  /a\n  /b\n")]);
     fixture.commit_tree("/app\n");
     let laptop = Treekeeper::new(fixture.connect(), fixture.repository.path());
     laptop.configure("delete.znodes_max = 1");
-    let status = laptop.stdout(&["status"]);
+    assert!(laptop.stdout(&["status"]).contains("newer commits are unknown"));
+    let status = laptop.stdout(&["status", "--fetch"]);
     assert!(
         status.contains("state     blocked") && status.contains("revert them in git"),
         "{status}"

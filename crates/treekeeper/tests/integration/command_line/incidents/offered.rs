@@ -260,7 +260,7 @@ fn one_command_has_all_overrides_and_the_typed_flags() {
         /app, from ZooKeeper (-) to git (+):
             ~ n = 7 -> 2
     hint: once its cause is resolved, lift the stop: `treekeeper resume`
-    hint: restore the branch, or pull and rebase it onto the deployed commit
+    hint: restore the branch, or `git merge` the deployed commit into it and push
     hint: to keep the live value, copy it into the repository and commit
     hint: or deploy <second short>, which deletes the top-level znodes that no file defines, lifts ALL STOP, undoes the deployed commits that it lacks and overwrites the live values (with a backup): `treekeeper sync --revision <second short> --force --allow-rewind --prune-roots --overwrite /app --lock-wait 60s --reason 'a test'`
     ");

@@ -231,6 +231,7 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     <second short> is not deployed: the cluster is pinned at <first short> by MACHINE since TIME.
     state     pinned
+    next      check the next sync, and first push a revert if it brings back what was rolled back: `treekeeper plan`
     next      once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
     sync      out-of-sync
     health    healthy

@@ -110,7 +110,7 @@ fn the_whole_story() {
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
        note: 1 znode would be backed up first, because the data is not in git
        note: the cluster is already at ce9c027d9c94, so these changes are drift, which a plain sync leaves
-       hint: to keep the live values, capture them in a clone and commit: `treekeeper capture --take-live`
+       hint: to keep the live values, capture them in a clone and commit, which replaces newer edits there (redo them in a second commit): `treekeeper capture --take-live`
        hint: or revert the tree to ce9c027d9c94, which overwrites all drift (with a backup): `treekeeper sync --revision ce9c027d9c94 --repair`
        $ treekeeper sync --repair
        ...
@@ -159,13 +159,12 @@ fn the_whole_story() {
        ALL STOP: the deployed commit has failed, and is still live.
        state     stopped
        failed    741c0bc6c378 "No workers"
-       changed   /shop
+       changed   /shop (since the last good commit)
        cause     the deploy failed on web-1
        stopped   by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers
        next      roll back to a8bcc9df25be "Revert "A bigger pool"", which lifts ALL STOP and pins the cluster until you unpin it:
            `treekeeper rollback a8bcc9df25be --force`
-       next      push a fix or a revert, and then see how to deploy it:
-           `treekeeper status --fetch`
+       next      push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
        next      only if the commit is not the cause, lift the stop, which leaves the failed commit live: `treekeeper resume`
        sync      synced
        health    degraded

@@ -135,6 +135,7 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
     TK1030  configset-in-use  the plan would break a Solr collection (exit code 3)
     TK1031  breaks-index      a schema change would break a Solr index (exit code 3)
     TK1032  other-branch      the repository's HEAD is not the cluster's branch (exit code 3)
+    TK1033  solr-buffer       a file is too large for a Solr node (exit code 3)
     ");
     assert_snapshot!(treekeeper.stdout(&["explain", "exit code 64"]), @"exit code 64: usage error");
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "exit", "6"]), @r#"

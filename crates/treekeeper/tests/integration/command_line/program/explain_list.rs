@@ -64,7 +64,7 @@ fn without_a_code_all_are_listed() {
     TK0583  ciphertext               a znode would hold encrypted data
     TK0584  conflict-in-data         a znode would hold a merge conflict
     TK0585  unsupported-wildcard     a glob uses an unsupported wildcard
-    TK0586  contradictory-configset  a Solr handler names an unknown field or update chain
+    TK0586  contradictory-configset  a Solr configset contradicts itself
     TK0587  misplaced-config         solrconfig.xml is not at the top of its configset
     TK1001  stopped                  the cluster is stopped (exit code 5)
     TK1002  not-converged            a host has not reached the expected version (exit code 4)
@@ -97,6 +97,7 @@ fn without_a_code_all_are_listed() {
     TK1030  configset-in-use         the plan would break a Solr collection (exit code 3)
     TK1031  breaks-index             a schema change would break a Solr index (exit code 3)
     TK1032  other-branch             the repository's HEAD is not the cluster's branch (exit code 3)
+    TK1033  solr-buffer              a file is too large for a Solr node (exit code 3)
     TK1101  outcome-unknown          the outcome of a write is unknown (exit code 8)
     TK1102  session-lost             the ZooKeeper session expired
     TK1103  unreachable              no ZooKeeper server was reachable before the timeout

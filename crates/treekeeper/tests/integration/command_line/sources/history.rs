@@ -121,14 +121,14 @@ fn a_history_that_was_rewritten() {
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: restore the branch, or pull and rebase it onto the deployed commit
+    hint: restore the branch, or `git merge` the deployed commit into it and push
     hint: or deploy <third short>, which undoes the deployed commits that it lacks: `treekeeper sync --revision <third short> --allow-rewind`
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--force"], 3), @"
     INFO VCS Version: <third>
     INFO ZK Version: <second>
     refused[TK1003]: history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: restore the branch, or pull and rebase it onto the deployed commit
+    hint: restore the branch, or `git merge` the deployed commit into it and push
     hint: or deploy <third short>, which overrides ALL STOP, unconverged hosts and a failure of the commit and undoes the deployed commits that it lacks: `treekeeper sync --revision <third short> --force --allow-rewind`
     ");
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["plan"]).expect(0)), @r#"
@@ -139,7 +139,7 @@ fn a_history_that_was_rewritten() {
     note: 1 znode would be backed up first, because the data is not in git
     A sync would be blocked now:
       - [TK1003] history was rewritten: <third short> does not descend from the deployed commit <second short>
-    hint: restore the branch, or pull and rebase it onto the deployed commit
+    hint: restore the branch, or `git merge` the deployed commit into it and push
     hint: or deploy <third short>, which undoes the deployed commits that it lacks: `treekeeper sync --revision <third short> --allow-rewind`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--allow-rewind"]), @r#"

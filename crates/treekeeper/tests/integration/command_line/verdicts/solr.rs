@@ -57,9 +57,10 @@ fn a_refused_commit_is_rolled_back_and_not_deployed_again() {
         let shop = Shop::new("");
         shop.node().is_slow = is_slow;
         let bad = shop.commit("bad", BAD);
-        insta::allow_duplicates! { assert_snapshot!(shop.said("sync", 9), @r#"
-        waiting for the reload of shop
-        waiting for the reload of shop
+        let said = shop.said("sync", 9);
+        let waiting = "waiting for the reload of shop\n";
+        assert_eq!(said.contains(waiting), is_slow);
+        insta::allow_duplicates! { assert_snapshot!(said.replace(waiting, ""), @r#"
         ~ /configs/shop/solrconfig.xml
         Synced to <bad short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
         Rolled back to <first short>: 0 created, 1 changed, 0 deleted in 1 transaction.

@@ -445,7 +445,8 @@ impl ClusterStatus {
             let action = match step.action.as_ref()? {
                 StepAction::Run(action) => action.kind().name(),
                 StepAction::Show(Subject::NewStatus) => "sync",
-                StepAction::Show(Subject::Plan | Subject::Rollback(_)) => "plan",
+                StepAction::Show(Subject::Rollback(_)) => "rollback",
+                StepAction::Show(Subject::Plan) => "plan",
                 StepAction::Show(Subject::Fleet | Subject::Progress(_)) => "wait",
                 _ => return None,
             };

@@ -11,10 +11,12 @@ use axum::response::Response;
 use futures_util::future::join_all;
 use serde::Deserialize;
 use treekeeper_core::action::ActionKind;
+use treekeeper_core::model::Phrase;
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_action::{ClusterAction, FleetActionReport};
+use treekeeper_core::report::status::capitalized;
 
 use super::fleet_actions::Form;
 use super::{BAD, Frame, GOOD, WAIT, show};
@@ -108,6 +110,21 @@ pub(crate) async fn page(
 }
 
 impl ResultPage {
+    fn sentences(&self) -> Vec<Phrase> {
+        let sentence = |phrase: Phrase, text: &str| {
+            if phrase.spans().is_empty() {
+                capitalized(text).into()
+            } else {
+                phrase
+            }
+        };
+        self.report
+            .lines()
+            .iter()
+            .map(|line| sentence(line.phrase(), line.text()))
+            .collect()
+    }
+
     fn tone(&self) -> &'static str {
         match (self.report.exit(), &self.again) {
             (Exit::Done, None) => GOOD,

@@ -17,7 +17,8 @@ fn the_demo_shows_every_state() {
     browser.fill("#token", token);
     browser.press("Sign in");
     for word in [
-        "is not deployed",
+        "has failed, and is still live",
+        "newest",
         "drifted",
         "converged",
         "deploying",

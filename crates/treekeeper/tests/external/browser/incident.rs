@@ -69,23 +69,26 @@ fn a_failed_canary_is_fixed_from_the_page_after_the_leader_has_died() {
     shows("2 of 2 converged");
 
     let bad = push(0);
-    shows(&format!("Recover from {bad:.12}, which failed on web-1"));
+    shows("has failed, and is still live");
     shows(&format!("treekeeper rollback {good:.12} --force"));
     shows("0 of 2 converged");
     assert!(runs("web-2", &good));
     let fix = push(8);
-    shows(&format!("deploy the newer commit {fix:.12}"));
-    browser.press("Resume");
-    shows(&format!("This redeploys {bad:.12}"));
+    open("/orders/resume");
+    shows(&format!("keeps the failed commit {bad:.12}"));
+    open("/");
+    let deploy = format!("#other-steps a[href*='orders/sync?commit={fix}']");
+    wait("the step for the fix", || browser.has(&deploy));
+    browser.click("#other-steps summary");
 
     leader.signal("-KILL");
-    browser.press("Deploy the fix");
+    browser.click(&deploy);
     shows("threads = 0 -> 8");
     browser.fill("#reason", "the fix");
     browser.click("main form button");
     shows(&format!("Synced to {fix:.12}"));
     shows(&format!("Converged: 2 of 2 hosts at {fix:.12}"));
-    assert!(!browser.text().contains("Recover from"));
+    assert!(!browser.text().contains("still live"));
 
     open("/activity");
     let rows = browser.texts("#audit li");

@@ -195,8 +195,12 @@ fn check(clusters: &'static [&'static str]) {
     let mut runner = TestRunner::deterministic();
     let mut taken = 0;
     for on_failure in ["report", "stop", "rollback"] {
-        for number in 0..SEQUENCES {
-            let events = sequence.new_tree(&mut runner).unwrap().current();
+        let mut sequences: Vec<_> = (0..SEQUENCES)
+            .map(|_| sequence.new_tree(&mut runner).unwrap().current())
+            .collect();
+        // Most random sequences end at a person's decision.
+        sequences.push(vec![Bad, Readme]);
+        for (number, events) in sequences.into_iter().enumerate() {
             let mut scene = Scene::new(clusters, on_failure);
             let mut story = format!("{on_failure}: {events:?}");
             if number == 0 {

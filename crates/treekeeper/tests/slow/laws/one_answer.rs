@@ -369,17 +369,17 @@ impl Comparison<'_> {
 #[test]
 fn a_hint_repeats_the_options_that_reach_the_cluster_and_name_the_commit() {
     let fixture = Fixture::builder().clusters(&["one"]).build();
-    let (old, _) = (fixture.push(1), fixture.push(2));
+    fixture.push(1);
     let options = format!(
         "--zookeeper {} --url {}",
         fixture.clusters["one"].connect,
         fixture.repository.url()
     );
     fixture.run(&format!("sync {options}")).expect(0);
-    let refused = fixture
-        .run(&format!("sync --revision {old} {options}"))
-        .expect(3)
-        .stderr;
+    fixture.run(&format!("stop {options}")).expect(0);
+    let named = fixture.push(2);
+    let refused = fixture.run(&format!("sync {options}")).stderr;
+    fixture.push(3);
     // The override follows the safe step.
     let hint = refused
         .rsplit("`treekeeper ")
@@ -388,5 +388,5 @@ fn a_hint_repeats_the_options_that_reach_the_cluster_and_name_the_commit() {
         .expect("a hint")
         .0;
     fixture.run(hint).expect(0);
-    assert_eq!(fixture.version_of("one"), old);
+    assert_eq!(fixture.version_of("one"), named);
 }

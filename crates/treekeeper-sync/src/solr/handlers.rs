@@ -61,7 +61,11 @@ impl HandlerTests {
         let mut before = testability(old);
         let mut tests = HandlerTests::default();
         for (path, is_testable) in testability(new) {
-            if before.remove(&path) != Some(false) && is_testable {
+            // A search handler whose class becomes an unknown one may be misspelled, so it must still answer.
+            let was_testable = before.remove(&path);
+            if was_testable.is_none_or(|was| was == Some(true))
+                && is_testable.or(was_testable.flatten()) == Some(true)
+            {
                 tests.testable.insert(path);
             } else {
                 tests.untestable.insert(path);
@@ -91,8 +95,9 @@ fn by_name<'a>(config: &SolrConfig<'a>) -> BTreeMap<&'a str, &'a Element> {
         .collect()
 }
 
-/// Returns whether a query can test each handler, apart from those for updates and administration.
-fn testability(config: &SolrConfig<'_>) -> BTreeMap<String, bool> {
+/// Returns whether a query can test each handler, apart from those for updates and administration; `None` for an
+/// unknown class.
+fn testability(config: &SolrConfig<'_>) -> BTreeMap<String, Option<bool>> {
     let mut building = config.parameters();
     building
         .retain(|it| it.is_invariant && DICTIONARY_PARAMETERS.contains(&it.name) && it.value.text != "false");
@@ -116,10 +121,10 @@ fn testability(config: &SolrConfig<'_>) -> BTreeMap<String, bool> {
     for (path, handler) in handlers {
         let is_cheap = !may_all_build && !building.contains(handler.key());
         match handler.class() {
-            "SearchHandler" => all.insert(path.to_owned(), is_cheap),
-            "PingRequestHandler" => all.insert(format!("{path}{PING}"), is_cheap),
+            "SearchHandler" => all.insert(path.to_owned(), Some(is_cheap)),
+            "PingRequestHandler" => all.insert(format!("{path}{PING}"), Some(is_cheap)),
             _ if IMPLICIT_HANDLERS.contains(&path) || path.starts_with("/update") => continue,
-            _ => all.insert(path.to_owned(), false),
+            _ => all.insert(path.to_owned(), (!is_cheap).then_some(false)),
         };
     }
     all

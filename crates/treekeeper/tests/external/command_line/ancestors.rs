@@ -111,8 +111,8 @@ fn old_agents_follow_a_new_syncer_which_waits_for_them() {
     CRITICAL ALL STOP, cluster version is None
     refused[TK1001]: the cluster is stopped since TIME, by a host or by hand
       host old-1 at <first short> reports: it fails on purpose
-    hint: `treekeeper status` shows the cause; once it is resolved, `treekeeper resume` lifts the stop
-    hint: to lift the stop by deploying, run `treekeeper sync --force`
+    hint: roll back to <first short>, which lifts ALL STOP and pins the cluster until you unpin it: `treekeeper rollback <first short> --force`
+    hint: if it is the fix, deploy <third short>, which lifts ALL STOP: `treekeeper sync --revision <third short> --force`
     ");
     fixture.said(&["sync", "--force"]);
     let third = fixture.session().json("/hosts")["version"].clone();

@@ -345,7 +345,7 @@ fn capture_takes_other_drift_and_leaves_the_encrypted_files() {
     warning: /spring/extra was created, but cannot be captured: it holds decrypted data: edit the encrypted file instead
     warning: /spring/greeting was changed, but cannot be captured: it holds decrypted data: edit the encrypted file instead
     error[TK1150]: the drift of 4 znodes was not captured
-    hint: `treekeeper diff` shows it; edit the files manually, or let a sync revert it
+    hint: `treekeeper diff` shows it; edit the files manually
     ");
     let changed = fixture
         .repository

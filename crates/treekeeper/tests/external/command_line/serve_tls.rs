@@ -65,7 +65,7 @@ fn people_without_zookeeper_ask_the_daemon() {
     version   COMMIT
     deployed  SHORT "Edit"
     drift     none
-    branch    up to date
+    branch    main, up to date
     lock      free
     "#);
     fixture.session().set("/app", b"{\"n\":7}");
@@ -88,6 +88,6 @@ fn people_without_zookeeper_ask_the_daemon() {
     let stranger = Treekeeper::offline().run(&["status", "--server", &server, "--server-ca", &ca]);
     assert_snapshot!(stranger.expect(1).stderr, @"
     error: a token is required
-    hint: pass one with `--token-file FILE` or TREEKEEPER_TOKEN; `treekeeper token new NAME --role viewer` creates one
+    hint: pass a token with `--token-file FILE` or TREEKEEPER_TOKEN; whoever runs the daemon creates one with `token new` and adds it to the daemon's tokens
     ");
 }

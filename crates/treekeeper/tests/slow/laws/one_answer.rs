@@ -357,8 +357,10 @@ impl Comparison<'_> {
             .skip(1)
             .filter_map(|rest| rest.split_once('<'));
         for (command, _) in commands {
-            assert!(
-                command.contains("--server") && command.contains("--cluster"),
+            // `capture` works in a clone, and `fleet` on all clusters.
+            assert_eq!(
+                [command.contains("--server"), command.contains("--cluster")],
+                [!command.starts_with("capture"), !command.starts_with("fleet")],
                 "{name}: {command}"
             );
             self.hints.insert(command.to_owned());

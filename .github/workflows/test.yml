@@ -25,7 +25,7 @@ jobs:
       TARGET: ${{ inputs.target || 'test' }}
       CARGO_INCREMENTAL: "0"
     steps:
-      - uses: actions/checkout@v4
+      - uses: actions/checkout@v7
         with:
           persist-credentials: false
       - uses: mamba-org/setup-micromamba@v3
@@ -36,8 +36,20 @@ jobs:
       - run: make "$TARGET"
       - run: make test-rest
         if: env.TARGET == 'test'
-      - uses: actions/upload-artifact@v4
+      - uses: actions/upload-artifact@v7
         if: failure()
         with:
           name: logs-${{ env.TARGET }}
           path: target/*.log
+  macos:
+    name: macOS
+    if: ${{ !inputs.target }}
+    runs-on: macos-15
+    timeout-minutes: 60
+    steps:
+      - uses: actions/checkout@v7
+        with:
+          persist-credentials: false
+      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
+      - run: make demo
+      - run: cargo check --workspace --all-targets --test '*' --locked

@@ -3,6 +3,8 @@
 //! One test, so that nothing else takes memory meanwhile. What is measured is what the process has asked the system
 //! for (`VmData`), whether it has been written to or not: a length must not even be reserved for.
 
+#![cfg(target_os = "linux")]
+
 use std::io::{Read, Write};
 use std::net::TcpStream;
 use std::time::Duration;

@@ -16,4 +16,5 @@ pub mod program;
 pub mod progress;
 pub mod runtime;
 pub mod solr;
+pub mod system;
 pub mod zk;

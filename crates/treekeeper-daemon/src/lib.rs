@@ -7,7 +7,7 @@
 
 #[cfg(feature = "agent")]
 use treekeeper_app::process;
-use treekeeper_app::{app, engine, program, progress, zk};
+use treekeeper_app::{app, engine, program, progress, system, zk};
 #[cfg(feature = "serve")]
 use treekeeper_app::{git, http, runtime};
 

@@ -19,7 +19,8 @@ pub use connect::{Wants, decode_connect, encode_connected, encode_refused};
 pub use frame::{FRAME_BYTES_MAX, Frame, next_frame};
 pub use operation::Operation;
 pub use reply::{
-    XID_EVENT, XID_PING, encode_error, encode_event, encode_reply, encode_sasl_refusal, encoded_reply_bytes,
+    XID_EVENT, XID_PING, encode_error, encode_event, encode_keeper_reads, encode_reply, encode_sasl_refusal,
+    encoded_reply_bytes,
 };
 pub use request::{Header, decode_header, decode_request, decode_sasl};
 

@@ -4,7 +4,7 @@
 
 use super::jute::{STAT_BYTES, Writer, server_text_bytes};
 use super::{Header, Operation};
-use crate::message::{ErrorCode, EventKind, MultiResult, Reply, Response};
+use crate::message::{ErrorCode, EventKind, MultiResult, Reads, Reply, Response};
 
 /// The xid of a frame that reports a watch event.
 pub const XID_EVENT: i32 = -1;
@@ -36,6 +36,26 @@ pub fn encode_reply(out: &mut Vec<u8>, header: Header, reply: &Reply) {
     if let Ok(response) = &reply.result {
         write_response(&mut writer, header.code, response);
     }
+    writer.finish();
+}
+
+/// Writes ClickHouse Keeper's reply to a multi-read, in which a failed read has the type of its request and no body.
+pub fn encode_keeper_reads(out: &mut Vec<u8>, xid: i32, zxid: i64, reads: &[Reads], results: &[MultiResult]) {
+    let mut writer = reply_frame(out, xid, zxid, 0);
+    for (read, result) in reads.iter().zip(results) {
+        let operation = if matches!(read, Reads::Data(_)) {
+            Operation::GetData
+        } else {
+            Operation::GetChildren
+        };
+        match result {
+            MultiResult::Error(Some(error)) => {
+                write_multi_header(&mut writer, operation.code(), error.code())
+            }
+            _ => write_part(&mut writer, result),
+        }
+    }
+    write_multi_end(&mut writer);
     writer.finish();
 }
 
@@ -112,30 +132,33 @@ fn write_response(writer: &mut Writer<'_>, operation: i32, response: &Response) 
 /// Writes the reply to a multi or multi-read: a header and a body for each result, then an end marker.
 fn write_multi(writer: &mut Writer<'_>, results: &[MultiResult]) {
     for result in results {
-        let error = match result {
-            // In a failed transaction, the operations before the one that failed have the error code 0.
-            MultiResult::Error(error) => error.map_or(0, ErrorCode::code),
-            _ => 0,
-        };
-        write_multi_header(writer, multi_type(result), error);
-        match result {
-            MultiResult::Path(path) => writer.text(path),
-            MultiResult::Created(path, stat) => {
-                writer.text(path);
-                writer.stat(stat);
-            }
-            MultiResult::Deleted | MultiResult::Checked => {}
-            MultiResult::Set(stat) => writer.stat(stat),
-            MultiResult::Data(data, stat) => {
-                writer.data(data);
-                writer.stat(stat);
-            }
-            MultiResult::Children(names) => writer.texts(names),
-            MultiResult::Error(_) => writer.int(error),
-        }
+        write_part(writer, result);
     }
-
     write_multi_end(writer);
+}
+
+fn write_part(writer: &mut Writer<'_>, result: &MultiResult) {
+    let error = match result {
+        // In a failed transaction, the operations before the one that failed have the error code 0.
+        MultiResult::Error(error) => error.map_or(0, ErrorCode::code),
+        _ => 0,
+    };
+    write_multi_header(writer, multi_type(result), error);
+    match result {
+        MultiResult::Path(path) => writer.text(path),
+        MultiResult::Created(path, stat) => {
+            writer.text(path);
+            writer.stat(stat);
+        }
+        MultiResult::Deleted | MultiResult::Checked => {}
+        MultiResult::Set(stat) => writer.stat(stat),
+        MultiResult::Data(data, stat) => {
+            writer.data(data);
+            writer.stat(stat);
+        }
+        MultiResult::Children(names) => writer.texts(names),
+        MultiResult::Error(_) => writer.int(error),
+    }
 }
 
 fn write_multi_header(writer: &mut Writer<'_>, kind: i32, error: i32) {

@@ -3,7 +3,7 @@
 //! This library exists for the program and its tests; its interface may change with every release.
 
 use treekeeper_app::plaintext;
-pub use treekeeper_app::{app, engine, git, http, progress, zk};
+pub use treekeeper_app::{app, engine, git, http, progress, system, zk};
 #[cfg(feature = "agent")]
 pub use treekeeper_daemon::agent;
 #[cfg(feature = "serve")]

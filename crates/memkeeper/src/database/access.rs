@@ -9,7 +9,7 @@ use std::sync::Arc;
 use base64::Engine;
 use sha1::{Digest, Sha1};
 
-use super::{Acl, ErrorCode, Identity, Permissions};
+use super::{Acl, Dialect, ErrorCode, Identity, Permissions};
 
 /// Lists of ACLs, each kept once however many nodes have it.
 #[derive(Clone, Debug, Default)]
@@ -89,6 +89,29 @@ pub(super) fn resolve(acls: &[Acl], identities: &[Identity]) -> Result<Vec<Acl>,
     } else {
         Ok(resolved)
     }
+}
+
+/// Returns the ACL that a node gets from ClickHouse Keeper, which silently drops entries. An empty one is open.
+pub(super) fn resolve_as_keeper(
+    acls: &[Acl],
+    identities: &[Identity],
+    dialect: Dialect,
+) -> Result<Vec<Acl>, ErrorCode> {
+    let keeps_anyone = dialect == Dialect::Keeper && acls != Acl::open();
+    let mut resolved = Vec::new();
+    for acl in acls {
+        match acl.identity.scheme.as_str() {
+            "auth" => resolved.extend(resolve_auth(acl.permissions, identities).unwrap_or_default()),
+            "digest" if acl.identity.id.matches(':').count() != 1 => return Err(ErrorCode::InvalidAcl),
+            "digest" => resolved.push(acl.clone()),
+            _ if is_anyone(&acl.identity) && keeps_anyone => resolved.push(acl.clone()),
+            _ => {}
+        }
+    }
+    if resolved.is_empty() && !acls.is_empty() && !acls.iter().any(|acl| is_anyone(&acl.identity)) {
+        return Err(ErrorCode::InvalidAcl);
+    }
+    Ok(resolved)
 }
 
 /// Fails unless the ACL grants any of `wanted` to one of the identities; an empty ACL grants everything.

@@ -1,5 +1,6 @@
 //! Executes one request and returns its reply.
 
+use super::Dialect;
 use super::commit::Caller;
 use super::reads::Reader;
 use super::watches::Mode;
@@ -82,7 +83,15 @@ impl Database {
                 self.transact(caller, |tree, moment, _| tree.check(&check, moment))?;
                 Ok(Response::Empty)
             }
-            Request::Multi(writes) => Ok(Response::Multi(self.multi(caller, &writes))),
+            Request::Multi(writes) => {
+                if self.options.dialect == Dialect::OldKeeper {
+                    let identities = self.sessions.identities(caller.connection);
+                    writes
+                        .iter()
+                        .try_for_each(|write| self.tree.permits(write, identities))?;
+                }
+                Ok(Response::Multi(self.multi(caller, &writes)))
+            }
             // Reconfiguration is always refused, but consumes a zxid like every failed write.
             Request::Reconfig => self.transact(caller, |_, _, _| Err(ErrorCode::ReconfigDisabled)),
             Request::CloseSession => {
@@ -223,7 +232,7 @@ impl Database {
                 let (names, stat) = reader.children(&path, watcher(watch), watches)?;
                 Ok(Response::ChildrenAndStat(names, stat))
             }
-            Request::GetAcl { path } => reader.acl(&path),
+            Request::GetAcl { path } => reader.acl(&path, self.options.dialect),
             Request::GetAllChildrenNumber { path } => reader.descendants(&path),
             Request::GetEphemerals { prefix } => {
                 Ok(Response::Paths(self.ephemerals(caller.session, &prefix)))
@@ -234,6 +243,11 @@ impl Database {
                 // marshalling error.
                 let results = reads.iter().map_while(|read| reader.one_of_many(read));
                 let results = results.collect::<Vec<_>>();
+                if self.options.dialect == Dialect::OldKeeper
+                    && results.contains(&MultiResult::Error(Some(ErrorCode::NoAuth)))
+                {
+                    return Err(ErrorCode::NoAuth);
+                }
                 Ok(if results.len() == reads.len() {
                     Response::Multi(results)
                 } else {
@@ -265,6 +279,10 @@ impl Database {
         let Some(connection) = self.sessions.connections.get_mut(&connection) else {
             return Err(ErrorCode::SessionExpired);
         };
+        let colons = credential.iter().filter(|byte| **byte == b':').count();
+        if self.options.dialect.is_keeper() && (scheme != "digest" || colons != 1) {
+            return Err(ErrorCode::AuthFailed);
+        }
         let identity = access::authenticate(scheme, credential, &connection.address)?;
         if !connection.identities.contains(&identity) {
             connection.identities.push(identity);

@@ -47,17 +47,10 @@ impl Database {
         }
     }
 
-    /// Closes a connection and drops its watches and identities. The session stays until it expires, if the dialect can
-    /// resume sessions.
+    /// Closes a connection and drops its watches and identities. The session stays until it expires.
     pub fn disconnect(&mut self, connection: ConnectionId) {
-        let session = self.session_of(connection);
         self.sessions.detach(connection);
         self.watches.forget(connection);
-        if let Some(session) = session
-            && !self.options.dialect.restores_sessions()
-        {
-            self.end_session(session);
-        }
     }
 
     /// Ends the sessions whose time is over and deletes the containers and TTL nodes that are due.

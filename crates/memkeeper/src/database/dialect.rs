@@ -1,4 +1,4 @@
-//! The servers that the database can imitate: they speak one protocol, and differ in how they handle sessions.
+//! The servers that the database can imitate: they speak one protocol, and differ in sessions, ACLs and errors.
 
 /// A server that speaks ZooKeeper's protocol.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
@@ -6,16 +6,22 @@ pub enum Dialect {
     /// Apache ZooKeeper 3.8.
     #[default]
     ZooKeeper,
-    /// ClickHouse Keeper since 25.12.
+    /// ClickHouse Keeper 26.9.
     ///
-    /// A session ends with its connection, and its ephemeral nodes with it. A client that reconnects silently gets a
-    /// new session; sessions have no password. `/keeper` is the server's own.
+    /// A session cannot be resumed, but its ephemeral nodes stay until it expires. A client that reconnects silently
+    /// gets a new session; sessions have no password. `/keeper` is the server's own.
     Keeper,
-    /// ClickHouse Keeper before 25.12, which doesn't know `create2` and persistent watches either.
+    /// ClickHouse Keeper 24.12. It lacks `create2` and persistent watches, drops `world:anyone` from every ACL, and
+    /// refuses a whole multi or multi-read if one part is denied.
     OldKeeper,
 }
 
 impl Dialect {
+    /// Returns whether this is a release of ClickHouse Keeper.
+    pub(crate) fn is_keeper(self) -> bool {
+        self != Dialect::ZooKeeper
+    }
+
     /// Returns whether a session can be continued on another connection.
     pub(super) fn restores_sessions(self) -> bool {
         self == Dialect::ZooKeeper

@@ -1,5 +1,6 @@
 //! Requests that do not change the tree, although they may set a watch.
 
+use super::Dialect;
 use super::nodes::{Nodes, StoredNode};
 use super::watches::{Mode, WatchTables};
 use super::{ConnectionId, ErrorCode, Identity, MultiResult, Permissions, Reads, Response, Stat, access};
@@ -60,13 +61,13 @@ impl Reader<'_> {
     }
 
     /// Reads an ACL; hashes are shown only to clients that may change it.
-    pub fn acl(&self, path: &str) -> Result<Response, ErrorCode> {
+    pub fn acl(&self, path: &str, dialect: Dialect) -> Result<Response, ErrorCode> {
         let node = self.nodes.at(path).ok_or(ErrorCode::NoNode)?;
         let either = Permissions(Permissions::READ.0 | Permissions::ADMIN.0);
         access::check(&node.acls, either, self.identities)?;
         let acls = match access::check(&node.acls, Permissions::ADMIN, self.identities) {
-            Ok(()) => node.acls.to_vec(),
-            Err(_) => access::masked(&node.acls),
+            Err(_) if !dialect.is_keeper() => access::masked(&node.acls),
+            _ => node.acls.to_vec(),
         };
         Ok(Response::Acl(acls, node.stat()))
     }

@@ -91,17 +91,22 @@ impl UndoableStep {
 pub(super) struct Tree {
     pub nodes: Nodes,
     acls: AclTable,
+    dialect: Dialect,
 }
 
 impl Tree {
     /// Returns the tree of a new server.
     pub fn new(dialect: Dialect) -> Tree {
         let mut acls = AclTable::default();
-        let open = acls.share(Acl::open());
+        let open = acls.share(if dialect.is_keeper() {
+            Vec::new()
+        } else {
+            Acl::open()
+        });
         let mut nodes = Nodes::new(node(&open, 0));
         if dialect != Dialect::ZooKeeper {
             nodes.attach(Nodes::ROOT, "keeper", node(&open, 0));
-            return Tree { nodes, acls };
+            return Tree { nodes, acls, dialect };
         }
 
         nodes.attach(Nodes::ROOT, "zookeeper", node(&open, 0));
@@ -114,7 +119,7 @@ impl Tree {
             nodes.attach(zookeeper, "config", node(&readable, -1));
             nodes.attach(zookeeper, "quota", node(&open, 0));
         }
-        Tree { nodes, acls }
+        Tree { nodes, acls, dialect }
     }
 
     /// Applies one operation of a multi.
@@ -186,7 +191,7 @@ impl Tree {
     ) -> Result<(String, Stat), ErrorCode> {
         let owner = owner(create.mode, moment)?;
         let (above, _) = paths::split(&create.path).ok_or(ErrorCode::BadArguments)?;
-        let acls = access::resolve(&create.acls, moment.identities)?;
+        let acls = self.resolve(&create.acls, moment.identities)?;
         let id = self.nodes.find(above).ok_or(ErrorCode::NoNode)?;
         let parent = self.nodes.get(id);
         access::check(&parent.acls, Permissions::CREATE, moment.identities)?;
@@ -213,7 +218,7 @@ impl Tree {
             parent: remembered(id, parent),
         };
         let node = StoredNode {
-            data: create.data.clone(),
+            data: self.stored(&create.data),
             acls: self.acls.share(acls),
             children: BTreeMap::new(),
             czxid: moment.zxid,
@@ -286,7 +291,9 @@ impl Tree {
             return;
         };
         let parent = self.nodes.get_mut(id);
-        parent.pzxid = zxid;
+        if !self.dialect.is_keeper() {
+            parent.pzxid = zxid;
+        }
         journal.push(UndoableStep {
             applied: Applied::Deleted(path.to_owned()),
             owner: node.owner,
@@ -304,6 +311,7 @@ impl Tree {
         journal: &mut Vec<UndoableStep>,
     ) -> Result<Stat, ErrorCode> {
         let id = self.valid(&set.path)?;
+        let data = self.stored(&set.data);
         let node = self.nodes.get_mut(id);
         access::check(&node.acls, Permissions::WRITE, moment.identities)?;
         check_version(node.version, set.version)?;
@@ -315,7 +323,7 @@ impl Tree {
             mzxid: node.mzxid,
             mtime: node.mtime,
         };
-        node.data = set.data.clone();
+        node.data = data;
         node.version = node.version.wrapping_add(1);
         node.mzxid = moment.zxid;
         node.mtime = moment.now;
@@ -345,7 +353,7 @@ impl Tree {
         if !paths::is_valid(path) {
             return Err(ErrorCode::BadArguments);
         }
-        let acls = access::resolve(acls, moment.identities)?;
+        let acls = self.resolve(acls, moment.identities)?;
         let id = self.valid(path)?;
         let node = self.nodes.get_mut(id);
         access::check(&node.acls, Permissions::ADMIN, moment.identities)?;
@@ -364,6 +372,36 @@ impl Tree {
         } else {
             Err(ErrorCode::BadArguments)
         }
+    }
+
+    fn resolve(&self, acls: &[Acl], identities: &[Identity]) -> Result<Vec<Acl>, ErrorCode> {
+        if self.dialect.is_keeper() {
+            return access::resolve_as_keeper(acls, identities, self.dialect);
+        }
+        access::resolve(acls, identities)
+    }
+
+    /// ClickHouse Keeper does not tell null data from empty data.
+    fn stored(&self, data: &Data) -> Data {
+        if self.dialect.is_keeper() && data.is_empty() {
+            Data::from([])
+        } else {
+            data.clone()
+        }
+    }
+
+    /// Checks the permission for one operation of a multi against the tree as it is before the multi.
+    pub fn permits(&self, write: &Write, identities: &[Identity]) -> Result<(), ErrorCode> {
+        let parent = |path| paths::split(path).map_or("/", |(above, _)| above);
+        let (path, wanted) = match write {
+            Write::Create(create) => (parent(&create.path), Permissions::CREATE),
+            Write::Delete(delete) => (parent(&delete.path), Permissions::DELETE),
+            Write::SetData(set) => (set.path.as_str(), Permissions::WRITE),
+            Write::Check(check) => (check.path.as_str(), Permissions::READ),
+        };
+        self.nodes
+            .at(path)
+            .map_or(Ok(()), |node| access::check(&node.acls, wanted, identities))
     }
 }
 

@@ -13,7 +13,8 @@ use super::faults::{Fault, Faults, Verdict};
 use super::outbox::{Budget, Hold, Item, Outbox};
 use super::{ServerOptions, dialect, lock};
 use crate::database::{
-    Connect, Connected, ConnectionId, Database, Dialect, ErrorCode, Millis, Reply, Request, SessionId, Unread,
+    Connect, Connected, ConnectionId, Database, Dialect, ErrorCode, Millis, Reads, Reply, Request, Response,
+    SessionId, Unread,
 };
 use crate::wire::{self, Header, Malformed, Operation, Wants};
 
@@ -111,6 +112,11 @@ impl Shared {
                 password,
                 timeout,
             } => {
+                let wants = if self.dialect.is_keeper() {
+                    Wants::ShortReply
+                } else {
+                    wants
+                };
                 let mut greeting = Vec::new();
                 wire::encode_connected(&mut greeting, session, &password, timeout, wants);
                 let outbox = Outbox::new(self.budget.share(), self.options.unread_bytes_max);
@@ -170,20 +176,42 @@ impl Shared {
         }
 
         // The connection ends after a close, an unknown request, a failed login or an expired session.
-        let ends = Ends::of(&request);
+        let ends = Ends::of(&request, self.dialect);
+        let keeper_reads = match &request {
+            Ok(Request::MultiRead(reads)) if self.dialect.is_keeper() => Some(reads.clone()),
+            _ => None,
+        };
         let reply = state.reply(opened.connection, header.code, request, now);
         // Queue the watch events that the request fired before its reply.
         state.deliver();
         let ends = ends.after(&reply);
         // Still under the lock: the reply goes before any event of a later request.
-        self.queue(opened, header, reply, &verdict);
+        let is_unanswered = self.dialect.is_keeper() && header.code == Operation::CloseSession.code();
+        if !is_unanswered {
+            self.queue(opened, header, reply, keeper_reads.as_deref(), &verdict);
+        }
         if ends {
             opened.outbox.push(Item::End, Hold::No);
         }
     }
 
     /// Queues a reply, applying the request's fault.
-    fn queue(&self, opened: &Opened, header: Header, reply: Reply, verdict: &Verdict) {
+    fn queue(
+        &self,
+        opened: &Opened,
+        header: Header,
+        reply: Reply,
+        keeper_reads: Option<&[Reads]>,
+        verdict: &Verdict,
+    ) {
+        let whole = |reply: Reply| match (keeper_reads, &reply.result) {
+            (Some(reads), Ok(Response::Multi(results))) => {
+                let mut bytes = Vec::new();
+                treekeeper_wire::encode_keeper_reads(&mut bytes, header.xid, reply.zxid, reads, results);
+                Item::Bytes(bytes)
+            }
+            _ => Item::Reply(header, reply),
+        };
         let now = tokio::time::Instant::now();
         let delayed = if verdict.delay.is_zero() {
             Hold::No
@@ -191,11 +219,11 @@ impl Shared {
             Hold::Until(now + verdict.delay)
         };
         let (item, hold) = match verdict.fault {
-            None => (Item::Reply(header, reply), delayed),
+            None => (whole(reply), delayed),
             Some(Fault::SwallowReply) => return,
             Some(Fault::HalfReply) => (Item::HalfReply(header, reply), delayed),
-            Some(Fault::Stall) => (Item::Reply(header, reply), Hold::Released(self.faults.released())),
-            Some(Fault::StallFor(time)) => (Item::Reply(header, reply), Hold::Until(now + time)),
+            Some(Fault::Stall) => (whole(reply), Hold::Released(self.faults.released())),
+            Some(Fault::StallFor(time)) => (whole(reply), Hold::Until(now + time)),
             Some(Fault::CutBefore | Fault::CutAfter | Fault::ExpireSession) => (Item::End, delayed),
         };
         opened.outbox.push(item, hold);
@@ -292,8 +320,6 @@ impl State {
     fn disconnect(&mut self, connection: ConnectionId) {
         if self.connections.remove(&connection).is_some() {
             self.database.disconnect(connection);
-            // If the session ends with the connection, deleting its nodes fires the watches of others.
-            self.deliver();
         }
     }
 
@@ -332,10 +358,10 @@ enum Ends {
 }
 
 impl Ends {
-    fn of(request: &Result<Request, Malformed>) -> Ends {
+    fn of(request: &Result<Request, Malformed>, dialect: Dialect) -> Ends {
         match request {
             Ok(Request::CloseSession | Request::Unknown(_)) => Ends::Always,
-            Ok(Request::Auth { .. }) => Ends::IfRefused,
+            Ok(Request::Auth { .. }) if !dialect.is_keeper() => Ends::IfRefused,
             _ => Ends::IfExpired,
         }
     }

@@ -16,8 +16,8 @@ fn version(dialect: Dialect) -> &'static str {
             env!("CARGO_PKG_VERSION"),
             ", built on 2026-01-01 00:00 UTC"
         ),
-        Dialect::Keeper => concat!("v25.12.1.0-memkeeper-", env!("CARGO_PKG_VERSION")),
-        Dialect::OldKeeper => concat!("v25.8.1.0-memkeeper-", env!("CARGO_PKG_VERSION")),
+        Dialect::Keeper => concat!("v26.9.1.0-memkeeper-", env!("CARGO_PKG_VERSION")),
+        Dialect::OldKeeper => concat!("v24.12.1.0-memkeeper-", env!("CARGO_PKG_VERSION")),
     }
 }
 
@@ -57,6 +57,10 @@ impl Word {
             Word::Isro => "rw".to_owned(),
             Word::Conf => configuration(shared),
             Word::Cons => connections(shared),
+            Word::Envi if shared.dialect.is_keeper() => format!(
+                "Environment:\nclickhouse.keeper.version={}\n",
+                version(shared.dialect)
+            ),
             Word::Envi => format!("Environment:\nzookeeper.version={}\n", version(shared.dialect)),
             Word::Srvr | Word::Stat | Word::Mntr => {
                 let traffic = Traffic::of(shared);
@@ -127,7 +131,13 @@ fn monitor(database: &Database, connections: usize, traffic: Traffic) -> String 
 
 /// Returns a line for each connection, without the real server's per-connection statistics.
 fn connections(shared: &Shared) -> String {
-    let line = |(address, session): (_, SessionId)| format!(" /{address}[1](sid=0x{:x})\n", session.0);
+    let line = |(address, session): (_, SessionId)| {
+        if shared.dialect.is_keeper() {
+            format!(" {address}(recved=0,sent=0,sid=0x{:016x})\n", session.0)
+        } else {
+            format!(" /{address}[1](sid=0x{:x})\n", session.0)
+        }
+    };
     shared.clients().into_iter().map(line).collect()
 }
 

@@ -20,13 +20,17 @@ pub type MountResult = Result<(DesiredTree, Vec<Diagnostic>), Vec<Diagnostic>>;
 /// Fails if the files can't be listed or read.
 pub fn mounted(
     desired: DesiredTree,
-    declared: Vec<DeclaredMount>,
+    mut declared: Vec<DeclaredMount>,
     rules: &Rules,
     files: &mut dyn FileSource,
     vault: &mut Vault,
 ) -> Result<MountResult, GitError> {
     let limits = &rules.layer_limits;
-    Ok(read_mounted(&declared, None, rules, files)?.and_then(|files| {
+    let read = read_mounted(&declared, None, rules, files)?;
+    if read.is_ok() {
+        note_unmounted_configs(&mut declared, files)?;
+    }
+    Ok(read.and_then(|files| {
         let sealed = |(mut declared, mut files): (_, Vec<_>)| {
             vault
                 .seal_mount(&mut declared, &mut files, limits)
@@ -35,6 +39,41 @@ pub fn mounted(
         let mounts: Result<_, _> = declared.into_iter().zip(files).map(sealed).collect();
         layer::mount(desired, mounts?, limits)
     }))
+}
+
+/// Finds the configsets that a mount's `subdirectory` leaves out.
+fn note_unmounted_configs(
+    declared: &mut [DeclaredMount],
+    files: &mut dyn FileSource,
+) -> Result<(), GitError> {
+    let inside = |declared: &DeclaredMount, file: &str| {
+        Some(String::from_utf8_lossy(within(file.as_bytes(), declared.mount.from.as_bytes())?).into_owned())
+    };
+    for place in 0..declared.len() {
+        let own = &declared[place];
+        if own.mount.subdirectory.is_none() {
+            continue;
+        }
+        let is_taken = |file: &str| {
+            declared
+                .iter()
+                .any(|it| inside(it, file).is_some_and(|path| it.path_of_file(&path).is_some()))
+        };
+        let is_outside = |file: &str| {
+            inside(own, file)
+                .is_some_and(|path| !own.skips(&path) && own.mount.without_subdirectory(&path).is_none())
+        };
+        let entries = files.list(&[&own.mount.from])?;
+        let configs = entries
+            .iter()
+            .map(Entry::text)
+            .filter(|file| file.ends_with("/solrconfig.xml"));
+        declared[place].unmounted_configs = configs
+            .filter(|file| is_outside(file) && !is_taken(file))
+            .map(str::to_owned)
+            .collect();
+    }
+    Ok(())
 }
 
 /// Returns the files of each mount, or all errors of the mounts. With `only`, reads just those entries.

@@ -193,6 +193,10 @@ impl CommitReader<'_> {
             for Changed { entry, how } in changes {
                 let path = within(&entry.name, declared.mount.from.as_bytes()).map(String::from_utf8_lossy);
                 let Some(path) = path.as_deref().and_then(|file| declared.path_of_file(file)) else {
+                    // Only a complete read warns of a configset that no mount takes.
+                    if path.is_some_and(|file| file.ends_with("/solrconfig.xml")) {
+                        return None;
+                    }
                     continue;
                 };
                 // A modified file is removed and then written again.

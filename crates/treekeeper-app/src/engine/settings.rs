@@ -3,6 +3,7 @@
 //!
 //! A committer may configure nothing else. Every other key belongs in the machine configuration, and is an error here.
 
+use std::collections::BTreeMap;
 use std::ops::Range;
 use std::sync::Arc;
 
@@ -14,7 +15,7 @@ use treekeeper_core::layer::{DeclaredMount, EncryptedFiles, Rules};
 use treekeeper_core::model::acl_rules::AclRule;
 use treekeeper_core::model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
 use treekeeper_core::model::{
-    Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share, printable, quoted,
+    JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share, printable, quoted,
 };
 use treekeeper_core::operation::Failure;
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
@@ -77,11 +78,26 @@ struct Settings {
 struct OwnershipSettings {
     ignore: Vec<Spanned<String>>,
     create_only: Vec<Spanned<String>>,
+    json: BTreeMap<String, Spanned<Vec<String>>>,
 }
 
 impl OwnershipSettings {
+    fn json_rules(&self) -> Result<Vec<JsonRule>, SettingsFault> {
+        let rule = |(text, keys): (&String, &Spanned<Vec<String>>)| match Glob::parse(text) {
+            Ok(glob) => Ok(JsonRule {
+                glob,
+                keys: keys.get_ref().clone(),
+            }),
+            Err(error) => Err(SettingsFault::new(
+                &format!("{} in [ownership.json]: {error}", quoted(text)),
+                Some(keys.span()),
+            )),
+        };
+        self.json.iter().map(rule).collect()
+    }
+
     fn rules(&self) -> Result<Vec<OwnershipRule>, SettingsFault> {
-        Ownership::check_size(self.ignore.len() + self.create_only.len())
+        Ownership::check_size(self.ignore.len() + self.create_only.len() + self.json.len())
             .map_err(|message| SettingsFault::new(&message, None))?;
         let lists = [
             (&self.ignore, Share::Ignore),
@@ -178,7 +194,7 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
         warnings: super::wildcards::warnings(file, text),
         acl_rules: access_keys::acl_rules(settings.acl).map_err(at)?.into(),
         encrypted: access_keys::encrypted(settings.encrypted, file).map_err(at)?,
-        ownership: Ownership::new(ownership),
+        ownership: Ownership::new(ownership).with_json(settings.ownership.json_rules()?),
         protect: protect.iter().map(parse).collect::<Result<_, _>>()?,
         mounts: settings.mount.into_iter().map(declared).collect(),
         validate: validate_keys::rules(settings.validate, file).map_err(at)?,

@@ -66,14 +66,18 @@ impl Committed {
     /// # Errors
     /// A filter or git has failed.
     pub fn filtered(&self, file: &Path) -> Result<Option<Vec<u8>>, GitError> {
-        if self.filtered.is_empty() {
+        if self.filtered.is_empty() || !self.filtered.contains(&place(file)) {
             return Ok(None);
         }
-        let place = place(file);
-        if !self.filtered.contains(&place) {
-            return Ok(None);
-        }
+        self.stored(file).map(Some)
+    }
 
+    /// Returns the bytes that git would store for a file.
+    ///
+    /// # Errors
+    /// A filter or git has failed.
+    pub fn stored(&self, file: &Path) -> Result<Vec<u8>, GitError> {
+        let place = place(file);
         let snapshot = self
             .snapshot
             .get_or_init(|| Snapshot::of(&self.top).map_err(|error| error.to_string()));
@@ -82,9 +86,7 @@ impl Committed {
             .as_ref()
             .map_err(Clone::clone)
             .and_then(|snapshot| snapshot.file(name).map_err(|error| error.to_string()));
-        bytes
-            .map(Some)
-            .map_err(|why| super::place::io_error("run git's filter on", file)(std::io::Error::other(why)))
+        bytes.map_err(|why| super::place::io_error("run git's filter on", file)(std::io::Error::other(why)))
     }
 }
 

@@ -8,17 +8,25 @@ use std::fs::{self, File};
 use std::io::{Read, Seek, Write};
 use std::path::Path;
 use std::process;
+use std::sync::LazyLock;
 use treekeeper_core::model::utc;
 
-use rustix::process::{Pid, Signal, getpgid, kill_process_group};
+use rustix::process::{Signal, getpgid, getpid, kill_process_group};
+
+use crate::system::{self, Process};
 
 /// The variable that names a git process's treekeeper.
 pub(crate) const OWNER: &str = "TREEKEEPER_PROCESS";
 
+static OWN: LazyLock<Option<Process>> = LazyLock::new(|| Process::find(getpid()));
+
 /// Returns the name of this process: its process id and, since ids are reused, its start time.
 pub(crate) fn owner() -> String {
-    let number = process::id();
-    format!("{number}.{}", started(number).unwrap_or_default())
+    format!(
+        "{}.{}",
+        process::id(),
+        OWN.as_ref().map_or("0", |own| &own.started)
+    )
 }
 
 /// Writes the holder and the current time into the lock file.
@@ -44,13 +52,8 @@ pub(crate) fn noted(mut lock: &File) -> Option<String> {
 /// Kills every git that holds `lock` and whose treekeeper is dead.
 pub(crate) fn kill_orphans(lock: &Path) {
     let lock = &fs::canonicalize(lock).unwrap_or_else(|_| lock.to_owned());
-    let processes = fs::read_dir("/proc").into_iter().flatten().flatten();
-    for process in processes {
-        let number = process.file_name().to_str().and_then(|name| name.parse().ok());
-        let Some(pid) = number.and_then(Pid::from_raw) else {
-            continue;
-        };
-        if is_orphan(&process.path(), lock)
+    for (pid, owner) in system::readers_of(lock, OWNER) {
+        if !lives(&owner)
             && let Ok(group) = getpgid(Some(pid))
         {
             tracing::debug!("terminating git (process {pid}), which a dead treekeeper left behind");
@@ -59,38 +62,15 @@ pub(crate) fn kill_orphans(lock: &Path) {
     }
 }
 
-/// Returns whether the process in `directory` is a git that holds `lock`, as its standard input, without its treekeeper.
-fn is_orphan(directory: &Path, lock: &Path) -> bool {
-    if fs::read_link(directory.join("fd/0")).ok().as_deref() != Some(lock) {
-        return false;
-    }
-    let environment = fs::read(directory.join("environ")).unwrap_or_default();
-    let prefix = format!("{OWNER}=");
-    let owner = environment
-        .split(|byte| *byte == 0)
-        .find_map(|variable| variable.strip_prefix(prefix.as_bytes()))
-        .and_then(|owner| std::str::from_utf8(owner).ok());
-    owner.is_some_and(|owner| !lives(owner))
-}
-
 /// Returns whether the treekeeper process of this name is alive, as far as the system can tell.
 fn lives(owner: &str) -> bool {
     let Some((number, start)) = owner.split_once('.') else {
         return true;
     };
-    let number = number.parse().unwrap_or_default();
-    match started(process::id()) {
-        Some(_) => started(number).is_some_and(|started| started.to_string() == start),
-        None => true,
-    }
-}
-
-/// Returns a process's start time, in ticks since boot; `None` if there is no such process, or no `/proc`.
-fn started(number: u32) -> Option<u64> {
-    let stat = fs::read_to_string(format!("/proc/{number}/stat")).ok()?;
-    // The program's name, in parentheses, may contain any character.
-    let (_, fields) = stat.rsplit_once(')')?;
-    fields.split_whitespace().nth(19)?.parse().ok()
+    OWN.is_none()
+        || system::pid(number)
+            .and_then(Process::find)
+            .is_some_and(|found| found.started == start)
 }
 
 #[cfg(test)]
@@ -100,7 +80,7 @@ mod tests {
     #[test]
     fn a_number_that_is_used_again_is_another_process() {
         assert!(lives(&owner()));
-        if started(process::id()).is_some() {
+        if OWN.is_some() {
             assert!(!lives(&format!("{}.1", process::id())));
             assert!(!lives("999999999.1"));
         }

@@ -38,6 +38,8 @@ pub struct Snapshot {
     directory: TempDir,
     /// Whether the clone is shallow or partial, so that the commit has no parent.
     pub lacks_history: bool,
+    /// The files outside the sparse checkout of a partial clone, which may lack their data.
+    pub omitted: Vec<PathBuf>,
 }
 
 impl Snapshot {
@@ -51,6 +53,7 @@ impl Snapshot {
         let mut snapshot = Snapshot {
             directory: tempfile::Builder::new().prefix("treekeeper-").tempdir()?,
             lacks_history: false,
+            omitted: Vec::new(),
         };
         let bare = snapshot.repository();
         let index = snapshot.directory.path().join("index");
@@ -75,6 +78,7 @@ impl Snapshot {
 
         // Borrow the clone's objects and copy its index, so that only changed files are stored.
         let mut parent = None;
+        let mut is_partial = false;
         if is_clone {
             let place = |name| rev_parse(&["--path-format=absolute", "--git-path", name]);
             fs::write(bare.join("objects/info/alternates"), place("objects")? + "\n")?;
@@ -82,8 +86,8 @@ impl Snapshot {
 
             // The history of a shallow or partial clone cannot be fetched.
             let promisors = r"^(remote\..*\.promisor|extensions\.partialclone)$";
-            snapshot.lacks_history = rev_parse(&["--is-shallow-repository"])? == "true"
-                || run(git(top).args(["config", "--get-regexp", promisors])).is_ok();
+            is_partial = run(git(top).args(["config", "--get-regexp", promisors])).is_ok();
+            snapshot.lacks_history = is_partial || rev_parse(&["--is-shallow-repository"])? == "true";
             if !snapshot.lacks_history {
                 parent = rev_parse(&["--verify", "--quiet", "HEAD"]).ok();
             }
@@ -97,10 +101,13 @@ impl Snapshot {
             if !is_clone {
                 git.env("GIT_DIR", &bare).env("GIT_WORK_TREE", top);
             }
-            git.args(["-c", "core.splitIndex=false"]);
+            git.args(["-c", "core.splitIndex=false", "-c", "index.sparse=false"]);
             git
         };
         run(staging().args(["add", "--all"]))?;
+        if is_partial {
+            snapshot.omitted = omit_skipped(staging)?;
+        }
         let tree = run(staging().arg("write-tree"))?;
 
         let mut commit = git(&bare);
@@ -193,6 +200,22 @@ pub(super) fn list_worktree(directory: &Path) -> Result<WorktreeFiles, WorktreeE
         ignored: ignored.map(path).collect(),
         filtered: filtered.map(|[name, ..]| path(name)).collect(),
     })
+}
+
+/// Removes the files that are not checked out from an index, and returns them.
+fn omit_skipped(git: impl Fn() -> Command) -> Result<Vec<PathBuf>, WorktreeError> {
+    let listed = output(git().args(["ls-files", "-z", "-t"]))?;
+    let skipped: Vec<&[u8]> = listed
+        .split(|byte| *byte == 0)
+        .filter_map(|line| line.strip_prefix(b"S "))
+        .collect();
+    run(git()
+        .args(["update-index", "--force-remove", "-z", "--stdin"])
+        .stdin(as_file(&skipped.join(&0))?))?;
+    Ok(skipped
+        .into_iter()
+        .map(|name| OsStr::from_bytes(name).into())
+        .collect())
 }
 
 /// Copies an index with its modification time, by which git decides which files it must read again.

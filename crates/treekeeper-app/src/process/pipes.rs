@@ -10,12 +10,10 @@ use rustix::event::{PollFd, PollFlags, Timespec, poll};
 use rustix::io::{Errno, ioctl_fionbio};
 
 use super::Event;
+use crate::system::enlarge_pipe;
 
 /// Bytes per read.
 const BUFFER_BYTES: usize = 256 << 10;
-/// The largest pipe size for unprivileged users: the larger the pipe, the less often both ends wait for each other.
-#[cfg(target_os = "linux")]
-const PIPE_BYTES: usize = 1 << 20;
 
 /// The pipes to a child that are still open.
 #[derive(Debug)]
@@ -49,11 +47,7 @@ impl Pipes {
             buffer: vec![0; BUFFER_BYTES],
         };
 
-        #[cfg(target_os = "linux")]
-        if let Some(stdout) = &pipes.stdout {
-            // If refused, the pipe keeps its size.
-            let _ = rustix::pipe::fcntl_setpipe_size(stdout, PIPE_BYTES);
-        }
+        pipes.stdout.iter().for_each(enlarge_pipe);
 
         // Make our ends of the pipes non-blocking. The child's ends stay blocking.
         if let Some(pipe) = &pipes.stdin {

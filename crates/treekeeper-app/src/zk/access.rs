@@ -153,6 +153,10 @@ pub async fn reach(session: &Session, nodes: &[ZnodePath]) -> Result<PermissionC
 
 /// Returns the identities that the server reports for this session, a digest as its user alone; `None` before 3.7.
 pub async fn identities(session: &Session) -> Option<Vec<Identity>> {
+    // ClickHouse Keeper cannot be asked, but knows no other identity than the digest.
+    if session.is_keeper() {
+        return Some(Vec::from_iter(session.own_identity.clone()));
+    }
     let identities = session.client.who_am_i().await.ok()?;
     Some(
         identities

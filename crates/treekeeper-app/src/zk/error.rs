@@ -228,7 +228,7 @@ impl ZkError {
             }
             ZkError::NoChroot(path) => {
                 return Some(Remedy::custom(format!(
-                    "create it with `zkCli.sh create {path}`, or correct the connection string"
+                    "create it with `create {path} \"\"` in zkCli.sh or clickhouse-keeper-client, or correct the connection string"
                 )));
             }
             ZkError::Ambiguous(_) => "run `treekeeper status` when ZooKeeper is reachable again",

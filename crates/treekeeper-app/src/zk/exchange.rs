@@ -165,8 +165,8 @@ impl Session {
             }
         }
         match reader.send().await {
-            // Servers before 3.6 have no multi-read.
-            Err(Error::Server(ErrorCode::Unimplemented)) => self.read_each(reads).await,
+            // Servers before 3.6 have no multi-read, and ClickHouse Keeper can deny all of it for one znode.
+            Err(Error::Server(ErrorCode::Unimplemented | ErrorCode::NoAuth)) => self.read_each(reads).await,
             // The request may have crashed the server, so it must not reach the next one.
             Err(error) if error.is_interrupted() => self.read_each(reads).await,
             reads => Ok(ZkReply::Found(found(reads?))),

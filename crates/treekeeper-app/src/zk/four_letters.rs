@@ -78,10 +78,18 @@ pub async fn addresses(options: &SessionOptions, sessions: &[i64]) -> Vec<Option
 
 /// Returns the address in the line of this session, such as ` /192.0.2.7:40312[1](queued=0,...,sid=0x1,...)`.
 fn address(lines: &[&str], session: i64) -> Option<String> {
-    let id = format!("sid=0x{session:x}");
-    let is_of_session = |line: &str| line.split([',', '(', ')']).any(|word| word == id);
+    // ClickHouse Keeper pads the id with zeros, and has neither the slash nor the number in brackets.
+    let ids = [format!("sid=0x{session:x}"), format!("sid=0x{session:016x}")];
+    let is_of_session = |line: &str| {
+        line.split([',', '(', ')'])
+            .any(|word| ids.iter().any(|id| id == word))
+    };
     let line = lines.iter().find(|line| is_of_session(line))?;
-    let (address, _) = line.split('(').next()?.rsplit_once('[')?;
+    let head = line.split('(').next()?;
+    let address = head
+        .strip_suffix(']')
+        .and_then(|head| head.rsplit_once('['))
+        .map_or(head, |(address, _)| address);
     let address = address.trim().trim_start_matches('/');
     Some(printable(address).into_owned())
 }
@@ -106,5 +114,13 @@ mod tests {
             Some("[2001:db8:0:0:0:0:0:7]:40313")
         );
         assert_eq!(address(&lines, 0x1000), None, "a part of an id is another one");
+    }
+
+    #[test]
+    fn a_line_of_keeper_has_the_address_too() {
+        assert_eq!(
+            address(&[" [::1]:40312(recved=9,sid=0x000000000000002a,lop=Get)"], 42).as_deref(),
+            Some("[::1]:40312")
+        );
     }
 }

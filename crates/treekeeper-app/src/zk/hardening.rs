@@ -119,7 +119,17 @@ pub async fn probe_acl(session: &Session, parent: &ZnodePath, acl: &Acl) -> Resu
             Err(error) => return Err(error),
         }
         let set = session.client.set_acl(path, &acl, -1).await;
+        // ClickHouse Keeper silently drops the entries that it does not support.
+        let has_lost_entries = session.is_keeper()
+            && session
+                .client
+                .get_acl(path)
+                .await
+                .is_ok_and(|(stored, _)| stored.len() < acl.len());
         session.client.delete(path, -1).await?;
+        if has_lost_entries {
+            return Err(Error::Server(ErrorCode::InvalidAcl));
+        }
         match set {
             Err(Error::Server(ErrorCode::NoAuth)) => Ok(false),
             set => set.map(|_| true),

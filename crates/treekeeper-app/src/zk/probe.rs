@@ -134,6 +134,7 @@ pub async fn supports_multi_read(session: &Session) -> Result<bool, ZkError> {
         async move {
             match reader.send().await {
                 Err(Error::Server(ErrorCode::Unimplemented)) => Ok(false),
+                Err(Error::Server(ErrorCode::NoAuth)) => Ok(true),
                 read => read.map(|_| true),
             }
         }

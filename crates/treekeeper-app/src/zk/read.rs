@@ -208,7 +208,8 @@ async fn read_together(client: &Client, batch: &Batch) -> Result<Option<Vec<Read
         Ok(reads) => Ok(Some(found(reads).into_iter().map(ReadAnswer::Found).collect())),
         // The request may have crashed the server, so it must not reach the next one.
         Err(error) if error.is_interrupted() => Ok(None),
-        Err(Error::Server(ErrorCode::Unimplemented) | Error::ReplyTooLong) => Ok(None),
+        // ClickHouse Keeper can deny the whole request for one znode.
+        Err(Error::Server(ErrorCode::Unimplemented | ErrorCode::NoAuth) | Error::ReplyTooLong) => Ok(None),
         Err(error) => Err(error),
     }
 }
@@ -223,7 +224,7 @@ pub async fn has_lost_children(session: &Session, path: &ZnodePath) -> Result<bo
         .repeat("reading", path, || session.client.get_data(path))
         .await
     {
-        // The child version counts creations and deletions.
+        // The child version counts creations and deletions, and on ClickHouse Keeper also writes.
         Ok((_, stat)) => Ok(stat.cversion > stat.num_children),
         Err(ZkError::NoNode(_)) => Ok(false),
         Err(ZkError::Denied { .. }) => Ok(true),

@@ -144,6 +144,11 @@ impl Session {
         self.client.key().id
     }
 
+    /// Returns whether the server is ClickHouse Keeper, whose sessions have no password.
+    pub fn is_keeper(&self) -> bool {
+        self.client.key().password == [0; 16]
+    }
+
     /// Returns the key that resumes this session after a crash of this process.
     pub fn key(&self) -> SessionKey {
         SessionKey {

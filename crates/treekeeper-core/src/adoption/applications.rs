@@ -6,7 +6,7 @@
 
 use crate::document::{Document, Format};
 use crate::model::protect::name_matches;
-use crate::model::{LiveTree, NodeId};
+use crate::model::{LiveTree, NodeId, OwnedKeys};
 use crate::solr::layout;
 
 use At::{Anywhere, Below, Named, Recognized, Root, Top, WithXml};
@@ -21,6 +21,13 @@ pub enum System {
     Dubbo,
     Spring,
     Other,
+}
+
+impl System {
+    /// Returns the keys that the application itself writes into its JSON configuration.
+    pub(super) fn owned_keys(self) -> Option<OwnedKeys<'static>> {
+        (self == System::Patroni).then(|| OwnedKeys(vec!["pause"]))
+    }
 }
 
 /// A known application. Lists are separated by spaces; their paths are relative to the home, and may contain `*`.

@@ -7,7 +7,7 @@ use std::path::Path;
 use super::System;
 use super::existing::allows_directory_files;
 use super::root::{AdoptedSubtree, Form};
-use crate::model::{Layout, SharedBytes, printable};
+use crate::model::{Layout, SharedBytes, json_object, printable};
 
 /// The git attributes that keep the bytes of a file as they are.
 pub const ATTRIBUTES: &str = "-text -filter -ident -working-tree-encoding";
@@ -31,8 +31,8 @@ pub struct Repository {
     pub files: Vec<(String, SharedBytes)>,
 }
 
-/// Returns the repository of these subtrees.
-pub fn repository(roots: &[AdoptedSubtree]) -> Repository {
+/// Returns the repository of these subtrees. `entries` are the files and submodules that git already has there.
+pub fn repository(roots: &[AdoptedSubtree], entries: &BTreeSet<String>) -> Repository {
     let mut made = Repository::default();
     // No copy may go into a directory that holds a mounted one.
     let existing: Vec<&str> = roots
@@ -61,9 +61,9 @@ pub fn repository(roots: &[AdoptedSubtree]) -> Repository {
             made.places.push(String::new());
             continue;
         }
-        // Files go into a directory named after the application, unless that one is itself mounted.
+        // Files go into a directory named after the application, unless that one is mounted or is a submodule.
         let directory = directory(root).map(|usual| {
-            if existing.contains(&usual) {
+            if existing.contains(&usual) || entries.contains(usual) {
                 "adopted"
             } else {
                 usual
@@ -153,11 +153,35 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
             let at = quoted(root.path.as_str());
             let from = quoted(place);
             let layout = quoted(layout.into_str());
-            let _ = write!(text, "\n[[mount]]\nat = {at}\nfrom = {from}\nlayout = {layout}\n");
+            let uptake = uptake(root);
+            let _ = write!(
+                text,
+                "\n# {uptake}\n[[mount]]\nat = {at}\nfrom = {from}\nlayout = {layout}\n"
+            );
             text += &mount_options(root);
         }
     }
 
+    text += &ownership(roots);
+    for rule in roots.iter().flat_map(|root| &root.validate) {
+        let glob = quoted(&rule.glob);
+        let format = rule.format;
+        let _ = write!(text, "\n[[validate]]\npaths = [{glob}]\nformat = \"{format}\"\n");
+        if !rule.exclude.is_empty() {
+            let lines = rule.exclude.iter().map(|path| format!("  {},\n", quoted(path)));
+            let _ = write!(
+                text,
+                "# These do not parse.\nexclude = [\n{}]\n",
+                lines.collect::<String>()
+            );
+        }
+    }
+    text
+}
+
+/// Returns the sections that leave znodes and keys to applications.
+fn ownership(roots: &[AdoptedSubtree]) -> String {
+    let mut text = String::new();
     let mut ignore = String::new();
     for root in roots {
         for ignored in &root.ignored {
@@ -179,20 +203,66 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
         );
     }
 
-    for rule in roots.iter().flat_map(|root| &root.validate) {
-        let glob = quoted(&rule.glob);
-        let format = rule.format;
-        let _ = write!(text, "\n[[validate]]\npaths = [{glob}]\nformat = \"{format}\"\n");
-        if !rule.exclude.is_empty() {
-            let lines = rule.exclude.iter().map(|path| format!("  {},\n", quoted(path)));
-            let _ = write!(
-                text,
-                "# These do not parse.\nexclude = [\n{}]\n",
-                lines.collect::<String>()
+    let mut shared = String::new();
+    for root in roots {
+        if let (Some(keys), [(_, data)]) = (root.system.owned_keys(), &root.files[..])
+            && json_object(data).is_some()
+        {
+            let _ = writeln!(
+                shared,
+                "{} = {}",
+                quoted(root.path.as_str()),
+                serde_json::Value::from(keys.0)
             );
         }
     }
+    if !shared.is_empty() {
+        let _ = write!(
+            text,
+            "\n[ownership.json]\n# Compared as JSON; the application owns the listed keys.\n{shared}"
+        );
+    }
+
     text
+}
+
+/// Says how the application takes a change, since a sync only writes the znodes.
+fn uptake(root: &AdoptedSubtree) -> &'static str {
+    let is_route = |name: &str| {
+        ["http", "tcp", "udp"]
+            .iter()
+            .any(|protocol| name.starts_with(&format!("{protocol}/routers/")))
+    };
+    let is_traefik =
+        root.path.names().any(|name| name == "traefik") || root.files.iter().any(|(name, _)| is_route(name));
+    match root.system {
+        System::Solr if root.path.name() == "security.json" => "Solr applies a change at once.",
+        System::Solr if root.path.name() == "solr.xml" => {
+            "Solr reads this only at startup: restart it after a change."
+        }
+        System::Solr => {
+            "Solr takes a change when its collections are reloaded, which [solr] in the machine configuration does."
+        }
+        System::Patroni => {
+            "Patroni applies a change in its next loop, and only logs a value that it refuses: add a [health] check."
+        }
+        System::ClickHouse => {
+            "ClickHouse reloads a change at once, and only logs a configuration that it refuses: add a [health] check."
+        }
+        System::Dubbo => {
+            "Dubbo applies rules at once, but reads dubbo.properties only at startup: restart after a change."
+        }
+        System::Spring => {
+            "Spring refreshes once for each changed znode; beans outside its refresh scope need a restart."
+        }
+        System::Other if is_traefik => {
+            "Traefik notices only changes of its root's children: restart it with [[after_sync]].\n\
+             # Its lists need numbered keys, such as servers/0/url."
+        }
+        System::Other => {
+            "A sync only writes these znodes: check whether their application watches them, or needs a restart."
+        }
+    }
 }
 
 fn readme(roots: &[AdoptedSubtree], places: &[String]) -> String {

@@ -114,6 +114,10 @@ impl Adopter<'_> {
         }
         adopted.detach_ignored(tree, top);
 
+        if let Some(keys) = system.owned_keys() {
+            let node = tree.content_mut(top);
+            node.data = keys.merge(&node.data, b"");
+        }
         adopted.write(tree, top, self.rules)?;
         adopted.znodes = tree.walk_from(top).count();
         if adopted.form == Form::Mount(Layout::Files) {

@@ -172,8 +172,9 @@ mod tests {
 
     /// Returns whether a process is there and no zombie.
     fn lives(id: &str) -> bool {
-        let status = fs::read_to_string(format!("/proc/{}/stat", id.trim()));
-        status.is_ok_and(|status| !status.contains(") Z "))
+        crate::system::pid(id)
+            .and_then(crate::system::Process::find)
+            .is_some()
     }
 
     #[test]

@@ -10,6 +10,7 @@ use rustix::fs::{Access, access};
 use rustix::process::{getegid, geteuid, getgroups};
 
 use crate::app::files::private_file::NewFile;
+use crate::system::{is_mount_point, may_change_owners};
 
 /// The marker in the names of staged files.
 const MARK: &str = "treekeeper";
@@ -152,28 +153,9 @@ fn resolved(path: &Path, links_left: usize) -> io::Result<PathBuf> {
     }
 }
 
-fn is_mount_point(path: &Path) -> bool {
-    let escaped = |character| match character {
-        ' ' | '\t' | '\n' | '\\' => format!("\\{:03o}", u32::from(character)),
-        _ => character.to_string(),
-    };
-    let path: String = path.to_string_lossy().chars().map(escaped).collect();
-    let mounts = fs::read("/proc/self/mountinfo").unwrap_or_default();
-    String::from_utf8_lossy(&mounts)
-        .lines()
-        .any(|mount| mount.split(' ').nth(4) == Some(&path))
-}
-
 fn can_keep_owner(old: &Metadata, directory: &Metadata) -> bool {
     let inherits = directory.mode() & SET_GROUP_ID != 0 && directory.gid() == old.gid();
     let mut groups = getgroups().unwrap_or_default().into_iter().chain([getegid()]);
     let has_group = inherits || groups.any(|group| group.as_raw() == old.gid());
     geteuid().is_root() || (geteuid().as_raw() == old.uid() && has_group) || may_change_owners()
-}
-
-/// Returns whether this process has `CAP_CHOWN`.
-fn may_change_owners() -> bool {
-    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
-    let effective = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
-    effective.is_some_and(|bits| u64::from_str_radix(bits.trim(), 16).is_ok_and(|bits| bits & 1 != 0))
 }

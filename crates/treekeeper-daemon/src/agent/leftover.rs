@@ -6,22 +6,21 @@ use std::path::Path;
 use std::process::Command;
 use std::time::{Duration, Instant};
 
-use rustix::process::{Pid, Signal, kill_process_group};
+use rustix::process::{Signal, kill_process_group};
 
-/// The file that holds the `/proc` stat line of the command's process.
+use crate::system::{PRINT_PROCESS, Process};
+
+/// The file that identifies the command's process.
 const FILE: &str = "command";
 const POLL: Duration = Duration::from_millis(50);
 
-/// A script that records its own process in [`FILE`], and then execs the command if the agent is still alive. So a
-/// command never runs unrecorded, even if the agent is killed while starting it.
-const NOTED: &str =
-    "read -r stat </proc/self/stat && echo \"$stat\" >command && kill -0 \"$0\" && exec \"$@\"";
-
 /// Returns a command that records its process in its working directory; no shell interprets its arguments.
 pub fn noted(program: &str) -> Command {
+    // The command starts only if the agent is still alive after the record is written, so it never runs unrecorded.
+    let script = format!("{PRINT_PROCESS} >{FILE} && kill -0 \"$0\" && exec \"$@\"");
     let mut command = Command::new("/bin/sh");
     command
-        .args(["-c", NOTED])
+        .args(["-c", &script])
         .arg(std::process::id().to_string())
         .arg(program);
     command
@@ -36,12 +35,10 @@ pub fn forget(directory: &Path) {
 pub fn end(directory: &Path, grace: Duration) -> bool {
     let text = fs::read_to_string(directory.join(FILE)).unwrap_or_default();
     forget(directory);
-    let Some(left) = Process::of(&text).filter(Process::lives) else {
+    let Some(left) = Process::parse(&text).filter(Process::lives) else {
         return false;
     };
-    let Some(group) = Pid::from_raw(left.id) else {
-        return false;
-    };
+    let group = left.id;
     let _ = kill_process_group(group, Signal::TERM);
     let asked = Instant::now();
     while left.lives() && asked.elapsed() < grace {
@@ -49,32 +46,6 @@ pub fn end(directory: &Path, grace: Duration) -> bool {
     }
     let _ = kill_process_group(group, Signal::KILL);
     true
-}
-
-/// A process, identified by its id and, since ids are reused, its start time.
-#[derive(Debug, PartialEq, Eq)]
-struct Process {
-    id: i32,
-    /// In ticks since boot.
-    started: u64,
-}
-
-impl Process {
-    /// Reads a line of `/proc/ID/stat`; returns `None` for a process that has ended.
-    fn of(stat: &str) -> Option<Process> {
-        let id = stat.split(' ').next()?.parse().ok()?;
-        // The program's name may contain any character.
-        let (_, fields) = stat.rsplit_once(") ")?;
-        let mut fields = fields.split(' ');
-        let state = fields.next()?;
-        let started = fields.nth(18)?.parse().ok()?;
-        (state != "Z").then_some(Process { id, started })
-    }
-
-    fn lives(&self) -> bool {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.id)).unwrap_or_default();
-        Process::of(&stat).as_ref() == Some(self)
-    }
 }
 
 #[cfg(test)]
@@ -100,9 +71,7 @@ mod tests {
         assert!(!waiting.join().unwrap().unwrap().success());
         assert!(!end(place.path(), Duration::ZERO));
         // Another process with its number is left alone.
-        let stat = fs::read_to_string("/proc/self/stat").unwrap();
-        let started = Process::of(&stat).unwrap().started.to_string();
-        fs::write(&noted, stat.replace(&started, "1")).unwrap();
+        fs::write(&noted, format!("{} S earlier", std::process::id())).unwrap();
         assert!(!end(place.path(), Duration::ZERO));
     }
 

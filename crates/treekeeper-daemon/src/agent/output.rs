@@ -12,6 +12,7 @@ use std::time::Duration;
 use treekeeper_core::model::secret::SecretNames;
 
 use crate::app::files::private_file::replace_with_mode;
+use crate::system::punch_hole;
 
 /// The file's name in the run directory.
 pub const OUTPUT: &str = "output.log";
@@ -124,18 +125,4 @@ pub async fn keep_bounded(directory: PathBuf) {
         }
         tokio::time::sleep(TRIM_PAUSE).await;
     }
-}
-
-/// Frees the disk space of the first `bytes` of a file.
-#[cfg(target_os = "linux")]
-fn punch_hole(file: &File, bytes: u64) -> io::Result<()> {
-    use rustix::fs::{FallocateFlags, fallocate};
-    let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
-    Ok(fallocate(file, hole, 0, bytes)?)
-}
-
-/// Fails, because only Linux has these flags of `fallocate`.
-#[cfg(not(target_os = "linux"))]
-fn punch_hole(_file: &File, _bytes: u64) -> io::Result<()> {
-    Err(io::ErrorKind::Unsupported.into())
 }

@@ -16,11 +16,9 @@ use treekeeper_core::model::{Value, json_value, write_json};
 use crate::app::Problem;
 use crate::app::files::file_error::FileError;
 use crate::app::files::private_file::{replace, replace_with_mode};
+use crate::system::boot_id;
 use crate::zk::SessionKey;
 
-/// Identifies the current boot. A session is resumed only in the same boot, since a copy of the directory may be on
-/// another machine.
-const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
 const SESSION: &str = "session";
 /// The file that holds the reason why the rendered files could not be repaired, until they are.
 const REPAIR_ERROR: &str = "repair_error";
@@ -97,13 +95,14 @@ impl RunDirectory {
     /// Returns the key that resumes the session of an agent that was killed here.
     pub fn session(&self, servers: &str) -> Option<SessionKey> {
         let kept = self.kept_session()?;
-        let boot = fs::read_to_string(BOOT_ID).ok()?;
+        // A copy of the directory may be on another machine.
+        let boot = boot_id()?;
         (kept.boot == boot && kept.servers == servers).then_some(kept.key)
     }
 
     /// Saves the session for the next agent, readable only by this agent's user.
     pub fn keep_session(&self, servers: &str, key: SessionKey) {
-        let Ok(boot) = fs::read_to_string(BOOT_ID) else {
+        let Some(boot) = boot_id() else {
             return;
         };
         let kept = KeptSession {

@@ -9,6 +9,7 @@ mod files;
 mod leaves;
 mod properties;
 mod secrets;
+mod shared_json;
 #[cfg(test)]
 mod tests;
 mod text;
@@ -58,6 +59,10 @@ pub fn capture(
     read_deployed: &mut dyn FnMut(&str) -> SharedBytes,
 ) -> Result<Capture, Vec<Diagnostic>> {
     let before = copy.evaluate(&copy.files)?;
+    let drift: Vec<_> = drift
+        .iter()
+        .map(|it| shared_json::relative(it, &copy.ownership, &before))
+        .collect();
 
     // Decrypted znodes are never captured. Neither are their children, because a new child would turn an
     // encrypted file into a directory.

@@ -25,6 +25,8 @@ pub struct WorkingCopy {
     pub tree_files: Vec<String>,
     /// The mounts, the lowest layer first.
     pub mounts: Vec<DeclaredMount>,
+    /// The rules of the repository files.
+    pub ownership: crate::model::Ownership,
     pub rules: Rules,
     pub checks: Checks,
 }

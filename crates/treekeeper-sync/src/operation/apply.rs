@@ -169,7 +169,7 @@ impl Operation {
         let list = match denied.as_slice() {
             [] => match &self.attempt.denied {
                 Some(place) => Denial::of(Right::Write, place).to_string(),
-                None => "writing a znode of the plan".to_owned(),
+                None => "writing a znode of the plan, the version or treekeeper's state".to_owned(),
             },
             several => denial::list(several),
         };
@@ -237,6 +237,11 @@ impl Operation {
         self.record_applied(transaction);
         self.advance(transaction);
         let Some(operation) = operation else {
+            // ClickHouse Keeper can deny a transaction without saying which operation is at fault.
+            if cause == OpFault::NoAuth {
+                let plan = self.plan.clone().unwrap_or_default();
+                return self.request(OperationStep::ListingDenials, Request::CheckAccess(plan, 0));
+            }
             let failure = Failure::new(format!("the server refused the plan: {cause}"));
             return self.fail(
                 failure

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::earlier::Next;
 use super::{Operation, OperationStep, Request};
 use crate::gate::{Blocker, Conflicts, Relation};
-use crate::model::{LiveTree, OnDrift, Revision, ZnodePath};
+use crate::model::{LiveTree, Revision, ZnodePath};
 use crate::plan::{Change, DriftCheck, Plan, Secrets, both_sides};
 
 /// The maximum number of commits searched for a live value, newest first: each is evaluated under the lock.
@@ -117,9 +117,9 @@ impl Operation {
         self.observed(live)
     }
 
-    /// Returns why a plan may not be applied under `on_drift = "never-overwrite"`.
+    /// Returns the conflicts that keep a plan from being applied.
     pub(super) fn refused_conflicts(&self, plan: &Arc<Plan>, live: &LiveTree) -> Option<Blocker> {
-        if plan.refused_conflicts.is_empty() || self.on_drift() != OnDrift::NeverOverwrite {
+        if plan.refused_conflicts.is_empty() {
             return None;
         }
         Some(Blocker::Conflict(Conflicts {

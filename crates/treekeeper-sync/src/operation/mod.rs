@@ -42,6 +42,7 @@ mod saved;
 mod saving;
 mod scope;
 mod server_check;
+mod shared_json;
 mod source;
 mod stale;
 mod store;

@@ -141,6 +141,9 @@ impl Operation {
         self.keep_api_files(&mut plan);
         self.settle_drift(&mut plan, &live);
         self.put_back_adopted(&mut plan, &live);
+        if let Err(failure) = self.check_shared_json(&mut plan) {
+            return self.fail(failure);
+        }
         self.receipt.repository_on_drift = self.repository_on_drift();
         self.search_between(plan, live)
     }
@@ -350,6 +353,9 @@ fn clear(mut plan: Plan, desired: &DesiredTree, redaction: &Redaction) -> Plan {
                     Some(RootScope::Add) if !desired.is_mounted(path) => plan::added(old, clear),
                     _ => clear.clone(),
                 };
+                if let Some(keys) = desired.ownership.keys_at(path) {
+                    *data = keys.merge(data, old);
+                }
             }
             Change::Delete { .. } => {}
         }

@@ -385,10 +385,17 @@ impl Differ<'_> {
             self.plan.unchanged += 1;
             return;
         }
-        // Mounted files must match byte for byte, but tree files only need equal properties.
+        let path = self.desired_path(desired);
+        let shared = self
+            .desired
+            .ownership
+            .keys_at(&path)
+            .map(|keys| keys.merge(new, &old.data));
+        let new = shared.as_ref().unwrap_or(new);
+        // Mounted files must match byte for byte, but tree files and shared JSON only need equal properties.
         let found = decode(&old.data);
         let wanted = decode(new);
-        if !reach.compares_bytes() && found == wanted {
+        if (shared.is_some() || !reach.compares_bytes()) && found == wanted {
             self.plan.unchanged += 1;
             return;
         }
@@ -398,7 +405,7 @@ impl Differ<'_> {
             self.removed += removed(&found.into_properties(), &wanted.into_properties());
         }
         self.parts.sets.push(Change::Set {
-            path: self.desired_path(desired),
+            path,
             data: new.clone(),
             old: old.data.clone(),
             version: old.version,

@@ -62,16 +62,29 @@ fn scope(tree: &DesiredTree, path: &ZnodePath) -> Option<RootScope> {
     tree.roots.get(tree.root_of(path)?).copied()
 }
 
-/// Returns whether live data are equivalent to a tree's data at that path.
-fn is_same(tree: &DesiredTree, path: &ZnodePath, wanted: &[u8], live: &[u8]) -> bool {
-    wanted == live || (!tree.is_mounted(path) && decode(wanted) == decode(live))
-}
-
 impl DriftCheck<'_> {
+    /// Returns whether live data are equivalent to a tree's data at that path.
+    fn is_same(&self, tree: &DesiredTree, path: &ZnodePath, wanted: &[u8], live: &[u8]) -> bool {
+        self.is_same_json(path, wanted, live) || (!tree.is_mounted(path) && decode(wanted) == decode(live))
+    }
+
+    /// Returns whether data are equal, or differ only in ways that the new commit leaves to the application.
+    fn is_same_json(&self, path: &ZnodePath, one: &[u8], other: &[u8]) -> bool {
+        one == other
+            || self
+                .new
+                .ownership
+                .keys_at(path)
+                .is_some_and(|keys| keys.are_equal(one, other))
+    }
+
     /// Returns whether the new commit specifies a znode differently from an earlier commit.
     pub fn change(&self, path: &ZnodePath) -> bool {
         let new = specified_state(self.new, path);
-        let differs = |old: &DesiredTree| specified_state(old, path) != new;
+        let differs = |old: &DesiredTree| match (specified_state(old, path), &new) {
+            (SpecifiedState::Data(old), SpecifiedState::Data(new)) => !self.is_same_json(path, old, new),
+            (old, new) => old != *new,
+        };
         // A znode that the commit does not manage is changed only by pruning, or created for the application.
         let is_new =
             |old: &DesiredTree| data(old, path) != data(self.new, path) || old.ownership.ignores(path);
@@ -92,9 +105,9 @@ impl DriftCheck<'_> {
             (SpecifiedState::Data(wanted), Some(found))
                 if scope(old, path) == Some(RootScope::Add) && !old.is_mounted(path) =>
             {
-                is_same(old, path, &added(found, wanted), found)
+                self.is_same(old, path, &added(found, wanted), found)
             }
-            (SpecifiedState::Data(wanted), Some(found)) => is_same(old, path, wanted, found),
+            (SpecifiedState::Data(wanted), Some(found)) => self.is_same(old, path, wanted, found),
         };
         !self.earlier.is_empty() && !self.earlier.iter().any(agrees)
     }
@@ -124,8 +137,8 @@ impl DriftCheck<'_> {
         // A commit accounts for the live data if it defines them, or if its overlay would not change them.
         let has = |tree: &DesiredTree| {
             data(tree, path).is_some_and(|wanted| {
-                is_same(tree, path, wanted, found)
-                    || (is_overlay(tree) && is_same(tree, path, &added(found, wanted), found))
+                self.is_same(tree, path, wanted, found)
+                    || (is_overlay(tree) && self.is_same(tree, path, &added(found, wanted), found))
             })
         };
 
@@ -161,7 +174,7 @@ impl DriftCheck<'_> {
 
     /// Returns whether an earlier commit has these live data at this path.
     pub fn have(&self, path: &ZnodePath, live: &[u8]) -> bool {
-        let has = |old: &DesiredTree| data(old, path).is_some_and(|data| is_same(old, path, data, live));
+        let has = |old: &DesiredTree| data(old, path).is_some_and(|data| self.is_same(old, path, data, live));
         self.earlier.iter().any(has)
     }
 }

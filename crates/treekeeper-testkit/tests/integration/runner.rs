@@ -63,6 +63,7 @@ fn a_killed_run_ends_by_a_signal_and_is_killed_once() {
 }
 
 /// The state of a process is the third field of its `stat`: T when it is stopped.
+#[cfg(target_os = "linux")]
 #[test]
 fn a_stopped_run_runs_on_later() {
     let runner = shell();

@@ -173,10 +173,12 @@ fn multi_part<'a>(reader: &mut Reader<'a>) -> Result<Option<MultiPart<'a>>, Malf
     const GET_CHILDREN: i32 = Operation::GetChildren as i32;
     let kind = reader.int()?;
     let is_end = reader.bool()?;
-    let _error = reader.int()?;
+    let error = reader.int()?;
     Ok(Some(match kind {
         _ if is_end => return Ok(None),
         -1 => MultiPart::Error(reader.int()?),
+        // ClickHouse Keeper keeps the type of a read that fails, and sends no body.
+        _ if error != 0 => MultiPart::Error(error),
         CREATE => MultiPart::Created(reader.text_not_null()?, None),
         CREATE2 => MultiPart::Created(reader.text_not_null()?, Some(reader.stat()?)),
         DELETE => MultiPart::Deleted,

@@ -4,8 +4,10 @@ use std::os::unix::process::ExitStatusExt;
 use std::process::{Command, ExitCode, ExitStatus};
 
 use futures_util::future::select_all;
-use rustix::process::{Pid, Signal, WaitOptions, getpid, kill_process, wait};
+use rustix::process::{Pid, Signal, WaitOptions, kill_process, wait};
 use tokio::signal::unix::{SignalKind, signal};
+
+use crate::system::inherits_orphans;
 
 /// The signals that are forwarded to the child, and SIGCHLD.
 const SIGNALS: [Signal; 5] = [
@@ -52,12 +54,4 @@ pub fn supervise() -> Option<ExitCode> {
             }
         }
     })
-}
-
-fn inherits_orphans() -> bool {
-    #[cfg(target_os = "linux")]
-    if rustix::process::child_subreaper().is_ok_and(|reaper| reaper.is_some()) {
-        return true;
-    }
-    getpid().is_init()
 }

@@ -7,6 +7,7 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use treekeeper::system;
 use treekeeper_testkit::random::Random;
 
 use crate::support::mirror::{fetched, options, options_for, read, reported, revision};
@@ -142,9 +143,9 @@ fn a_silent_remote_is_killed_with_all_that_it_started() {
     git ls-remote was stopped: its idle time exceeded the limit of 500ms
     hint: the remote sent nothing in that time; check that git can reach it as this user: `git ls-remote URL`
     ");
-    let process = format!("/proc/{}/cmdline", text_of(&pid).trim());
+    let id = system::pid(&text_of(&pid)).unwrap();
     let killed = Instant::now();
-    while text_of(Path::new(&process)).contains("600") {
+    while system::Process::find(id).is_some() {
         assert!(
             killed.elapsed() < Duration::from_secs(5),
             "ssh outlived its group"
@@ -225,6 +226,7 @@ fn the_shell_s_limits_reach_git() {
     assert!(!lines.contains(&"GIT_DIR=/x"), "{seen}");
 }
 
+#[cfg(target_os = "linux")]
 #[test]
 fn a_git_that_outlives_its_treekeeper_holds_the_lock() {
     let repository = Repository::new();

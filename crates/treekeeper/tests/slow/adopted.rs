@@ -6,6 +6,8 @@ use std::process::Command;
 
 use treekeeper_testkit::repository::Repository;
 
+use crate::parts::program;
+use crate::support::pages::{Shell, play};
 use crate::support::treekeeper::{Output, Treekeeper};
 
 /// The repository after its first sync.
@@ -62,4 +64,20 @@ pub fn printed(command: &mut Command) -> Option<String> {
         .status
         .success()
         .then(|| String::from_utf8_lossy(&output.stdout).trim().to_owned())
+}
+
+/// Runs the commands of an application's guide, with its clients on the search path.
+pub fn play_guide(name: &str, shell: &mut Shell) {
+    for client in ["curl", "psql"] {
+        std::os::unix::fs::symlink(
+            program(client),
+            shell.fixture.repository.place("bin").join(client),
+        )
+        .unwrap();
+    }
+    play(
+        &format!("{}/../../docs/adopt/{name}.md", env!("CARGO_MANIFEST_DIR")),
+        shell,
+        10,
+    );
 }

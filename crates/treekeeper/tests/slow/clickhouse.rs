@@ -8,9 +8,10 @@ use std::process::Command;
 use treekeeper_testkit::launcher::free_ports;
 use treekeeper_testkit::waiting::wait;
 
-use crate::adopted::{Adopted, printed};
+use crate::adopted::{Adopted, play_guide, printed};
 use crate::parts::{Part, program};
 use crate::support::other_client::OtherClient;
+use crate::support::pages::Shell;
 use crate::support::server::Server;
 
 const SERVERS: &str = "<first><shard><replica><host>127.0.0.1</host><port>9</port></replica></shard></first>";
@@ -85,4 +86,17 @@ fn git_changes_a_fragment_and_clickhouse_keeps_the_tables_that_it_creates_later(
         assert_eq!(query(&format!("select sum(n) from {table}")), "3");
     }
     adopted.treekeeper.run(&["diff", "--exit-code"]).expect(0);
+}
+
+#[test]
+fn the_guide_does_what_it_says() {
+    let (mut shell, directory) = (Shell::new(), tempfile::tempdir().unwrap());
+    shell.fixture.session().create("/clickhouse", b"");
+    shell
+        .fixture
+        .session()
+        .create("/clickhouse/remote_servers", SERVERS.as_bytes());
+    let (_server, port) = start(shell.fixture.connect(), directory.path());
+    shell.names.push(("localhost:8123", format!("127.0.0.1:{port}")));
+    play_guide("clickhouse", &mut shell);
 }

@@ -27,3 +27,4 @@ mod solr;
 mod solr_cloud;
 mod sops;
 mod torture;
+mod without_proc;

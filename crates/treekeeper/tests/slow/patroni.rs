@@ -10,9 +10,10 @@ use tempfile::TempDir;
 use treekeeper_testkit::launcher::free_ports;
 use treekeeper_testkit::waiting::wait;
 
-use crate::adopted::{Adopted, printed};
+use crate::adopted::{Adopted, play_guide, printed};
 use crate::parts::{Part, program};
 use crate::support::other_client::OtherClient;
+use crate::support::pages::Shell;
 use crate::support::server::Server;
 
 /// One member of a cluster.
@@ -20,6 +21,7 @@ struct Patroni {
     process: Option<Part>,
     directory: TempDir,
     port: u16,
+    api: String,
 }
 
 impl Patroni {
@@ -46,6 +48,7 @@ impl Patroni {
             process: None,
             directory,
             port: ports[1],
+            api,
         };
         fs::write(patroni.file(), configuration.to_string()).unwrap();
         let mut command = Command::new(program("patroni"));
@@ -135,4 +138,54 @@ fn git_and_patronictl_both_configure_postgresql_and_patroni_keeps_its_state() {
     patroni.wait_for("work_mem", "16MB");
     assert_eq!(patroni.query("show lock_timeout").as_deref(), Some("7s"));
     adopted.treekeeper.run(&["diff", "--exit-code"]).expect(0);
+}
+
+#[test]
+fn the_guide_does_what_it_says() {
+    let mut shell = Shell::new();
+    let patroni = Patroni::start(shell.fixture.connect(), "orders");
+    wait("the configuration", || {
+        shell.fixture.session().exists("/service/orders/config")
+    });
+    shell.names.push(("localhost:8008", patroni.api.clone()));
+    shell
+        .names
+        .push(("localhost:5432", format!("127.0.0.1:{}", patroni.port)));
+    play_guide("patroni", &mut shell);
+}
+
+#[test]
+fn a_pause_survives_a_rollback_and_its_end_blocks_no_commit() {
+    let connect = Server::shared().chroot();
+    let (patroni, session) = (Patroni::start(&connect, "orders"), OtherClient::connect(&connect));
+    wait("the leader", || {
+        session.exists("/service/orders/status") && session.exists("/service/orders/config")
+    });
+    let adopted = Adopted::new(&connect);
+    let control = |verb| {
+        printed(
+            Command::new(program("patronictl"))
+                .arg("-c")
+                .arg(patroni.file())
+                .args([verb, "--wait"]),
+        )
+        .unwrap()
+    };
+    let edit = |from, to| {
+        adopted
+            .edit_and_sync("patroni/orders.json", |text| text.replace(from, to) + "\n")
+            .expect(0)
+    };
+
+    edit("4MB", "8MB");
+    patroni.wait_for("work_mem", "8MB");
+    control("pause");
+    adopted.treekeeper.run(&["rollback", "1"]).expect(0);
+    patroni.wait_for("work_mem", "4MB");
+    assert_eq!(session.json("/service/orders/config")["pause"], true);
+
+    control("resume");
+    adopted.treekeeper.run(&["unpin"]).expect(0);
+    edit("8MB", "16MB");
+    patroni.wait_for("work_mem", "16MB");
 }

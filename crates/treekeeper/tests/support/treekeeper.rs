@@ -52,8 +52,8 @@ impl Treekeeper {
 
     /// Runs a command on a terminal at which `typed` is entered; returns its exit code and the screen.
     pub fn run_on_terminal(&self, words: &str, typed: &str) -> (Option<i32>, String) {
-        let mut screen =
-            File::from(pty::openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY | OpenptFlags::CLOEXEC).unwrap());
+        let mut screen = File::from(pty::openpt(OpenptFlags::RDWR | OpenptFlags::NOCTTY).unwrap());
+        rustix::io::fcntl_setfd(&screen, rustix::io::FdFlags::CLOEXEC).unwrap();
         pty::grantpt(&screen).unwrap();
         pty::unlockpt(&screen).unwrap();
         let name = pty::ptsname(&screen, Vec::new()).unwrap();

@@ -76,6 +76,7 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
     (
         "treekeeper-app",
         &[
+            ("system", 1),
             ("process", 2),
             ("program", 3),
             ("plaintext", 3),

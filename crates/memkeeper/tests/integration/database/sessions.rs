@@ -300,7 +300,7 @@ fn a_client_is_refused_by_a_server_that_was_restored_until_it_has_caught_up() {
 }
 
 #[test]
-fn as_keeper_a_session_ends_with_its_connection_and_who_comes_back_is_another() {
+fn as_keeper_a_session_outlives_its_connection_but_who_comes_back_is_another() {
     let keeper = DatabaseOptions {
         dialect: Dialect::Keeper,
         ..DatabaseOptions::default()

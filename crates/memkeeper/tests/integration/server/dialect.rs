@@ -2,7 +2,6 @@
 
 use memkeeper::database::{CreateMode, DatabaseOptions, Dialect, Request, SessionId};
 use memkeeper::{Server, ServerOptions};
-use treekeeper_testkit::waiting::wait;
 
 use super::raw::{Raw, create, create_with, watch};
 
@@ -19,7 +18,7 @@ fn server(dialect: Dialect) -> Server {
 }
 
 #[test]
-fn a_session_is_not_restored_and_its_ephemeral_nodes_are_gone() {
+fn a_session_is_not_restored_and_its_ephemeral_nodes_stay_until_it_expires() {
     let server = server(Dialect::Keeper);
     let mut watcher = Raw::connect(&server);
     let mut client = Raw::connect(&server);
@@ -28,13 +27,13 @@ fn a_session_is_not_restored_and_its_ephemeral_nodes_are_gone() {
     let (session, password) = (client.greeting.session, client.greeting.password);
     assert_eq!(password, [0; 16]);
     drop(client);
-    assert_eq!(watcher.line(), "event Deleted /e");
+
     let back = Raw::resume(&server, session, &password).expect("a greeting");
     assert_ne!(back.greeting.session, session);
     assert_ne!(back.greeting.session, SessionId::NONE);
-    wait("the old session to end", || {
-        !server.with_database(|database| database.is_alive(session))
-    });
+    assert!(server.with_database(|database| database.is_alive(session)));
+    server.with_database(|database| database.expire(session, 0));
+    assert_eq!(watcher.line(), "event Deleted /e");
 }
 
 #[test]
@@ -47,5 +46,97 @@ fn an_unknown_request_ends_the_connection_without_an_answer() {
         let mut other = Raw::connect(&server);
         other.send(&Request::WhoAmI);
         assert_eq!(other.line(), "hung up", "{dialect:?}");
+    }
+}
+
+/// Sends a request, and returns the reply from its error code on. Both are in hexadecimal digits.
+fn exchange(client: &mut Raw, code: i32, body: &str) -> String {
+    let digits = body.replace(' ', "");
+    let byte = |at: usize| u8::from_str_radix(&digits[at..at + 2], 16).expect("hexadecimal digits");
+    client.send_body(code, &Vec::from_iter((0..digits.len()).step_by(2).map(byte)));
+    client.receive().expect("a reply")[12..]
+        .iter()
+        .map(|byte| format!("{byte:02x}"))
+        .collect()
+}
+
+#[test]
+fn replies_have_the_bytes_that_the_source_of_keeper_gives() {
+    const END: &str = "ffffffff 01 ffffffff";
+    const ANYONE: &str = "00000005 776f726c64 00000006 616e796f6e65";
+    const DENIED: &str = "ffffff9a";
+    let [a, b, c, missing] = ["61", "62", "63", "78"].map(|name| format!("00000002 2f{name}"));
+
+    for dialect in [Dialect::Keeper, Dialect::OldKeeper] {
+        let server = server(dialect);
+        let mut client = Raw::connect(&server);
+        let mut expect = |code, body: &str, start: &str| {
+            let reply = exchange(&mut client, code, body);
+            assert!(
+                reply.starts_with(&start.replace(' ', "")),
+                "{dialect:?} {body}: {reply}"
+            );
+        };
+        let either = |current: String, old: &str| {
+            if dialect == Dialect::Keeper {
+                current
+            } else {
+                old.to_owned()
+            }
+        };
+
+        // Null data become empty, and so does an open ACL.
+        expect(
+            1,
+            &format!("{a} ffffffff 00000001 0000001f {ANYONE} 00000000"),
+            "00000000",
+        );
+        expect(4, &format!("{a} 00"), "00000000 00000000");
+        expect(6, &a, "00000000 00000000");
+        expect(
+            1,
+            &format!("{b} ffffffff 00000001 00000001 {ANYONE} 00000000"),
+            "00000000",
+        );
+        expect(
+            6,
+            &b,
+            &either(
+                format!("00000000 00000001 00000001 {ANYONE}"),
+                "00000000 00000000",
+            ),
+        );
+
+        let reads = format!("00000004 00 ffffffff {missing} 00 00000008 00 ffffffff {missing} 00 {END}");
+        expect(
+            22,
+            &reads,
+            &format!("00000000 00000004 00 ffffff9b 00000008 00 ffffff9b {END}"),
+        );
+        let check = |path: &str| format!("0000000d 00 ffffffff {path} ffffffff");
+        let failed =
+            "ffffffff 00 00000000 00000000 ffffffff 00 ffffff9b ffffff9b ffffffff 00 fffffffe fffffffe";
+        expect(
+            14,
+            &(check(&a) + &check(&missing) + &check(&a) + END),
+            &format!("00000000 {failed} {END}"),
+        );
+
+        // Only `digest:a:b` may read the third znode.
+        expect(
+            1,
+            &format!("{c} ffffffff 00000001 0000001f 00000006 646967657374 00000003 613a62 00000000"),
+            "00000000",
+        );
+        expect(
+            22,
+            &format!("00000004 00 ffffffff {c} 00 {END}"),
+            &either(format!("00000000 00000004 00 {DENIED} {END}"), DENIED),
+        );
+        expect(
+            14,
+            &(check(&c) + END),
+            &either(format!("00000000 ffffffff 00 {DENIED} {DENIED} {END}"), DENIED),
+        );
     }
 }

@@ -4,7 +4,7 @@ mod scan;
 
 pub use scan::{ClusterScan, inspect};
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
@@ -92,11 +92,28 @@ fn exists(path: &Path) -> Problem {
     )
 }
 
+/// Returns the files, links and submodules below a directory that git tracks or would add.
+pub fn entries(directory: &Path) -> BTreeSet<String> {
+    if !directory.is_dir() {
+        return BTreeSet::new();
+    }
+    Committed::of(directory)
+        .files
+        .iter()
+        .map(|name| name.trim_end_matches('/').to_owned())
+        .collect()
+}
+
 /// Writes a repository into a directory, creates a git repository unless it is in one, and stages the files.
 ///
 /// # Errors
 /// Fails if a file exists or cannot be written, in which case no new file is left behind, or if git fails.
-pub fn write(repository: &Repository, directory: &Path, progress: &Progress) -> Result<(), Problem> {
+pub fn write(
+    repository: &Repository,
+    directory: &Path,
+    entries: &BTreeSet<String>,
+    progress: &Progress,
+) -> Result<(), Problem> {
     // Parse the generated repository file first, so that `init` never writes one that a sync rejects.
     let settings = SourceFile {
         name: SETTINGS_FILE.to_owned(),
@@ -120,6 +137,12 @@ pub fn write(repository: &Repository, directory: &Path, progress: &Progress) -> 
         .collect();
     if let Some(name) = names.iter().find(|name| is_there(name)) {
         return Err(exists(&directory.join(name)));
+    }
+
+    // Staging a file below a submodule would remove the submodule from the index.
+    let mut above = names.iter().flat_map(|name| Path::new(name).ancestors().skip(1));
+    if let Some(entry) = above.find(|path| entries.contains(&*path.to_string_lossy())) {
+        return Err(exists(&directory.join(entry)));
     }
 
     progress.begin("writing files", Amount::Known(repository.files.len()));
@@ -157,19 +180,27 @@ fn own_files(repository: &Repository, directory: &Path) -> Vec<(String, SharedBy
 
     // The attributes must not affect files that the directory already has.
     let directories = repository.directories.iter();
+    let lines = |name: &str, prefix: &str, all: &str| -> String {
+        if !is_there(name) {
+            return format!("{all} {ATTRIBUTES}\n");
+        }
+        let places = repository
+            .places
+            .iter()
+            .filter(|place| repository.created.contains(place));
+        let inside = places.filter_map(|place| place.strip_prefix(name)?.strip_prefix('/'));
+        inside
+            .map(|place| format!("{prefix}/{place} {ATTRIBUTES}\n{prefix}/{place}/** {ATTRIBUTES}\n"))
+            .collect()
+    };
     if is_there(".gitattributes") {
-        own.extend(directories.map(|name| {
-            (
-                format!("{name}/.gitattributes"),
-                bytes(&format!("* {ATTRIBUTES}\n")),
-            )
-        }));
+        own.extend(directories.map(|name| (format!("{name}/.gitattributes"), bytes(&lines(name, "", "*")))));
     } else {
         let text = format!(
             "# Znodes get exactly the bytes of these files, so git must not convert them.\n* {ATTRIBUTES}\n"
         );
         let of_mounts: String = directories
-            .map(|name| format!("/{name}/** {ATTRIBUTES}\n"))
+            .map(|name| lines(name, &format!("/{name}"), &format!("/{name}/**")))
             .collect();
         let has_others = fs::read_dir(directory)
             .is_ok_and(|mut all| all.any(|entry| entry.is_ok_and(|entry| entry.file_name() != ".git")));
@@ -228,7 +259,12 @@ pub fn existing_configsets(directory: &Path, limits: &ReadLimits) -> BTreeMap<St
             .ok()?
             .into_iter()
             .chain(std::iter::repeat(bytes("not a regular file")));
-        Some((from.to_owned(), names.into_iter().zip(data).collect()))
+        let mut contents: DirectoryContents = names.into_iter().zip(data).collect();
+        // Git may convert the line endings.
+        for (name, data) in contents.iter_mut().filter(|(_, data)| data.contains(&b'\r')) {
+            *data = committed.stored(&directory.join(name)).ok()?.into();
+        }
+        Some((from.to_owned(), contents))
     };
     committed.files.iter().filter_map(read).collect()
 }

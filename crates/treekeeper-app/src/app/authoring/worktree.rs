@@ -2,6 +2,7 @@
 
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 use treekeeper_core::code::Code;
 use treekeeper_core::model::printable;
@@ -9,6 +10,7 @@ use treekeeper_core::model::printable;
 use crate::app::files::file_error::FileError;
 use crate::app::problem::Problem;
 use crate::app::settings::Settings;
+use crate::engine;
 use crate::git::{self, SETTINGS_FILE, Snapshot};
 
 /// A snapshot of the files in a directory.
@@ -52,6 +54,9 @@ impl Worktree {
 
         let snapshot = Snapshot::of(top)
             .map_err(|error| Problem::error(format!("cannot read {}: {error}", shown(top))))?;
+        for layer in own.map_or(layers, |own| vec![own.to_owned()]) {
+            check_is_complete(&snapshot, top, &layer, settings)?;
+        }
         let path = own.and_then(|own| own.strip_prefix(top).ok());
         let path = path.map(|path| path.to_string_lossy().into_owned());
         settings.replace_repository(&snapshot, path);
@@ -59,6 +64,42 @@ impl Worktree {
             directory: own.unwrap_or(top).to_owned(),
             _snapshot: snapshot,
         })
+    }
+}
+
+/// Refuses a sparse checkout that lacks files of a layer or its mounts, since the plan would delete their znodes.
+fn check_is_complete(
+    snapshot: &Snapshot,
+    top: &Path,
+    layer: &Path,
+    settings: &Settings,
+) -> Result<(), Problem> {
+    if snapshot.omitted.is_empty() {
+        return Ok(());
+    }
+    // The plan reports a repository file that cannot be read.
+    let file = git::read_settings(layer, &settings.read_limits()).ok().flatten();
+    let declared = file.and_then(|file| engine::repository_settings(&Arc::new(file)).ok());
+    let mut mounts = settings.rules().mounts;
+    mounts.extend(declared.into_iter().flat_map(|it| it.mounts).map(|it| it.mount));
+
+    let is_needed = |file: &&PathBuf| {
+        let file = top.join(file);
+        let name = file.file_name().unwrap_or_default();
+        let is_tree = file.parent() == Some(layer)
+            && (name == SETTINGS_FILE || git::is_tree_file(name.as_encoded_bytes()));
+        is_tree
+            || mounts
+                .iter()
+                .any(|mount| file.starts_with(layer.join(&mount.from)))
+    };
+    match snapshot.omitted.iter().find(is_needed) {
+        Some(file) => Err(Problem::error(format!(
+            "the sparse checkout lacks {}",
+            printable(&file.to_string_lossy())
+        ))
+        .with_hint("add its directory with `git sparse-checkout add`")),
+        None => Ok(()),
     }
 }
 

@@ -10,6 +10,7 @@ mod verdict;
 use std::sync::Arc;
 use std::time::{Duration, Instant};
 
+use self::verdict::Product;
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::status;
 use treekeeper_core::layer::{self, Rules};
@@ -163,13 +164,19 @@ pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
         ..subject.connection.clone()
     };
     let servers = zk::servers(&options).await;
+    let started = Instant::now();
+    let opened = Session::open(&options).await;
+    let product = if opened.as_ref().is_ok_and(Session::is_keeper) {
+        Product::Keeper
+    } else {
+        Product::ZooKeeper
+    };
     let mut findings: Vec<Finding> = servers
         .iter()
-        .map(|(address, answer)| verdict::server(address, answer, options.tls.is_some()))
+        .map(|(address, answer)| verdict::server(address, answer, options.tls.is_some(), product))
         .collect();
 
-    let started = Instant::now();
-    let session = match Session::open(&options).await {
+    let session = match opened {
         Ok(session) => session,
         Err(error) => {
             findings.push(finding_of("session", &error.into()));
@@ -180,6 +187,7 @@ pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
         started.elapsed(),
         options.session_timeout,
         session.timeout(),
+        product,
     ));
 
     if let Err(problem) = check_on_session(subject, &options, &session, &mut findings).await {
@@ -188,7 +196,7 @@ pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
     session.close().await;
 
     // This probe opens its own session, because the server may drop the connection.
-    findings.push(large_requests(subject.transaction_bytes_max, &options).await);
+    findings.push(large_requests(subject.transaction_bytes_max, &options, product).await);
     findings
 }
 
@@ -203,10 +211,17 @@ async fn check_on_session(
         findings.push(verdict::identity(zk::identities(session).await));
     }
     findings.push(verdict::round_trip(zk::round_trip(session).await?));
-    findings.push(verdict::features(
-        zk::supports_multi_read(session).await?,
-        zk::persistent_watches(session).await?,
-    ));
+    if session.is_keeper() {
+        findings.push(Finding::ok(
+            "features",
+            "on ClickHouse Keeper, `serve` detects drift at each rescan",
+        ));
+    } else {
+        findings.push(verdict::features(
+            zk::supports_multi_read(session).await?,
+            zk::persistent_watches(session).await?,
+        ));
+    }
     match zk::check_ephemerals(session).await {
         Err(error @ ZkError::LocalSessions) => findings.push(finding_of("ephemerals", &error.into())),
         other => other?,
@@ -243,7 +258,9 @@ async fn check_on_session(
     findings.extend(permissions(subject, session, cluster, &managed).await?);
     let places = [&[ZnodePath::root()][..], &managed].concat();
     findings.push(cluster::new_acls(zk::restricted_in(session, &places).await));
-    findings.push(quotas(options, session.chroot(), &managed).await);
+    if !session.is_keeper() {
+        findings.push(quotas(options, session.chroot(), &managed).await);
+    }
 
     let contenders = zk::contenders(session, LockStyle::Both).await?;
     findings.push(cluster::lock_style(cluster, subject.lock));
@@ -319,12 +336,12 @@ async fn quotas(options: &SessionOptions, chroot: &str, managed: &[ZnodePath]) -
 
 /// Sends a request that is as large as the largest transaction and is built to be refused. It uses a separate session,
 /// because the server may drop the connection.
-async fn large_requests(bytes: usize, options: &SessionOptions) -> Finding {
+async fn large_requests(bytes: usize, options: &SessionOptions, product: Product) -> Finding {
     let request = async {
         let session = Session::open(options).await?;
         let taken = zk::accepts_request_size(&session, bytes).await;
         session.close().await;
         taken
     };
-    verdict::large_requests(bytes, request.await)
+    verdict::large_requests(bytes, request.await, product)
 }

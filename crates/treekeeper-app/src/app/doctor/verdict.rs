@@ -17,6 +17,13 @@ const SESSION_MIN: Duration = Duration::from_secs(6);
 /// Clock skew that is tolerated.
 const CLOCK_MAX_MS: i64 = 2_000;
 
+/// The program that the servers run, whose settings a fix must name.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub enum Product {
+    ZooKeeper,
+    Keeper,
+}
+
 /// Checks git's version.
 pub fn git(version: &str) -> Finding {
     let mut numbers = version.split('.').map_while(|part| part.parse::<u32>().ok());
@@ -31,11 +38,13 @@ pub fn git(version: &str) -> Finding {
 }
 
 /// Checks the release and the state that a server reports.
-pub fn server(address: &str, answer: &ServerAnswer, tls: bool) -> Finding {
+pub fn server(address: &str, answer: &ServerAnswer, tls: bool, product: Product) -> Finding {
     let facts = match answer {
         ServerAnswer::Facts(facts) => facts,
         ServerAnswer::Silent => {
-            let fix = if tls {
+            let fix = if product == Product::Keeper {
+                "allow srvr in keeper_server.four_letter_word_allow_list; the version cannot be queried over TLS"
+            } else if tls {
                 "the version cannot be queried over TLS: run `zkServer.sh version` on the server"
             } else {
                 "add 4lw.commands.whitelist=srvr to its zoo.cfg (with `cons`, `lock show` also \
@@ -84,7 +93,7 @@ fn fault(release: &str) -> Option<Fault> {
     if release.contains("memkeeper") {
         return Some(Fault::Known(
             "it keeps all data in memory and loses it on exit",
-            "use Apache ZooKeeper for data that must persist",
+            "use a real server for data that must persist",
         ));
     }
 
@@ -94,6 +103,11 @@ fn fault(release: &str) -> Option<Fault> {
             .parse::<u32>()
             .ok()
     };
+    if let Some(version) = release.strip_prefix("ClickHouse Keeper v") {
+        let (year, month) = version.split_once('.')?;
+        return keeper_fault((number(year)?, number(month)?));
+    }
+
     let mut parts = release.split('.').map(number);
     let numbers = (parts.next()??, parts.next()??, parts.next()??);
 
@@ -124,16 +138,30 @@ fn fault(release: &str) -> Option<Fault> {
     }
 }
 
+fn keeper_fault(release: (u32, u32)) -> Option<Fault> {
+    let why = if release < (24, 10) {
+        "it mishandles a transaction that an ACL denies, and drops `world:anyone` from ACLs"
+    } else if release < (25, 8) {
+        "it drops `world:anyone` from ACLs"
+    } else {
+        return None;
+    };
+    Some(Fault::Known(why, "upgrade to 25.8 or newer if you use ACLs"))
+}
+
 /// Checks the session timeout.
-pub fn session(took: Duration, requested: Duration, granted: Duration) -> Finding {
+pub fn session(took: Duration, requested: Duration, granted: Duration, product: Product) -> Finding {
     let text = format!(
         "opened in {}, times out after {} s",
         time(took),
         granted.as_secs_f64()
     );
     if granted < SESSION_MIN.min(requested) {
-        let fix = "raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer \
-             loses its lock";
+        let setting = match product {
+            Product::ZooKeeper => "maxSessionTimeout (or tickTime) in zoo.cfg",
+            Product::Keeper => "session_timeout_ms in coordination_settings",
+        };
+        let fix = format!("raise {setting}: a client that pauses for longer loses its lock");
         return Finding::warning(
             "session",
             format!("{text}, although {} s were requested", requested.as_secs_f64()),
@@ -190,7 +218,7 @@ pub fn features(multi_read: bool, watches: PersistentWatches) -> Finding {
 }
 
 /// Checks whether the largest transaction gets through.
-pub fn large_requests(bytes: usize, taken: Result<bool, ZkError>) -> Finding {
+pub fn large_requests(bytes: usize, taken: Result<bool, ZkError>, product: Product) -> Finding {
     match taken {
         Ok(true) => Finding::ok(
             "request size",
@@ -199,7 +227,14 @@ pub fn large_requests(bytes: usize, taken: Result<bool, ZkError>) -> Finding {
         Ok(false) => Finding::fail(
             "request size",
             format!("the server drops requests of {bytes} bytes, the size of the largest transaction"),
-            "set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server",
+            match product {
+                Product::ZooKeeper => {
+                    "set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server"
+                }
+                Product::Keeper => {
+                    "raise max_request_size in coordination_settings, or lower `transaction_bytes` in [limits]"
+                }
+            },
         ),
         Err(error) => Finding::warning(
             "request size",
@@ -271,7 +306,12 @@ mod tests {
                 release: release.to_owned(),
                 mode: "leader".to_owned(),
             };
-            line(server("zk1:2181", &ServerAnswer::Facts(facts), false))
+            line(server(
+                "zk1:2181",
+                &ServerAnswer::Facts(facts),
+                false,
+                Product::ZooKeeper,
+            ))
         };
         insta::assert_snapshot!(said("3.9.3-c26634f"), @"Fail: zk1:2181 runs 3.9.3-c26634f (leader): it may lose committed transactions (ZOOKEEPER-4925) | upgrade to 3.9.5 or newer urgently");
         insta::assert_snapshot!(said("3.8.0--1"), @"Warning: zk1:2181 runs 3.8.0--1 (leader): its `sync` request may hang, and it has other known bugs | upgrade to 3.8.6 or newer");
@@ -283,9 +323,9 @@ mod tests {
         insta::assert_snapshot!(said("3.10.0"), @"Ok: zk1:2181 runs 3.10.0 (leader)");
         insta::assert_snapshot!(said("4.0.0"), @"Ok: zk1:2181 runs 4.0.0 (leader)");
         insta::assert_snapshot!(said("what"), @"Ok: zk1:2181 runs what (leader)");
-        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Silent, false)), @"Warning: zk1:2181 does not report its version (srvr) | add 4lw.commands.whitelist=srvr to its zoo.cfg (with `cons`, `lock show` also prints addresses)");
-        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Absent, false)), @"Warning: zk1:2181 is unreachable: nothing is listening, or a firewall is in the way | start it, or remove it from the connection string (--zookeeper)");
-        insta::assert_snapshot!(line(server("zk1:2281", &ServerAnswer::Silent, true)), @"Warning: zk1:2281 does not report its version (srvr) | the version cannot be queried over TLS: run `zkServer.sh version` on the server");
+        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Silent, false, Product::ZooKeeper)), @"Warning: zk1:2181 does not report its version (srvr) | add 4lw.commands.whitelist=srvr to its zoo.cfg (with `cons`, `lock show` also prints addresses)");
+        insta::assert_snapshot!(line(server("zk1:2181", &ServerAnswer::Absent, false, Product::ZooKeeper)), @"Warning: zk1:2181 is unreachable: nothing is listening, or a firewall is in the way | start it, or remove it from the connection string (--zookeeper)");
+        insta::assert_snapshot!(line(server("zk1:2281", &ServerAnswer::Silent, true, Product::ZooKeeper)), @"Warning: zk1:2281 does not report its version (srvr) | the version cannot be queried over TLS: run `zkServer.sh version` on the server");
     }
 
     #[test]
@@ -299,14 +339,14 @@ mod tests {
     #[test]
     fn times_and_sizes_are_judged() {
         let seconds = Duration::from_secs;
-        insta::assert_snapshot!(line(session(seconds(0), seconds(20), seconds(20))), @"Ok: opened in less than 1 ms, times out after 20 s");
-        insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4))), @"Warning: opened in 3 s, times out after 4 s, although 20 s were requested | raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer loses its lock");
+        insta::assert_snapshot!(line(session(seconds(0), seconds(20), seconds(20), Product::ZooKeeper)), @"Ok: opened in less than 1 ms, times out after 20 s");
+        insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4), Product::ZooKeeper)), @"Warning: opened in 3 s, times out after 4 s, although 20 s were requested | raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer loses its lock");
         insta::assert_snapshot!(line(round_trip(Duration::from_micros(700))), @"Ok: less than 1 ms");
         insta::assert_snapshot!(line(round_trip(Duration::from_millis(250))), @"Warning: 250 ms: a batched sync needs hundreds of round trips | run treekeeper closer to the servers, and check their load");
         insta::assert_snapshot!(line(features(true, PersistentWatches::Supported)), @"Ok: multi-reads, persistent watches");
         insta::assert_snapshot!(line(features(false, PersistentWatches::Unknown)), @"Warning: the server does not support multi-reads and persistent watches, so reading is slower | upgrade ZooKeeper: 3.6 and newer support both");
-        insta::assert_snapshot!(line(large_requests(524_288, Ok(false))), @"Fail: the server drops requests of 524288 bytes, the size of the largest transaction | set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server");
-        insta::assert_snapshot!(line(large_requests(524_288, Err(ZkError::AuthFailed))), @"Warning: unknown: ZooKeeper refused the credentials | run `treekeeper doctor` again");
+        insta::assert_snapshot!(line(large_requests(524_288, Ok(false), Product::ZooKeeper)), @"Fail: the server drops requests of 524288 bytes, the size of the largest transaction | set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server");
+        insta::assert_snapshot!(line(large_requests(524_288, Err(ZkError::AuthFailed), Product::ZooKeeper)), @"Warning: unknown: ZooKeeper refused the credentials | run `treekeeper doctor` again");
         insta::assert_snapshot!(line(clock(Some(70_000), 10_000)), @"Warning: this machine's clock is at least 60 s behind the servers | synchronize both with NTP; no decision depends on the clock, but status and history show wrong times");
         insta::assert_snapshot!(line(clock(Some(9_000), 10_000)), @"Ok: no znode has a timestamp in the future");
         insta::assert_snapshot!(line(clock(None, 10_000)), @"Ok: no znode has a timestamp in the future");

@@ -3,6 +3,7 @@
 use std::fs::File;
 use std::io::Read;
 
+use base64::prelude::{BASE64_STANDARD, Engine};
 use treekeeper_core::code::Code;
 use treekeeper_core::model::printable;
 
@@ -105,7 +106,16 @@ fn system_authorities() -> Result<String, Problem> {
                  \"/etc/ssl/zookeeper-ca.pem\"",
             )
     };
-    config::read_text(&openssl_probe::probe().cert_file.ok_or_else(lacking)?)
+    let certificates = rustls_native_certs::load_native_certs().certs;
+    if certificates.is_empty() {
+        return Err(lacking());
+    }
+    let encoded = certificates
+        .iter()
+        .map(|certificate| BASE64_STANDARD.encode(certificate));
+    Ok(encoded
+        .map(|text| format!("-----BEGIN CERTIFICATE-----\n{text}\n-----END CERTIFICATE-----\n"))
+        .collect())
 }
 
 /// Checks that a secret is `user:password`.

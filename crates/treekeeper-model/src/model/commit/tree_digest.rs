@@ -101,6 +101,7 @@ impl Hashing {
         let is_own = |rule: &OwnershipRule| rule.source == RuleSource::Repository;
         if !desired.mounted.is_empty()
             || !desired.acl_rules.is_empty()
+            || !desired.ownership.json().is_empty()
             || desired.ownership.rules().iter().any(is_own)
         {
             return String::new();
@@ -154,6 +155,14 @@ fn of_tree(desired: &DesiredTree, hashes: impl Iterator<Item = TreeHash>) -> Str
         if rule.source == RuleSource::Repository && rule.share != Share::MountIgnore {
             parts.add(rule.written.as_bytes());
             parts.add(rule.share.key().as_bytes());
+        }
+    }
+
+    for rule in desired.ownership.json() {
+        parts.add(b"json");
+        parts.add(rule.glob.as_str().as_bytes());
+        for key in &rule.keys {
+            parts.add(key.as_bytes());
         }
     }
 

@@ -2,6 +2,7 @@
 //!
 //! This is the only matcher (docs/secure/secrets.md); each output decides how to display a secret.
 
+mod binary;
 mod credentials;
 pub mod first_release;
 mod harmless;

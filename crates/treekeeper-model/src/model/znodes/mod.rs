@@ -8,5 +8,6 @@ pub(super) mod mount;
 pub(super) mod ownership;
 pub(super) mod path;
 pub mod protect;
+pub(super) mod shared_json;
 pub(super) mod subtrees;
 pub(super) mod tree;

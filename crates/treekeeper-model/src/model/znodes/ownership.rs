@@ -11,6 +11,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::protect::{ANY_DEPTH, Glob, name_matches};
+use super::shared_json::{JsonRule, OwnedKeys};
 use super::tree::Tree;
 use crate::model::{Mount, ZnodePath, printable, quoted};
 
@@ -52,7 +53,10 @@ pub struct OwnershipRule {
 
 /// A set of rules. A clone shares them.
 #[derive(Clone, Default)]
-pub struct Ownership(Option<Arc<Index>>);
+pub struct Ownership {
+    index: Option<Arc<Index>>,
+    json: Arc<[JsonRule]>,
+}
 
 struct Index {
     rules: Vec<OwnershipRule>,
@@ -156,7 +160,7 @@ impl Ownership {
     /// Returns the set of these rules.
     pub fn new(rules: Vec<OwnershipRule>) -> Ownership {
         if rules.is_empty() {
-            return Ownership(None);
+            return Ownership::default();
         }
 
         // Build a trie with one edge for each name, so that a walk down a tree matches all rules at once.
@@ -186,11 +190,14 @@ impl Ownership {
         }
 
         let has_ignores = rules.iter().any(|rule| rule.share == Share::Ignore);
-        Ownership(Some(Arc::new(Index {
-            rules,
-            nodes,
-            has_ignores,
-        })))
+        Ownership {
+            index: Some(Arc::new(Index {
+                rules,
+                nodes,
+                has_ignores,
+            })),
+            json: Arc::default(),
+        }
     }
 
     /// Checks the number of globs of one `[ownership]` section.
@@ -209,32 +216,55 @@ impl Ownership {
 
     /// Returns the rules, in the order in which they were given.
     pub fn rules(&self) -> &[OwnershipRule] {
-        self.0.as_ref().map_or(&[], |index| &index.rules)
+        self.index.as_ref().map_or(&[], |index| &index.rules)
     }
 
     /// Returns the rules of both sets.
     pub fn with(&self, other: &Ownership) -> Ownership {
-        match (&self.0, &other.0) {
+        let both = match (&self.index, &other.index) {
             (_, None) => self.clone(),
             (None, _) => other.clone(),
             _ => Ownership::new([self.rules(), other.rules()].concat()),
+        };
+        both.with_json([self.json(), other.json()].concat())
+    }
+
+    /// Returns the set with these rules for JSON znodes.
+    pub fn with_json(self, rules: Vec<JsonRule>) -> Ownership {
+        Ownership {
+            json: rules.into(),
+            ..self
         }
+    }
+
+    /// Returns the rules for JSON znodes.
+    pub fn json(&self) -> &[JsonRule] {
+        &self.json
+    }
+
+    /// Returns the application's keys of a znode that is compared as JSON; `None` for any other znode.
+    pub fn keys_at(&self, path: &ZnodePath) -> Option<OwnedKeys<'_>> {
+        let mut rules = self.json.iter().filter(|rule| rule.glob.matches(path)).peekable();
+        rules.peek()?;
+        Some(OwnedKeys(
+            rules.flat_map(|rule| &rule.keys).map(String::as_str).collect(),
+        ))
     }
 
     /// Returns whether git owns everything.
     pub fn is_empty(&self) -> bool {
-        self.0.is_none()
+        self.index.is_none() && self.json.is_empty()
     }
 
     /// Returns whether any znode is ignored.
     pub fn has_ignores(&self) -> bool {
-        self.0.as_ref().is_some_and(|index| index.has_ignores)
+        self.index.as_ref().is_some_and(|index| index.has_ignores)
     }
 
     /// Looks a znode up.
     pub fn at(&self, path: &ZnodePath) -> OwnershipCursor<'_> {
         let mut lookup = OwnershipCursor {
-            index: self.0.as_deref(),
+            index: self.index.as_deref(),
             reached: Vec::new(),
             rule: None,
         };
@@ -281,7 +311,8 @@ impl Ownership {
 
 impl PartialEq for Ownership {
     fn eq(&self, other: &Ownership) -> bool {
-        std::ptr::eq(self.rules(), other.rules()) || self.rules() == other.rules()
+        (std::ptr::eq(self.rules(), other.rules()) || self.rules() == other.rules())
+            && self.json == other.json
     }
 }
 

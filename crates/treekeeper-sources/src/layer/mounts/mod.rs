@@ -39,6 +39,8 @@ pub struct DeclaredMount {
     span: Range<usize>,
     /// The keys of an encrypted `leaves` file, which take the place of its bytes.
     pub(super) decrypted: Option<Leaves>,
+    /// The `solrconfig.xml` files below `from` that `subdirectory` leaves out and that no other mount takes.
+    pub unmounted_configs: Vec<String>,
 }
 
 impl DeclaredMount {
@@ -54,6 +56,7 @@ impl DeclaredMount {
             beside: ".".to_owned(),
             span,
             decrypted: None,
+            unmounted_configs: Vec::new(),
         }
     }
 
@@ -73,6 +76,7 @@ impl DeclaredMount {
             mount: mount.clone(),
             span: 0..text.len(),
             decrypted: None,
+            unmounted_configs: Vec::new(),
             beside: ".".to_owned(),
             source: Arc::new(SourceFile {
                 name: "[[mount]] in the machine configuration".to_owned(),

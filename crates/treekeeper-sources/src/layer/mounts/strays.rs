@@ -6,6 +6,7 @@ use std::collections::BTreeSet;
 
 use super::{DeclaredMount, refusal};
 use crate::code::Code;
+use crate::model::printable;
 use crate::model::{KEEP_FILE, SOLR_DATA_FILE};
 use crate::treefile::Diagnostic;
 
@@ -68,7 +69,21 @@ pub fn warnings<'a>(
         secondary: None,
         help: Some("set `directory_files = true` in the [[mount]]".to_owned()),
     });
-    of_data.into_iter().chain(warning(declared, paths)).collect()
+    let unmounted = declared.unmounted_configs.iter().map(|file| Diagnostic {
+        code: Code::MISPLACED_CONFIG,
+        message: format!("{} is not deployed, because no mount takes it", printable(file)),
+        primary: declared.label("subdirectory", "only this is mounted"),
+        secondary: None,
+        help: Some(
+            "move its configset into the subdirectory, give it its own mount, or add it to `ignore`"
+                .to_owned(),
+        ),
+    });
+    of_data
+        .into_iter()
+        .chain(unmounted)
+        .chain(warning(declared, paths))
+        .collect()
 }
 
 /// Returns one warning for all stray files of a mount, with the complete `ignore` line that leaves them out.

@@ -59,9 +59,9 @@ enum DialectArg {
     /// Apache ZooKeeper 3.8
     #[default]
     Zookeeper,
-    /// ClickHouse Keeper: a session ends with its connection
+    /// ClickHouse Keeper: a session cannot be resumed
     Keeper,
-    /// ClickHouse Keeper before 25.12, which has no persistent watches and no create2
+    /// ClickHouse Keeper 24.12, which has no persistent watches and no create2
     OldKeeper,
 }
 

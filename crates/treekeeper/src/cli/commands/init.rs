@@ -124,11 +124,12 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         warnings.extend(incomplete_configsets(&found.roots));
     }
 
-    let repository = repository(&found.roots);
+    let entries = init::entries(&options.directory);
+    let repository = repository(&found.roots, &entries);
     let directory = options.directory.clone();
     let places = repository.places.clone();
     block_on(async |_| {
-        let write = move |progress: &Progress| init::write(&repository, &directory, progress);
+        let write = move |progress: &Progress| init::write(&repository, &directory, &entries, progress);
         shown(global.quiet, &mut |_| {}, async |updates| {
             updates.while_blocking(write).await
         })

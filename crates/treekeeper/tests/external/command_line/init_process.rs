@@ -1,5 +1,7 @@
 //! `serve` as the init process of a container; Python makes it a subreaper.
 
+#![cfg(target_os = "linux")]
+
 use treekeeper_testkit::waiting::wait;
 
 use crate::support::fixture::{APP_FILES, Fixture};

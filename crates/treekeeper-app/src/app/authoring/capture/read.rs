@@ -52,6 +52,7 @@ pub(super) fn working_copy(
             Ok(settings) => settings,
             Err(fault) => return Ok(Err(vec![settings_diagnostic(&file, fault)])),
         };
+        copy.ownership = copy.ownership.with(&settings.ownership);
         copy.mounts
             .extend(settings.mounts.into_iter().map(|it| it.below(layer)));
         encrypted.extend(settings.encrypted.into_iter().map(|it| it.below(layer)));

@@ -86,6 +86,9 @@ pub(super) fn is_harmless(name: &str, value: &str) -> bool {
     if holds_secrets(name, SecretNames::built_in()) {
         return value.contains("://") && is_address(value, is_words);
     }
+    if fits_last_word(last, value) {
+        return true;
+    }
     if let Some(has_unit) = quantity(value) {
         let is_measure = |word: &&str| MEASURES.contains(word) || is_in(QUANTITIES, word);
         return has_unit || is_in(DESCRIPTIONS, last) || words.iter().any(is_measure);
@@ -94,6 +97,41 @@ pub(super) fn is_harmless(name: &str, value: &str) -> bool {
         || (value.contains("://") && is_address(value, is_words))
         || (is_in(DESCRIPTIONS, last) && is_words(value))
         || words.ends_with(&["client", "id"])
+}
+
+/// Returns whether a name's last word denotes a harmless setting, and the value has the shape of that setting.
+fn fits_last_word(last: &str, value: &str) -> bool {
+    let ends_in = |words: &str| words.split(' ').any(|word| last.ends_with(word));
+    let has_only = |allowed: &str| {
+        value
+            .chars()
+            .all(|it| it.is_ascii_alphabetic() || allowed.contains(it))
+    };
+    if ends_in("driver dialect classname") {
+        let (package, class) = value.rsplit_once('.').unwrap_or_default();
+        let is_package = package.contains('.') && !package.contains(|it: char| it.is_ascii_uppercase());
+        is_package
+            && has_only(".0123456789")
+            && ["Driver", "Dialect", "DataSource"]
+                .iter()
+                .any(|end| class.ends_with(end))
+    } else if ends_in("pattern") {
+        (value.contains("yy") || value.contains("HH"))
+            && value.chars().all(|it| "yMdHhmsSTXZ'-/:. ".contains(it))
+    } else if ends_in("timeout delay interval") {
+        quantity(value).is_some()
+    } else if ends_in("topic queue") {
+        has_only("._-") && value.contains(['.', '_', '-']) && is_words(value)
+    } else if ends_in("url uri") {
+        value.split_once('/').is_some_and(|(base, path)| {
+            base.starts_with("${")
+                && is_placeholder(base)
+                && !path.contains(['?', ':'])
+                && is_address(value, is_words)
+        })
+    } else {
+        false
+    }
 }
 
 /// Returns whether a file name such as `token-service.yaml` only describes its content.

@@ -293,3 +293,51 @@ fn a_mechanism_or_an_identifier_is_no_credential() {
         assert_eq!(masked(text), text);
     }
 }
+
+#[test]
+fn a_setting_near_a_secret_word_is_harmless_only_with_a_value_of_its_shape() {
+    for (name, value) in [
+        ("credential.jdbc.driver", "org.h2.Driver"),
+        ("credential.date.pattern", "yyyy-MM-dd"),
+        ("credential.job.locktimeout", "60000"),
+        ("credential-events.topic", "STATUS_CHANGED"),
+        ("credential.callbackurl", "${shop.base}/v1/notify"),
+    ] {
+        let is_secret = |name: &str, value: &str| {
+            has_secrets(
+                &ZnodePath::root().join(name),
+                value.as_bytes(),
+                SecretNames::built_in(),
+            )
+        };
+        assert!(!is_secret(name, value), "{name}");
+        assert!(
+            is_secret(name, "Zq7wLp2x") && is_secret(name, "swordfish") && is_secret("db.password", value),
+            "{name}"
+        );
+    }
+}
+
+#[test]
+fn only_strong_patterns_count_in_binary_data() {
+    let noise: Vec<u8> = (0..=255).collect();
+    let is_secret = |name, parts: &[&[u8]]| {
+        has_secrets(
+            &ZnodePath::root().join(name),
+            &parts.concat(),
+            SecretNames::built_in(),
+        )
+    };
+    assert!(!is_secret("model.bin", &[&noise, b"\npw=Zq7w\n", &noise]));
+    assert!(is_secret(
+        "model.bin",
+        &[&noise, b"https://ada:Zq7w@example.com/", &noise]
+    ));
+    assert!(is_secret("a.jks", &[&noise]) && is_secret("a.bin", &[b"\xfe\xed\xfe\xed", &noise]));
+    assert!(is_secret("a", &[b"# gr\xf6\xdfe\npw=Zq7w\n"]));
+    let wide: Vec<u8> = "\u{feff}# настройки\npw=Zq7w\n"
+        .encode_utf16()
+        .flat_map(u16::to_le_bytes)
+        .collect();
+    assert!(is_secret("a", &[&wide]));
+}

@@ -1,5 +1,6 @@
 //! Masks the secrets in znode data. The result is for display only, and must never be written.
 
+use super::binary;
 use super::{
     MASK, Neighbors, SecretNames, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
     is_secret_if_named, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
@@ -67,8 +68,14 @@ pub fn masked_data(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Vec<u8
     encode(&masked(path, data, extra)).unwrap_or_default()
 }
 
-/// Returns whether a plan would mask anything in the data of a znode.
+/// Returns whether a znode must be kept out of git. For text, that is whether a plan would mask anything.
 pub fn has_secrets(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> bool {
+    if binary::is_keystore(path.name(), data) {
+        return true;
+    }
+    if binary::is_binary(data) {
+        return is_secret_data(path, data, extra) || binary::has_strong_pattern(data);
+    }
     masked(path, data, extra) != decode(data).into_properties()
 }
 
@@ -77,7 +84,7 @@ pub fn first_secret(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Optio
     const SHOWN_BYTES_MAX: usize = 50;
     let text = String::from_utf8_lossy(data);
     let first = secrets_in(&text, extra.at(path)).into_iter().next()?;
-    if is_secret_data(path, data, extra) {
+    if is_secret_data(path, data, extra) || binary::is_binary(data) {
         return None;
     }
 

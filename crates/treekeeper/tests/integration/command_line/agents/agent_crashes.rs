@@ -9,6 +9,7 @@ use std::os::unix::net::UnixDatagram;
 use std::time::Duration;
 
 use serde_json::Value;
+use treekeeper::system;
 use treekeeper_testkit::waiting::wait;
 use treekeeper_zookeeper::{Client, ConnectError, End, Options, SessionKey};
 
@@ -53,14 +54,8 @@ fn an_agent_that_was_killed_goes_on_where_it_was() {
     let version = fixture.session().json("/hosts")["version"].clone();
     wait("the version", || host(&fixture, "web-1")["version"] == version);
     assert_eq!(owner(&fixture, "web-1"), session);
-    let stat = format!("/proc/{}/stat", text(&web, "run/process").trim());
-    let stat = std::fs::read_to_string(stat);
-    let is_there = stat.is_ok();
-    // Nobody may have asked yet how it ended.
-    assert!(
-        stat.is_ok_and(|stat| stat.contains(") Z ")) || !is_there,
-        "the old deploy still runs"
-    );
+    let id = system::pid(&text(&web, "run/process")).unwrap();
+    assert!(system::Process::find(id).is_none(), "the old deploy still runs");
     let said = fixture.words(&agent.messages_until_ended("-TERM"));
     insta::assert_snapshot!(said, @"
     the previous agent was killed; resuming its session

@@ -8,5 +8,6 @@ pub(super) mod exports;
 pub(super) mod fmt;
 pub(super) mod init;
 pub(super) mod init_applications;
+mod real_repositories;
 pub(super) mod sarif;
 pub(super) mod validate;

@@ -7,4 +7,5 @@ pub(super) mod never_overwrite;
 pub(super) mod on_drift;
 pub(super) mod owned_files;
 pub(super) mod restores;
+mod shared_json;
 pub(super) mod shared_trees;

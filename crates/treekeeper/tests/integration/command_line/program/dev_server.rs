@@ -196,6 +196,10 @@ fn a_cluster_on_clickhouse_keeper_is_synced_like_any_other() {
         fixture.treekeeper.run(&["sync", "--repair"]).expect(0);
         fixture.treekeeper.run(&["status", "--exit-code"]).expect(0);
         let judged = fixture.treekeeper.run(&["doctor"]).expect(0).stdout;
-        assert!(judged.contains(" runs ClickHouse Keeper v25."), "{judged}");
+        assert!(judged.contains(" runs ClickHouse Keeper v2"), "{judged}");
+        assert!(
+            !judged.contains("ZooKeeper") && !judged.contains("zoo.cfg"),
+            "{judged}"
+        );
     }
 }

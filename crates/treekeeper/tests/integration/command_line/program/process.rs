@@ -30,6 +30,7 @@ fn too_few_open_files_are_said_before_anything_begins() {
 }
 
 /// A core dump would hold the credentials.
+#[cfg(target_os = "linux")]
 #[test]
 fn no_core_is_dumped() {
     let treekeeper = Treekeeper::offline();

@@ -1,0 +1,161 @@
+//! Everything that depends on Linux, each with a fallback for other systems and for a hidden `/proc`.
+
+use std::fs::{self, File};
+use std::io;
+use std::path::Path;
+use std::process::{ChildStdout, Command, Stdio};
+
+use rustix::process::{Pid, getpid};
+
+/// A shell command that prints the shell's own process as [`Process::parse`] reads it.
+pub const PRINT_PROCESS: &str = "{ read -r stat </proc/self/stat && echo \"$stat\" || \
+    LC_ALL=C TZ=UTC /bin/ps -o pid=,stat=,lstart= -p $$ || true; } 2>/dev/null";
+
+/// A process, identified by its id and, since ids are reused, its start time.
+#[derive(Debug, PartialEq, Eq)]
+pub struct Process {
+    pub id: Pid,
+    /// One word, which is only good for comparing.
+    pub started: String,
+}
+
+impl Process {
+    /// Returns a process that runs; `None` if it has ended, or if the system does not tell.
+    pub fn find(id: Pid) -> Option<Process> {
+        if Path::new("/proc/self/stat").exists() {
+            return Process::parse(&fs::read_to_string(format!("/proc/{id}/stat")).ok()?);
+        }
+        Process::parse(&printed(
+            "/bin/ps",
+            &["-o", "pid=,stat=,lstart=", "-p", &id.to_string()],
+        )?)
+    }
+
+    /// Parses a line of `/proc/ID/stat` or of `ps`; `None` for a process that has ended.
+    pub fn parse(line: &str) -> Option<Process> {
+        let (id, rest) = line.trim().split_once(' ')?;
+        // The program's name, in parentheses, may contain any character.
+        let (state, started) = match rest.rsplit_once(") ") {
+            Some((_, fields)) => (fields, fields.split(' ').nth(19)?.to_owned()),
+            None => (rest.trim_start(), rest.split_whitespace().skip(1).collect()),
+        };
+        let id = pid(id)?;
+        (!state.starts_with('Z')).then_some(Process { id, started })
+    }
+
+    /// Returns whether the process still runs.
+    pub fn lives(&self) -> bool {
+        Process::find(self.id).as_ref() == Some(self)
+    }
+}
+
+/// Parses a process id.
+pub fn pid(text: &str) -> Option<Pid> {
+    Pid::from_raw(text.trim().parse().ok().filter(|id| *id > 0)?)
+}
+
+/// Returns the processes whose standard input is this file, each with the value of a variable; none without `/proc`.
+pub fn readers_of(file: &Path, variable: &str) -> Vec<(Pid, String)> {
+    let prefix = format!("{variable}=");
+    let reader = |entry: fs::DirEntry| {
+        if fs::read_link(entry.path().join("fd/0")).ok()? != file {
+            return None;
+        }
+        let environment = fs::read(entry.path().join("environ")).ok()?;
+        let environment = String::from_utf8_lossy(&environment);
+        let value = environment.split('\0').find_map(|it| it.strip_prefix(&prefix))?;
+        Some((pid(entry.file_name().to_str()?)?, value.to_owned()))
+    };
+    fs::read_dir("/proc")
+        .into_iter()
+        .flatten()
+        .flatten()
+        .filter_map(reader)
+        .collect()
+}
+
+/// Returns a text that differs for each boot of each machine.
+pub fn boot_id() -> Option<String> {
+    fs::read_to_string("/proc/sys/kernel/random/boot_id")
+        .ok()
+        .or_else(|| printed("/usr/sbin/sysctl", &["-n", "kern.bootsessionuuid"]))
+}
+
+/// Returns whether a file is known to be mounted by itself, as in a container.
+pub fn is_mount_point(path: &Path) -> bool {
+    let escaped = |character| match character {
+        ' ' | '\t' | '\n' | '\\' => format!("\\{:03o}", u32::from(character)),
+        _ => character.to_string(),
+    };
+    let path: String = path.to_string_lossy().chars().map(escaped).collect();
+    let mounts = fs::read("/proc/self/mountinfo").unwrap_or_default();
+    String::from_utf8_lossy(&mounts)
+        .lines()
+        .any(|mount| mount.split(' ').nth(4) == Some(&path))
+}
+
+/// Returns whether this process has `CAP_CHOWN`.
+pub fn may_change_owners() -> bool {
+    let status = fs::read_to_string("/proc/self/status").unwrap_or_default();
+    let effective = status.lines().find_map(|line| line.strip_prefix("CapEff:"));
+    effective.is_some_and(|bits| u64::from_str_radix(bits.trim(), 16).is_ok_and(|bits| bits & 1 != 0))
+}
+
+/// Returns whether this process must reap orphans.
+pub fn inherits_orphans() -> bool {
+    #[cfg(target_os = "linux")]
+    if rustix::process::child_subreaper().is_ok_and(|reaper| reaper.is_some()) {
+        return true;
+    }
+    getpid().is_init()
+}
+
+/// Frees the disk space of the first `bytes` of a file.
+#[cfg(target_os = "linux")]
+pub fn punch_hole(file: &File, bytes: u64) -> io::Result<()> {
+    use rustix::fs::{FallocateFlags, fallocate};
+    let hole = FallocateFlags::PUNCH_HOLE | FallocateFlags::KEEP_SIZE;
+    Ok(fallocate(file, hole, 0, bytes)?)
+}
+
+/// Fails, because only Linux has these flags of `fallocate`.
+#[cfg(not(target_os = "linux"))]
+pub fn punch_hole(_file: &File, _bytes: u64) -> io::Result<()> {
+    Err(io::ErrorKind::Unsupported.into())
+}
+
+/// Gives a pipe the largest size for unprivileged users, so that both ends wait less for each other.
+#[cfg(target_os = "linux")]
+pub fn enlarge_pipe(pipe: &ChildStdout) {
+    // If refused, the pipe keeps its size.
+    let _ = rustix::pipe::fcntl_setpipe_size(pipe, 1 << 20);
+}
+
+/// Does nothing, because only Linux can resize a pipe.
+#[cfg(not(target_os = "linux"))]
+pub fn enlarge_pipe(_pipe: &ChildStdout) {}
+
+fn printed(program: &str, arguments: &[&str]) -> Option<String> {
+    let mut command = Command::new(program);
+    command
+        .args(arguments)
+        .env("LC_ALL", "C")
+        .env("TZ", "UTC")
+        .stdin(Stdio::null());
+    let output = command.output().ok().filter(|output| output.status.success())?;
+    String::from_utf8(output.stdout).ok()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_line_of_ps_identifies_a_process_in_any_state_but_the_last() {
+        let parse = |state, time| Process::parse(&format!("  417 {state}   Fri Jan  2 {time} 2026  \n"));
+        assert_eq!(parse("Ss", "03:04:05").map(|it| it.id), pid("417"));
+        assert_eq!(parse("Ss", "03:04:05"), parse("R+", "03:04:05"));
+        assert_ne!(parse("Ss", "03:04:05"), parse("Ss", "03:04:06"));
+        assert_eq!(parse("Z", "03:04:05"), None);
+    }
+}

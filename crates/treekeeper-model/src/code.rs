@@ -185,6 +185,8 @@ codes! {
     CONTRADICTORY_CONFIGSET = "TK0586";
     /// A configset's `solrconfig.xml` is not at its top.
     MISPLACED_CONFIG = "TK0587";
+    /// A declared collection whose configset or schema is not in the repository.
+    MISSING_CONFIGSET = "TK0588";
     /// The cluster is stopped.
     STOPPED = "TK1001";
     /// A host has not reached its target version.

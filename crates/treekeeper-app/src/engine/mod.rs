@@ -9,6 +9,7 @@ mod against;
 mod annotate;
 mod approve;
 mod branch;
+mod collection_keys;
 mod commit_cache;
 mod commit_tree;
 mod connection;
@@ -43,6 +44,7 @@ use crate::solr::Solr;
 
 pub use against::run_against;
 pub use branch::{branch, branch_at, mirrored};
+pub use collection_keys::Collections;
 pub use commit_cache::CommitCache;
 pub use connection::{Connection, ConnectionOptions};
 pub use decrypt::{Decrypter, Decrypters};

@@ -18,9 +18,11 @@ use treekeeper_core::model::{
     JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share, printable, quoted,
 };
 use treekeeper_core::operation::Failure;
+use treekeeper_core::solr::DeclaredCollection;
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
 use super::access_keys::{self, AclKeys, EncryptedKeys};
+use super::collection_keys::Collections;
 use super::validate_keys::{self, RuleKeys};
 
 /// The size limit of the file, in bytes.
@@ -35,6 +37,7 @@ pub struct RepositorySettings {
     pub protect: Vec<Glob>,
     pub mounts: Vec<DeclaredMount>,
     pub validate: Vec<Rule>,
+    pub collections: Collections,
     /// The rules of `[ownership]`, and the ignore rules of the mounts.
     pub ownership: Ownership,
     pub acl_rules: Arc<[AclRule]>,
@@ -68,6 +71,7 @@ struct Settings {
     delete: DeleteSettings,
     mount: Vec<Spanned<Mount>>,
     validate: Vec<RuleKeys>,
+    collection: Vec<Spanned<DeclaredCollection>>,
     ownership: OwnershipSettings,
     acl: AclKeys,
     encrypted: Vec<EncryptedKeys>,
@@ -138,7 +142,7 @@ impl SettingsFault {
         // Only an unknown section or key can belong to the machine configuration.
         if self.message.starts_with("unknown field") {
             "check the spelling: the repository file accepts only [[mount]], [[validate]], [[acl.rule]], \
-             [[encrypted]], [ownership], `on_drift` and `delete.protect`; other keys belong in the machine configuration \
+             [[encrypted]], [[collection]], [ownership], `on_drift` and `delete.protect`; other keys belong in the machine configuration \
              (~/.config/treekeeper/treekeeper.toml, or --config FILE)"
         } else {
             "correct the repository file, and check it with `treekeeper validate`"
@@ -191,6 +195,7 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
     let at = |(message, span): (String, Range<usize>)| SettingsFault::new(&message, Some(span));
     Ok(RepositorySettings {
         on_drift: settings.on_drift,
+        collections: Collections::of(settings.collection, file).map_err(at)?,
         warnings: super::wildcards::warnings(file, text),
         acl_rules: access_keys::acl_rules(settings.acl).map_err(at)?.into(),
         encrypted: access_keys::encrypted(settings.encrypted, file).map_err(at)?,
@@ -219,6 +224,7 @@ pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<Reposi
             ownership,
             acl_rules,
             encrypted,
+            collections,
             on_drift,
             warnings,
         } = of_one(file, revision)?;
@@ -231,6 +237,7 @@ pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<Reposi
         all.validate
             .extend(validate.into_iter().map(|rule| rule.below(beside)));
         all.protect.extend(protect);
+        all.collections.add_layer(collections);
         all.warnings.extend(warnings);
         all.acl_rules = [&all.acl_rules[..], &acl_rules].concat().into();
         all.encrypted

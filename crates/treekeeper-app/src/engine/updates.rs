@@ -62,7 +62,7 @@ impl Updates {
     }
 
     /// Awaits `work`, and reports its progress at intervals.
-    pub(crate) async fn during<T>(&self, work: impl Future<Output = T>) -> T {
+    pub async fn during<T>(&self, work: impl Future<Output = T>) -> T {
         tokio::pin!(work);
         loop {
             tokio::select! {
@@ -118,7 +118,7 @@ impl Updates {
     }
 
     /// Returns the progress counter.
-    pub(crate) fn progress(&self) -> &Arc<Progress> {
+    pub fn progress(&self) -> &Arc<Progress> {
         &self.progress
     }
 }

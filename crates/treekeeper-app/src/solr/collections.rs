@@ -62,8 +62,8 @@ pub(super) async fn read_collection(
 ) -> Result<LiveTree, ZkError> {
     let collection = root.join("collections").join(name);
     let scope = Scope::new(
-        vec![root.join("live_nodes")],
-        vec![collection.join("state.json"), collection],
+        vec![root.join("live_nodes"), collection.join("state.json")],
+        vec![collection],
     );
     observe_more(
         session,

@@ -62,10 +62,7 @@ impl Configsets for LiveConfigsets<'_> {
             });
         };
         for cause in evidence.messages() {
-            let masked = secrets
-                .iter()
-                .fold(cause.clone(), |cause, secret| cause.replace(secret, MASK));
-            *cause = self.secret_names.mask(&masked).into_owned();
+            *cause = self.without(&secrets, cause);
         }
     }
 
@@ -88,6 +85,22 @@ impl Configsets for LiveConfigsets<'_> {
 }
 
 impl LiveConfigsets<'_> {
+    /// Returns a message of Solr without the secrets of a configset.
+    pub async fn masked(&self, configset: &ZnodePath, message: &str) -> String {
+        let Some(secrets) = self.secrets_of(configset).await else {
+            plaintext::withhold("Solr", message);
+            return plaintext::WITHHELD.to_owned();
+        };
+        self.without(&secrets, message)
+    }
+
+    fn without(&self, secrets: &[String], message: &str) -> String {
+        let masked = secrets
+            .iter()
+            .fold(message.to_owned(), |text, secret| text.replace(secret, MASK));
+        self.secret_names.mask(&masked).into_owned()
+    }
+
     /// Returns the values in a configset that plans mask, the longest first; `None` if they cannot all be known.
     async fn secrets_of(&self, configset: &ZnodePath) -> Option<Vec<String>> {
         if self.decrypted.has_any_within(configset) {

@@ -17,7 +17,7 @@ pub mod status;
 use jiff::Timestamp;
 
 pub use causes::{blockers, reasons};
-pub use checks::{acl_rules, capture, diagnostics, exposure, files, findings, hardening, sarif};
+pub use checks::{acl_rules, capture, collections, diagnostics, exposure, files, findings, hardening, sarif};
 pub use cluster::{activity, blame, drift, history, hosts, lock, owed, reading, snapshot, times, znode};
 pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, problem, steps, summary};
 pub use output::line::{Line, Word};

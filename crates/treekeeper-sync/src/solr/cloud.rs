@@ -30,6 +30,10 @@ pub struct Collection {
     pub name: String,
     pub configset: String,
     pub replicas: Vec<Replica>,
+    /// The names of the replicas of each shard that is in use; a split leaves an inactive one.
+    pub shards: Vec<Vec<String>>,
+    /// Whether a replica is, or last was, a leader. None is if the creation was interrupted.
+    pub has_leader: bool,
     /// Whether the states of the replicas are in the children of `state.json`.
     pub has_per_replica_state: bool,
     /// A RELOAD breaks a read-only collection until its nodes restart.
@@ -139,7 +143,19 @@ impl SolrCloud {
             }
         });
 
+        let in_use =
+            values(&state["shards"]).filter(|shard| shard["state"].as_str().is_none_or(|it| it == "active"));
+        let names = |shard: &Value| {
+            shard["replicas"]
+                .as_object()
+                .into_iter()
+                .flat_map(|all| all.keys().cloned())
+                .collect()
+        };
+        let mut all = values(&state["shards"]).flat_map(|shard| values(&shard["replicas"]));
         Ok(Collection {
+            shards: in_use.map(names).collect(),
+            has_leader: has_per_replica_state || all.any(|replica| !replica["leader"].is_null()),
             name: name.to_owned(),
             configset: setting("configName").ok_or(id)?,
             is_read_only: is_set("readOnly"),
@@ -158,6 +174,25 @@ impl Collection {
     pub fn is_down(&self) -> bool {
         let mut live = self.replicas.iter().filter(|it| it.is_live).peekable();
         live.peek().is_some() && live.all(|it| it.state.as_deref() == Some("down"))
+    }
+
+    /// Counts the active replicas of each shard that is in use.
+    pub fn active_by_shard(&self) -> Vec<usize> {
+        let active: BTreeSet<&String> = self
+            .replicas
+            .iter()
+            .filter(|it| it.is_active() && it.state.is_some())
+            .map(|it| &it.name)
+            .collect();
+        self.shards
+            .iter()
+            .map(|names| names.iter().filter(|name| active.contains(name)).count())
+            .collect()
+    }
+
+    /// Returns whether each shard has an active replica.
+    pub fn serves_every_shard(&self) -> bool {
+        !self.shards.is_empty() && !self.active_by_shard().contains(&0)
     }
 
     /// Says why a read-only collection is left out; safe to print.

@@ -207,7 +207,7 @@ impl Probe {
     }
 
     /// Sends the query until the handler answers, or has failed often enough.
-    async fn repeat<N: Nodes>(
+    pub(super) async fn repeat<N: Nodes>(
         &self,
         solr: &N,
         nodes: &[&N::Url],

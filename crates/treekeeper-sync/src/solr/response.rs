@@ -81,6 +81,15 @@ impl Response {
         self.body["error"].to_string().contains(words)
     }
 
+    /// Returns the cause that the first failed node gives.
+    pub fn first_failure(&self) -> Option<String> {
+        let failure = self.body["failure"].as_object()?.values().next()?;
+        let cause = failure["response"]
+            .as_str()
+            .and_then(|text| text.split_once("Caused by: "));
+        Some(cause.map_or_else(|| message(failure), |(_, cause)| one_line(cause)))
+    }
+
     /// Returns whether Solr or a proxy gave up waiting for the request, which may still be running.
     pub fn is_timeout(&self) -> bool {
         let message = self.body["error"]["msg"].as_str().unwrap_or_default();

@@ -36,6 +36,8 @@ fn judge(replicas: &[Replica], response: &Response, cause: Option<&str>, was_bro
         replicas: replicas.to_vec(),
         has_per_replica_state: false,
         is_read_only: false,
+        shards: Vec::new(),
+        has_leader: true,
         own_files: Default::default(),
     };
     let evidence = Evidence {

@@ -78,6 +78,7 @@ fn shapes() -> Vec<(&'static str, Shape)> {
         ("candidate", lock::CandidateReport::json_schema),
         ("capture", Reply::<capture::CaptureReport>::json_schema),
         ("changes", Changes::json_schema),
+        ("collections", Reply::<treekeeper_core::report::collections::CollectionsReport>::json_schema),
         ("config-check", Reply::<reply::Checked>::json_schema),
         ("config-show", Reply::<config::ConfigReport>::json_schema),
         ("doctor", Reply::<findings::FindingsReport>::json_schema),

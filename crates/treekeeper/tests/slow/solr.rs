@@ -2,6 +2,7 @@
 #![allow(clippy::unwrap_used)]
 
 mod busy;
+mod collections;
 mod limits;
 mod replicas;
 mod schema;

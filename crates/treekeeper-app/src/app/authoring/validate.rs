@@ -119,6 +119,7 @@ impl TreeFiles {
             mut mounts,
             validate,
             owners,
+            collections,
             encrypted,
             mut warnings,
         } = settings;
@@ -164,6 +165,9 @@ impl TreeFiles {
         if let Some(desired) = &desired
             && diagnostics.is_empty()
         {
+            if self.directory.is_some() {
+                warnings.extend(collections.warnings(desired));
+            }
             warnings.extend(layer::dangling_links(&self.files, desired, rules));
             warnings.extend(
                 owners
@@ -283,6 +287,7 @@ impl TreeFiles {
 
             all.owners.push((file, settings.ownership));
             all.protect.extend(settings.protect);
+            all.collections.add_layer(settings.collections);
             all.warnings.extend(settings.warnings);
             let directory = Path::new(&file.name).parent().unwrap_or(Path::new(""));
             all.validate.extend(
@@ -310,6 +315,7 @@ impl TreeFiles {
 /// The merged settings of all repository files.
 #[derive(Default)]
 struct MergedSettings<'a> {
+    collections: engine::Collections,
     protect: Vec<Glob>,
     mounts: Vec<DeclaredMount>,
     /// Each rule with its directory.

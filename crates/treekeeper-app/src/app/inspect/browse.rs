@@ -213,7 +213,7 @@ pub async fn collections(session: &Session) -> Result<Vec<(ZnodePath, SolrCloud)
         .collect())
 }
 
-async fn read_nodes(session: &Session, paths: BTreeSet<ZnodePath>) -> Result<LiveTree, ZkError> {
+pub(super) async fn read_nodes(session: &Session, paths: BTreeSet<ZnodePath>) -> Result<LiveTree, ZkError> {
     let scope = Scope::new(Vec::new(), Vec::from_iter(paths));
     let empty = Tree::new(LiveNode::unread());
     zk::observe_more(

@@ -7,6 +7,7 @@ pub mod blame;
 pub(super) mod blame_input;
 pub mod browse;
 pub mod history;
+pub mod inventory;
 pub mod places;
 pub(super) mod znode_comparison;
 

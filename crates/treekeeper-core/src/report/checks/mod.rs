@@ -2,6 +2,7 @@
 
 pub mod acl_rules;
 pub mod capture;
+pub mod collections;
 pub mod diagnostics;
 pub mod exposure;
 pub mod files;

@@ -11,6 +11,7 @@ pub mod approve;
 pub mod audit;
 pub mod blame;
 pub mod capture;
+mod collections;
 pub mod completions;
 pub mod config;
 #[cfg(feature = "agent")]
@@ -62,7 +63,10 @@ use crate::cli::global::Global;
 /// The groups in which the program's help lists the commands.
 pub const GROUPS: [(&str, &str); 7] = [
     ("Get started", "init demo doctor config explain"),
-    ("Deploy", "plan sync apply approve promote reject retry"),
+    (
+        "Deploy",
+        "plan sync apply approve promote reject retry collections",
+    ),
     (
         "Inspect",
         "status fleet diff history hosts blame ls tree activity audit acl",
@@ -114,6 +118,7 @@ pub enum Command {
     Parse(parse::ParseArgs),
     Ls(ls::ListArgs),
     Acl(acl::AclArgs),
+    Collections(collections::CollectionsArgs),
     Tree(tree::TreeArgs),
     Export(export::ExportArgs),
     Import(import::ImportArgs),
@@ -142,6 +147,7 @@ impl Command {
         match self {
             Command::Init(options) => init::run(global, &options),
             Command::Acl(options) => acl::run(global, &options),
+            Command::Collections(options) => collections::run(global, &options),
             Command::Ls(options) => ls::run(global, &options),
             Command::Sync(options) => sync::run(global, &options),
             Command::Plan(options) => plan::run(global, &options),

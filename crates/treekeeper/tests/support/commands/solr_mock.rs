@@ -249,6 +249,16 @@ impl Node {
             }
             (Some("RELOAD"), ..) => (500, recorded!("core-class")),
             (Some("REQUESTSTATUS" | "DELETESTATUS"), ..) => (200, self.result.clone()),
+            (Some("CLUSTERSTATUS"), ..) => (
+                200,
+                json!({"responseHeader": {"status": 0}, "cluster": {"live_nodes": [NODE]}}).to_string(),
+            ),
+            // Every new collection finds an old index.
+            (Some("CREATE"), ..) => {
+                self.result = recorded!("failed")
+                    .replace("Unable to reload core", "another core is already defined there");
+                (200, recorded!("submitted"))
+            }
             (Some("COLSTATUS"), ..) => {
                 let fields: Value = self
                     .fields

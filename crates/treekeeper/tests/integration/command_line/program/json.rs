@@ -100,6 +100,7 @@ const STORY: &[(&str, i32, &str)] = &[
     ("plan", 0, "plan --against live.json"),
     ("error", 64, "export --snapshot -"),
     ("doctor", 0, "doctor"),
+    ("collections", 0, "collections"),
     ("intervention", 0, "stop --reason why"),
     ("plan", 5, "sync --revision main~0"),
     ("intervention", 0, "resume"),

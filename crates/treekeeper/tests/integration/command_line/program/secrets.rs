@@ -226,11 +226,34 @@ const MEET_NO_SECRET: [&str; 16] = [
     "man",
     "help",
 ];
-/// The commands that are tested here, or in `fleet`.
-const LOOKED_AT: [&str; 25] = [
-    "fleet", "approve", "promote", "reject", "retry", "init", "audit", "sync", "plan", "apply", "status",
-    "history", "rollback", "unpin", "lock", "validate", "import", "set", "blame", "diff", "doctor", "config",
-    "serve", "restore", "capture",
+/// The commands that are tested here, or in the tests of `fleet` and `collections`.
+const LOOKED_AT: [&str; 26] = [
+    "collections",
+    "fleet",
+    "approve",
+    "promote",
+    "reject",
+    "retry",
+    "init",
+    "audit",
+    "sync",
+    "plan",
+    "apply",
+    "status",
+    "history",
+    "rollback",
+    "unpin",
+    "lock",
+    "validate",
+    "import",
+    "set",
+    "blame",
+    "diff",
+    "doctor",
+    "config",
+    "serve",
+    "restore",
+    "capture",
 ];
 
 #[test]

@@ -5,6 +5,7 @@ pub(super) mod configsets;
 pub(super) mod health;
 mod rollbacks;
 pub(super) mod solr;
+mod solr_collections;
 mod solr_files;
 pub(super) mod solr_owed;
 mod solr_schema;

@@ -229,7 +229,7 @@ fn a_sync_names_what_nothing_has_checked() {
                 ("c/logs/solrconfig.xml", "<config/>"),
                 (
                     "c/shop/solrconfig.xml",
-                    "<config><requestHandler name='/select' class='my.Handler'/></config>",
+                    "<config><requestHandler name='/own' class='my.Handler'/></config>",
                 ),
                 ("c/shop/managed-schema.xml", &schema("Int")),
                 ("c/new/solrconfig.xml", "<config/>"),

@@ -1,0 +1,169 @@
+//! The live Solr collections beside those that the deployed commit declares.
+
+use std::collections::BTreeMap;
+
+use schemars::JsonSchema;
+use serde::Serialize;
+
+use crate::model::printable;
+use crate::solr::{Collection, DeclaredCollection};
+
+/// A longer cell does not widen its column.
+const COLUMN_MAX: usize = 60;
+
+/// The collections of a cluster.
+#[derive(Clone, Debug, Default, Serialize, JsonSchema)]
+pub struct CollectionsReport {
+    pub collections: Vec<CollectionRow>,
+    /// The collections that this command has created.
+    pub created: Vec<String>,
+    /// The collections that a dry run would create.
+    pub would_create: Vec<String>,
+    pub warnings: Vec<String>,
+}
+
+/// One collection.
+#[derive(Clone, Debug, Serialize, JsonSchema)]
+pub struct CollectionRow {
+    pub name: String,
+    pub state: CollectionState,
+    /// The live configset, or else the declared one.
+    pub configset: String,
+    pub declared_configset: Option<String>,
+    /// The live shards, without those that were split.
+    pub shards: usize,
+    pub replicas: usize,
+    pub active_replicas: usize,
+    pub aliases: Vec<String>,
+}
+
+/// How a collection compares with its declaration. Sizes are not compared.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema, strum::Display)]
+#[serde(rename_all = "kebab-case")]
+#[strum(serialize_all = "kebab-case")]
+pub enum CollectionState {
+    Ok,
+    /// It works, and is not declared.
+    Undeclared,
+    Missing,
+    /// It does not exist, but an alias has its name.
+    Alias,
+    /// No replica has become active, as during its creation or after an interrupted one.
+    HalfCreated,
+    /// A shard has no active replica.
+    Down,
+    OtherConfigset,
+}
+
+/// The targets of each alias, separated by commas.
+pub type Aliases = BTreeMap<String, String>;
+
+impl CollectionRow {
+    /// Returns the row of a collection that exists.
+    pub fn live(
+        live: &Collection,
+        declared: Option<&DeclaredCollection>,
+        aliases: &Aliases,
+    ) -> CollectionRow {
+        let active_replicas = live.active_by_shard().iter().sum();
+        let state = match declared {
+            _ if active_replicas == 0 && !live.has_leader => CollectionState::HalfCreated,
+            _ if !live.serves_every_shard() => CollectionState::Down,
+            None => CollectionState::Undeclared,
+            Some(declared) if declared.configset != live.configset => CollectionState::OtherConfigset,
+            Some(_) => CollectionState::Ok,
+        };
+        let own = aliases
+            .iter()
+            .filter(|(_, targets)| targets.split(',').any(|target| target == live.name));
+        CollectionRow {
+            name: live.name.clone(),
+            state,
+            configset: live.configset.clone(),
+            declared_configset: declared.map(|it| it.configset.clone()),
+            shards: live.shards.len(),
+            replicas: live.shards.iter().map(Vec::len).sum(),
+            active_replicas,
+            aliases: own.map(|(alias, _)| alias.clone()).collect(),
+        }
+    }
+
+    /// Returns the row of a declared collection that does not exist.
+    pub fn absent(declared: &DeclaredCollection, aliases: &Aliases) -> CollectionRow {
+        CollectionRow {
+            name: declared.name.clone(),
+            state: if aliases.contains_key(&declared.name) {
+                CollectionState::Alias
+            } else {
+                CollectionState::Missing
+            },
+            configset: declared.configset.clone(),
+            declared_configset: Some(declared.configset.clone()),
+            shards: 0,
+            replicas: 0,
+            active_replicas: 0,
+            aliases: Vec::new(),
+        }
+    }
+
+    /// Returns whether it is declared, and is not as declared.
+    pub fn differs(&self) -> bool {
+        self.declared_configset.is_some() && self.state != CollectionState::Ok
+    }
+
+    /// Describes a difference that no creation removes; safe to print.
+    pub fn warning(&self) -> Option<String> {
+        let declared = self.declared_configset.as_ref()?;
+        let fault = match self.state {
+            CollectionState::Ok | CollectionState::Undeclared | CollectionState::Missing => return None,
+            CollectionState::Alias => "is the name of an alias, and is not created".to_owned(),
+            CollectionState::HalfCreated => {
+                "is half created: check in Solr's log whether its creation has ended".to_owned()
+            }
+            CollectionState::Down => "has a shard without an active replica".to_owned(),
+            CollectionState::OtherConfigset => format!(
+                "uses the configset {}, but is declared with {declared}",
+                printable(&self.configset)
+            ),
+        };
+        Some(format!("{} {fault}", self.name))
+    }
+}
+
+impl CollectionsReport {
+    /// Returns the table; safe to print.
+    pub fn text(&self) -> String {
+        if self.collections.is_empty() {
+            return "There are no collections, and none is declared.\n".to_owned();
+        }
+        let mut rows =
+            vec![["COLLECTION", "STATE", "CONFIGSET", "SHARDS", "ACTIVE", "ALIASES"].map(str::to_owned)];
+        for row in &self.collections {
+            let cells = [
+                row.name.clone(),
+                row.state.to_string(),
+                row.configset.clone(),
+                row.shards.to_string(),
+                format!("{}/{}", row.active_replicas, row.replicas),
+                row.aliases.join(", "),
+            ];
+            rows.push(cells.map(|cell| printable(&cell).into_owned()));
+        }
+
+        let widths: [usize; 6] = std::array::from_fn(|column| {
+            rows.iter()
+                .map(|row| row[column].chars().count())
+                .max()
+                .unwrap_or(0)
+        });
+        let line = |row: &[String; 6]| {
+            let cells: String = row
+                .iter()
+                .zip(widths)
+                .map(|(cell, width)| format!("{cell:width$}  ", width = width.min(COLUMN_MAX)))
+                .collect();
+            format!("{}\n", cells.trim_end())
+        };
+        rows.iter().map(line).collect()
+    }
+}

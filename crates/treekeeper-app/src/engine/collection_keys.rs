@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use toml::Spanned;
-use treekeeper_core::code::Code;
+
 use treekeeper_core::model::DesiredTree;
 use treekeeper_core::solr::DeclaredCollection;
 use treekeeper_core::treefile::{Diagnostic, Label, SourceFile};
@@ -59,18 +59,8 @@ impl Collections {
 
     /// Warns of the configsets and schemas that the repository lacks.
     pub fn warnings(&self, desired: &DesiredTree) -> impl Iterator<Item = Diagnostic> {
-        self.0.values().filter_map(|(collection, label)| {
-            Some(Diagnostic {
-                code: Code::MISSING_CONFIGSET,
-                message: format!(
-                    "the collection {} needs {}, which the repository lacks",
-                    collection.name,
-                    collection.lacking_in(desired)?
-                ),
-                primary: label.clone(),
-                secondary: None,
-                help: None,
-            })
-        })
+        self.0
+            .values()
+            .filter_map(|(collection, label)| collection.warning(desired, label))
     }
 }

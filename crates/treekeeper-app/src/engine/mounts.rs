@@ -42,7 +42,7 @@ pub fn mounted(
 }
 
 /// Finds the configsets that a mount's `subdirectory` leaves out.
-fn note_unmounted_configs(
+pub(super) fn note_unmounted_configs(
     declared: &mut [DeclaredMount],
     files: &mut dyn FileSource,
 ) -> Result<(), GitError> {

@@ -13,7 +13,7 @@ use treekeeper_core::layer::{Assembly, DeclaredMount, Edits, EvaluatedFile, Moun
 use treekeeper_core::treefile::SourceFile;
 
 use super::commit_tree::{CommitReader, CommitTree, Listing};
-use super::mounts::{read_mounted, within};
+use super::mounts::{note_unmounted_configs, read_mounted, within};
 use super::settings::{RepositorySettings, settings_of};
 use crate::git::{Changed, CommitFiles, Entry, EntryChange, is_settings_file};
 use crate::progress::{Amount, Progress};
@@ -36,7 +36,7 @@ impl CommitReader<'_> {
         let (settings, texts) = texts
             .into_iter()
             .partition(|it| is_settings_file(it.name.as_bytes()));
-        let settings = settings_of(settings, self.revision)
+        let mut settings = settings_of(settings, self.revision)
             .ok()?
             .with_configured(self.rules);
 
@@ -50,6 +50,7 @@ impl CommitReader<'_> {
             let written = read_mounted(&settings.mounts, None, self.rules, &mut files)
                 .ok()?
                 .ok()?;
+            note_unmounted_configs(&mut settings.mounts, &mut files).ok()?;
             let edit = |written| MountEdit {
                 written,
                 removed: Vec::new(),

@@ -105,7 +105,7 @@ fn collect(directory: &Path, named: &mut BTreeSet<String>) {
 /// Returns the codes that tree files of an entry cause, each once.
 fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
     let (mut parsed, mut limits) = (ParseLimits::default(), LayerLimits::default());
-    let (mut trees, mut ignored) = (Vec::new(), None);
+    let (mut trees, mut ignored, mut collection) = (Vec::new(), None, None);
     let (mut found, mut sources, mut rules) = (Vec::new(), Vec::new(), Vec::new());
     for sample in entry.samples.iter().filter(|sample| sample.kind == kind) {
         let (mut name, mut bytes) = ("example.zk", sample.text.clone().into_bytes());
@@ -124,6 +124,19 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
             let glob = sample.text.split('"').nth(1).unwrap();
             let rule = OwnershipRule::parse(glob, Share::Ignore, RuleSource::Repository).unwrap();
             ignored = Some((source, Ownership::new(vec![rule])));
+            continue;
+        }
+        if sample.text.starts_with("[[collection]]") {
+            let entry = serde_json::json!({ "name": "a", "configset": sample.text.split('"').nth(3) });
+            let declared: treekeeper_core::solr::DeclaredCollection = serde_json::from_value(entry).unwrap();
+            collection = Some((
+                declared,
+                Label {
+                    source,
+                    span: 0..0,
+                    text: String::new(),
+                },
+            ));
             continue;
         }
         if name == "treekeeper.toml" {
@@ -157,6 +170,7 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
             ));
             found.extend(files.diagnostics(findings));
             found.extend(checks.idle(&desired));
+            found.extend(collection.and_then(|(declared, label)| declared.warning(&desired, &label)));
             found.extend(
                 ignored
                     .iter()

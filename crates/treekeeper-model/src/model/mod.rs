@@ -51,7 +51,7 @@ pub use znodes::mount::{
 };
 pub use znodes::ownership::{Ownership, OwnershipCursor, OwnershipRule, RuleSource, Share};
 pub use znodes::path::{PathError, RESERVED_ROOTS, ZnodePath, check_name};
-pub use znodes::shared_json::{JsonRule, OwnedKeys, json_object};
+pub use znodes::shared_json::{JsonRule, OwnedKeys, json_fault, json_object};
 pub use znodes::subtrees::Subtrees;
 pub use znodes::tree::{Children, NodeId, Pair, Stamp, Tree};
 pub use znodes::{acl, links, protect};

@@ -14,7 +14,7 @@ pub(super) fn relative(drifted: &DriftedZnode, ownership: &Ownership, working: &
         .map(|id| &working.tree.content(id).data);
     let as_file = |data: &SharedBytes| match ours {
         Some(ours) if keys.are_equal(ours, data) => ours.clone(),
-        Some(ours) if ours.trim_ascii().contains(&b'\n') => indented(keys.merge(data, ours)),
+        Some(ours) if ours.trim_ascii().contains(&b'\n') => indented(keys.merge(data, ours), ours),
         Some(ours) => keys.merge(data, ours),
         None => keys.merge(data, b""),
     };
@@ -25,11 +25,14 @@ pub(super) fn relative(drifted: &DriftedZnode, ownership: &Ownership, working: &
     }
 }
 
-/// Returns JSON with one key on each line, unless that would round a number.
-fn indented(data: SharedBytes) -> SharedBytes {
+/// Returns JSON with one key on each line and the line endings of `file`, unless that would round a number.
+fn indented(data: SharedBytes, file: &[u8]) -> SharedBytes {
+    let line_end = if file.contains(&b'\r') { "\r\n" } else { "\n" };
     let text = serde_json::from_slice::<serde_json::Value>(&data).map(|value| format!("{value:#}\n"));
     match text {
-        Ok(text) if json_object(text.as_bytes()) == json_object(&data) => text.into_bytes().into(),
+        Ok(text) if json_object(text.as_bytes()) == json_object(&data) => {
+            text.replace('\n', line_end).into_bytes().into()
+        }
         _ => data,
     }
 }

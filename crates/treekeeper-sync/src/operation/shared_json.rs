@@ -2,7 +2,7 @@
 
 use super::{Failure, Operation};
 use crate::code::Code;
-use crate::model::{OnDrift, json_object, printable};
+use crate::model::{OnDrift, json_fault, json_object, printable};
 use crate::plan::{Change, Plan};
 
 impl Operation {
@@ -22,11 +22,10 @@ impl Operation {
             .filter(|change| desired.ownership.keys_at(change.path()).is_some())
         {
             let path = change.path();
-            if change.data().is_some_and(|data| json_object(data).is_none()) && desired.is_decrypted() {
-                let message = format!(
-                    "{} is listed in [ownership.json], but its file is not a JSON object",
-                    printable(path.as_str())
-                );
+            if let Some(fault) = change.data().and_then(json_fault)
+                && desired.is_decrypted()
+            {
+                let message = format!("{} {fault}", printable(path.as_str()));
                 return Err(Failure::new(message).with_code(Code::BAD_CONTENT));
             }
             if matches!(change, Change::Set { old, .. } if json_object(old).is_none()) {

@@ -32,8 +32,7 @@ pub struct Collection {
     pub replicas: Vec<Replica>,
     /// The names of the replicas of each shard that is in use; a split leaves an inactive one.
     pub shards: Vec<Vec<String>>,
-    /// Whether a replica is, or last was, a leader. None is if the creation was interrupted.
-    pub has_leader: bool,
+
     /// Whether the states of the replicas are in the children of `state.json`.
     pub has_per_replica_state: bool,
     /// A RELOAD breaks a read-only collection until its nodes restart.
@@ -152,10 +151,10 @@ impl SolrCloud {
                 .flat_map(|all| all.keys().cloned())
                 .collect()
         };
-        let mut all = values(&state["shards"]).flat_map(|shard| values(&shard["replicas"]));
+
         Ok(Collection {
             shards: in_use.map(names).collect(),
-            has_leader: has_per_replica_state || all.any(|replica| !replica["leader"].is_null()),
+
             name: name.to_owned(),
             configset: setting("configName").ok_or(id)?,
             is_read_only: is_set("readOnly"),

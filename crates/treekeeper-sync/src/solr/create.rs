@@ -46,7 +46,9 @@ pub async fn check_nodes(solr: &impl Nodes, live: &BTreeSet<String>) -> Result<(
             .collect::<BTreeSet<_>>()
             != *live
         {
-            return Err(format!("{node} sees other live nodes than this ZooKeeper has"));
+            return Err(format!(
+                "{node} sees other live nodes than this ZooKeeper has: it is starting, or belongs to another cluster"
+            ));
         }
     }
     if live.len() < solr.urls().len() {

@@ -1,8 +1,10 @@
 //! The collections that a repository file declares. They are only used to create the missing ones.
 
 use serde::Deserialize;
+use treekeeper_sources::treefile::{Diagnostic, Label};
 
 use super::layout::CONFIG_FILE;
+use crate::code::Code;
 use crate::model::{DesiredTree, quoted};
 
 /// The most cores that one command creates.
@@ -70,8 +72,23 @@ impl DeclaredCollection {
         Err(format!("in the collection {}, {fault}", quoted(&self.name)))
     }
 
+    /// Warns at `label` of a configset or schema that the repository lacks.
+    pub fn warning(&self, desired: &DesiredTree, label: &Label) -> Option<Diagnostic> {
+        let lacking = self.lacking_in(desired)?;
+        Some(Diagnostic {
+            code: Code::MISSING_CONFIGSET,
+            message: format!(
+                "the collection {} needs {lacking}, which the repository lacks",
+                self.name
+            ),
+            primary: label.clone(),
+            secondary: None,
+            help: None,
+        })
+    }
+
     /// Returns the configset or the schema that a commit lacks.
-    pub fn lacking_in(&self, DesiredTree { tree, .. }: &DesiredTree) -> Option<String> {
+    fn lacking_in(&self, DesiredTree { tree, .. }: &DesiredTree) -> Option<String> {
         let mut configsets = tree.walk().filter(|id| tree.name(*id) == self.configset);
         let Some(top) = configsets.find(|id| tree.name(tree.parent(*id)) == "configs") else {
             return Some(format!("the configset {}", self.configset));

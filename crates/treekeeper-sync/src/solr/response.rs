@@ -87,7 +87,15 @@ impl Response {
         let cause = failure["response"]
             .as_str()
             .and_then(|text| text.split_once("Caused by: "));
-        Some(cause.map_or_else(|| message(failure), |(_, cause)| one_line(cause)))
+        let cause = cause.map_or_else(|| message(failure), |(_, cause)| one_line(cause));
+        // Solr sends only the innermost message, which for a ClassNotFoundException is the bare name.
+        let is_class =
+            cause.contains('.') && cause.chars().all(|it| it.is_alphanumeric() || "._$".contains(it));
+        Some(if is_class {
+            format!("Error loading class '{cause}'")
+        } else {
+            cause
+        })
     }
 
     /// Returns whether Solr or a proxy gave up waiting for the request, which may still be running.

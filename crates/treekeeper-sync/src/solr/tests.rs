@@ -37,7 +37,7 @@ fn judge(replicas: &[Replica], response: &Response, cause: Option<&str>, was_bro
         has_per_replica_state: false,
         is_read_only: false,
         shards: Vec::new(),
-        has_leader: true,
+
         own_files: Default::default(),
     };
     let evidence = Evidence {

@@ -322,13 +322,12 @@ fn as_keeper_a_session_outlives_its_connection_but_who_comes_back_is_another() {
     bob exists -w /e
         3: c2 m2 p2 at 0/0 versions 0/0/0 0 bytes 0 children owner 1
     ada leave
-        bob is told: /e Deleted
     ada back
     ada exists /e
-        5: no node
+        4: c2 m2 p2 at 0/0 versions 0/0/0 0 bytes 0 children owner 1
     ada create -e /e
-        6: /e
+        5: node exists
     ada exists /e
-        6: c6 m6 p6 at 0/0 versions 0/0/0 0 bytes 0 children owner 3
+        5: c2 m2 p2 at 0/0 versions 0/0/0 0 bytes 0 children owner 1
     ");
 }

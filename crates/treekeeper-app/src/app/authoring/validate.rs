@@ -3,7 +3,7 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use treekeeper_core::layer::validation::{Rule, Sources};
+use treekeeper_core::layer::validation::{Finding, Rule, Sources, json_faults};
 use treekeeper_core::layer::{self, DeclaredMount, EncryptedFiles, Rules, Vault};
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::secret::SecretNames;
@@ -174,7 +174,12 @@ impl TreeFiles {
                     .iter()
                     .flat_map(|(file, ownership)| layer::ignored_znodes(file, ownership, desired)),
             );
-            let found = self.validate(desired, validate, &mounts, rules).into_iter();
+            let faults = owners
+                .iter()
+                .flat_map(|(_, ownership)| json_faults(desired, ownership, &rules.secret_names));
+            let found = self
+                .validate(desired, faults.collect(), validate, &mounts, rules)
+                .into_iter();
             let (warned, wrong): (Vec<_>, Vec<_>) = found.partition(|it| it.code.is_warning());
             warnings.extend(warned);
             diagnostics.extend(wrong);
@@ -205,10 +210,11 @@ impl TreeFiles {
         AsCommitted(DirectoryFiles { directory, limits }, &self.committed)
     }
 
-    /// Returns the errors and warnings about the data of znodes; each rule comes with its directory.
+    /// Returns `findings` and the other diagnostics about the data of znodes; each rule comes with its directory.
     fn validate(
         &self,
         desired: &DesiredTree,
+        mut findings: Vec<Finding>,
         validate: Vec<(Rule, PathBuf)>,
         mounts: &[DeclaredMount],
         rules: &Rules,
@@ -222,7 +228,7 @@ impl TreeFiles {
             Err(wrong) => return wrong,
         };
 
-        let mut findings = checks.violations(desired, None, &rules.secret_names);
+        findings.extend(checks.violations(desired, None, &rules.secret_names));
         findings.extend(checks.content_warnings(desired, &rules.secret_names));
         findings.extend(solr::contradictions(desired, &rules.secret_names));
 

@@ -47,13 +47,24 @@ pub fn blame(
     let owner = desired.ownership.at(path).rule().map(OwnerReport::of);
     input.check_readable(&desired.ownership)?;
 
+    if let Some(key) = key
+        && desired
+            .ownership
+            .keys_at(path)
+            .is_some_and(|keys| keys.0.contains(&key))
+    {
+        return Ok(BlameReport::UndefinedProperty(UndefinedProperty {
+            why: UndefinedWord::Application,
+            ..UndefinedProperty::of(path.as_str(), key, &revision)
+        }));
+    }
+
     // A znode that no tree file defines may still come from a mount.
     let Some(found) = layer::origins(&files, rules, path) else {
         return match mount_of(path, &desired, &mounts) {
-            Some(mount) if key.is_none() => {
-                of_mount(input, &desired, mount, rules, &revision, &mut repository)
-            }
-            _ => not_in_files(input, &revision, owner),
+            // The keys of a mounted file are blamed with the whole file.
+            Some(mount) => of_mount(input, &desired, mount, rules, &revision, &mut repository),
+            None => not_in_files(input, &revision, owner),
         };
     };
 
@@ -248,6 +259,15 @@ fn of_mount(
             // The file could not be decrypted, so the desired data are unknown.
             Some(_) if is_sealed(desired, path) => LiveWord::NotCompared,
             Some(live) if Some(&live.data) == data => LiveWord::Same,
+            Some(live)
+                if desired
+                    .ownership
+                    .keys_at(path)
+                    .zip(data)
+                    .is_some_and(|(keys, data)| keys.are_equal(data, &live.data)) =>
+            {
+                LiveWord::Same
+            }
             Some(_) => LiveWord::Differs,
         },
         owner: desired

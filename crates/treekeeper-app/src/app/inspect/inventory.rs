@@ -12,7 +12,7 @@ use treekeeper_core::solr::{DeclaredCollection, SolrCloud};
 
 use super::browse;
 use crate::app::Problem;
-use crate::app::settings::Settings;
+use crate::app::repository::Repository;
 use crate::zk::{self, Session};
 
 /// The collections at one moment.
@@ -32,23 +32,26 @@ struct AliasesFile {
     collection: Aliases,
 }
 
-/// Returns the collections that the deployed commit declares; none before the first sync.
+/// Returns the collections that the deployed commit declares; `None` before the first sync.
 ///
 /// # Errors
 /// Fails if the cluster or that commit cannot be read.
-pub async fn declared(session: &Session, settings: &Settings) -> Result<Vec<DeclaredCollection>, Problem> {
+pub async fn declared(
+    session: &Session,
+    repository: impl FnOnce() -> Result<Repository, Problem>,
+) -> Result<Option<Vec<DeclaredCollection>>, Problem> {
     let cluster = zk::read_cluster(session, Depth::Versions).await?;
     let Some(commit) = cluster.current() else {
-        return Ok(Vec::new());
+        return Ok(None);
     };
-    let mut repository = settings.repository()?;
+    let mut repository = repository()?;
     if let Some(meaning) = Compared::of(&cluster).ok().and_then(|deployed| deployed.meaning) {
         repository = repository.at(&meaning.path);
     }
     let mut source = repository.source(Some(commit.as_str())).mirror_first();
     let read = tokio::task::spawn_blocking(move || {
         source.fetch(&KnownCommits::default())?;
-        Ok(source.read(&commit)?.1.collections.list())
+        Ok(Some(source.read(&commit)?.1.collections.list()))
     });
     read.await.map_err(|error| Problem::error(error.to_string()))?
 }
@@ -61,6 +64,7 @@ impl Inventory {
     pub async fn read(session: &Session, declared: &[DeclaredCollection]) -> Result<Inventory, Problem> {
         let clouds: BTreeMap<ZnodePath, SolrCloud> =
             browse::collections(session).await?.into_iter().collect();
+        let mut inventory = Inventory::default();
         let mut rows = Vec::new();
         let mut all_aliases = Aliases::new();
         for (root, cloud) in &clouds {
@@ -69,8 +73,16 @@ impl Inventory {
             }
             let aliases = aliases(session, root).await?;
             for live in &cloud.collections {
+                // The first core creates this znode, and it stays. The leader in `state.json` goes away during a restart.
+                let election = root.join("collections").join(&live.name).join("leader_elect");
+                let had_core = live.serves_every_shard() || session.stat(election.as_str()).await?.is_some();
+                if let Some(targets) = aliases.get(&live.name).filter(|targets| **targets != live.name) {
+                    let warning = format!("{} is also an alias, so its requests go to {targets}", live.name);
+                    inventory.report.warnings.push(printable(&warning).into_owned());
+                }
                 rows.push(CollectionRow::live(
                     live,
+                    had_core,
                     declared.iter().find(|it| it.name == live.name),
                     &aliases,
                 ));
@@ -78,7 +90,6 @@ impl Inventory {
             all_aliases.extend(aliases);
         }
 
-        let mut inventory = Inventory::default();
         for wanted in declared {
             if rows.iter().any(|row| row.name == wanted.name) {
                 continue;
@@ -100,7 +111,10 @@ impl Inventory {
             rows.push(row);
         }
         rows.sort_by(|one, other| one.name.cmp(&other.name));
-        inventory.report.warnings = rows.iter().filter_map(CollectionRow::warning).collect();
+        inventory
+            .report
+            .warnings
+            .extend(rows.iter().filter_map(CollectionRow::warning));
         inventory.report.collections = rows;
         Ok(inventory)
     }

@@ -12,7 +12,7 @@ use treekeeper_core::report::blame::{LiveWord, PlaceReport, PropertyReport};
 
 use super::blame_input::BlameInput;
 
-/// The desired and the live properties of a znode.
+/// The desired and the live properties of a znode, without the keys that belong to an application.
 pub(in crate::app) struct ZnodeComparison<'a> {
     desired: Option<Properties>,
     live: Option<Properties>,
@@ -28,7 +28,7 @@ impl<'a> ZnodeComparison<'a> {
     pub fn new(
         input: &'a BlameInput,
         desired: &DesiredTree,
-        live: Option<Properties>,
+        mut live: Option<Properties>,
         secret_names: &'a SecretNames,
     ) -> ZnodeComparison<'a> {
         let path = &input.path;
@@ -41,8 +41,19 @@ impl<'a> ZnodeComparison<'a> {
         let live_data = live.as_ref().and_then(|live| encode(live).ok());
         let versions: Vec<&[u8]> = data_at(path).into_iter().chain(live_data.as_deref()).collect();
         let secrets = Secrets::Masked(secret_names).at(path, &versions);
+        let mut defined = data_at(path).map(|data| decode(data).into_properties());
+        for key in desired
+            .ownership
+            .keys_at(path)
+            .into_iter()
+            .flat_map(|keys| keys.0)
+        {
+            for properties in defined.iter_mut().chain(&mut live) {
+                properties.remove(key);
+            }
+        }
         ZnodeComparison {
-            desired: data_at(path).map(|data| decode(data).into_properties()),
+            desired: defined,
             live,
             is_concealed: desired.encrypted.contains_key(path) || input.cluster.state.decrypted().has(path),
             is_sealed: is_sealed(desired, path),
@@ -120,7 +131,12 @@ impl<'a> ZnodeComparison<'a> {
         found: &NodeOrigins,
         place: impl Fn(&Origin) -> PlaceReport,
     ) -> Vec<PropertyReport> {
-        let properties = found.properties.iter();
+        let is_ours = |key| {
+            self.desired
+                .as_ref()
+                .is_none_or(|all| value_of(all, key).is_some())
+        };
+        let properties = found.properties.iter().filter(|it| is_ours(&it.key));
         let reports = properties.map(|property| self.report(&property.key, place(&property.origin)));
         reports.collect()
     }

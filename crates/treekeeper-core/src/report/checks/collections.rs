@@ -48,7 +48,7 @@ pub enum CollectionState {
     Missing,
     /// It does not exist, but an alias has its name.
     Alias,
-    /// No replica has become active, as during its creation or after an interrupted one.
+    /// No core has ever registered, as during its creation or after an interrupted one.
     HalfCreated,
     /// A shard has no active replica.
     Down,
@@ -59,15 +59,16 @@ pub enum CollectionState {
 pub type Aliases = BTreeMap<String, String>;
 
 impl CollectionRow {
-    /// Returns the row of a collection that exists.
+    /// Returns the row of a collection that exists; `had_core` says whether a core of it has ever registered.
     pub fn live(
         live: &Collection,
+        had_core: bool,
         declared: Option<&DeclaredCollection>,
         aliases: &Aliases,
     ) -> CollectionRow {
         let active_replicas = live.active_by_shard().iter().sum();
         let state = match declared {
-            _ if active_replicas == 0 && !live.has_leader => CollectionState::HalfCreated,
+            _ if active_replicas == 0 && !had_core => CollectionState::HalfCreated,
             _ if !live.serves_every_shard() => CollectionState::Down,
             None => CollectionState::Undeclared,
             Some(declared) if declared.configset != live.configset => CollectionState::OtherConfigset,
@@ -134,7 +135,7 @@ impl CollectionsReport {
     /// Returns the table; safe to print.
     pub fn text(&self) -> String {
         if self.collections.is_empty() {
-            return "There are no collections, and none is declared.\n".to_owned();
+            return "There are no collections, and no deployed commit declares one.\n".to_owned();
         }
         let mut rows =
             vec![["COLLECTION", "STATE", "CONFIGSET", "SHARDS", "ACTIVE", "ALIASES"].map(str::to_owned)];

@@ -207,7 +207,7 @@ pub struct UndefinedProperty {
     pub revision: Revision,
     /// Always false.
     pub defined: bool,
-    /// Always `extra`.
+    /// `extra`, or `application` for a key of `[ownership.json]`.
     pub why: UndefinedWord,
 }
 
@@ -246,6 +246,11 @@ impl BlameReport {
         match self {
             BlameReport::Defined(report) => report.text(reader),
             BlameReport::UndefinedZnode(report) => report.text(reader),
+            BlameReport::UndefinedProperty(report) if report.why == UndefinedWord::Application => format!(
+                "[ownership.json] leaves {} of {} to an application, so no sync changes it.\n",
+                printable(&report.key),
+                printable(&report.path)
+            ),
             BlameReport::UndefinedProperty(report) => format!(
                 "No file in {:.12} sets {} of {}. It was set outside git, and {}.\n",
                 report.commit,

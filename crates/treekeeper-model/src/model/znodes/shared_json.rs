@@ -48,6 +48,18 @@ impl OwnedKeys<'_> {
     }
 }
 
+/// Returns why data cannot be shared as JSON, as a predicate of the znode.
+pub fn json_fault(data: &[u8]) -> Option<String> {
+    let reason = match json_object(data) {
+        Some(_) => return None,
+        None if data.starts_with("\u{feff}".as_bytes()) => {
+            "starts with a byte order mark; save it without one"
+        }
+        None => "is not a JSON object",
+    };
+    Some(format!("is listed in [ownership.json], but its file {reason}"))
+}
+
 /// Parses a JSON object; empty data have no keys.
 pub fn json_object(data: &[u8]) -> Option<Properties> {
     match decode(data) {

@@ -26,7 +26,9 @@ use crate::code::Code;
 use crate::document::Format;
 use crate::model::protect::Glob;
 use crate::model::secret::SecretNames;
-use crate::model::{DesiredTree, Encrypted, NodeId, SharedBytes, ZnodePath, file_path, printable};
+use crate::model::{
+    DesiredTree, Encrypted, NodeId, Ownership, SharedBytes, ZnodePath, file_path, json_fault, printable,
+};
 use crate::treefile::{Diagnostic, Label};
 
 /// The maximum number of findings for one tree.
@@ -268,6 +270,27 @@ impl ValidationSummary {
         }
         warnings
     }
+}
+
+/// Returns the errors about znodes of `[ownership.json]` whose data are not JSON objects.
+pub fn json_faults(desired: &DesiredTree, ownership: &Ownership, secrets: &SecretNames) -> Vec<Finding> {
+    let finding = |id| {
+        let (path, data) = (desired.tree.path(id), &desired.tree.content(id).data);
+        let fault = json_fault(data).filter(|_| !desired.encrypted.contains_key(&path))?;
+        Some(Finding::of_content(
+            Code::BAD_CONTENT,
+            &path,
+            data,
+            0,
+            &fault,
+            secrets,
+        ))
+    };
+    let shared = ownership
+        .json()
+        .iter()
+        .flat_map(|rule| rule.glob.find(&desired.tree));
+    shared.filter_map(finding).take(FINDINGS_MAX).collect()
 }
 
 /// Returns the data of a znode, unless it only holds other znodes, or its plaintext is missing.

@@ -4,17 +4,18 @@ use std::io::{IsTerminal, stderr, stdin};
 use std::time::Duration;
 
 use clap::Args;
+use treekeeper_core::code::Code;
 use treekeeper_core::report::collections::{CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::solr::DeclaredCollection;
 
-use crate::app::Problem;
 use crate::app::actor::actor;
 use crate::app::inspect::inventory::{self, Inventory};
 use crate::app::operate::create::{Creation, settled_cluster};
 use crate::app::session::{on_session, on_writing_session};
 use crate::app::settings::Settings;
+use crate::app::{Problem, duration};
 use crate::cli::global::Global;
 use crate::cli::progress_line::shown;
 use crate::cli::runtime::block_on;
@@ -43,7 +44,7 @@ pub struct CollectionsArgs {
     #[arg(long, requires = "create")]
     minimal: bool,
     /// How long to wait for Solr's nodes
-    #[arg(long, requires = "create", value_name = "DURATION", default_value = "2m", value_parser = crate::app::duration::parse)]
+    #[arg(long, requires = "create", value_name = "DURATION", default_value = "2m", value_parser = duration::parse)]
     wait_timeout: Duration,
 }
 
@@ -60,7 +61,15 @@ pub fn run(global: &Global, options: &CollectionsArgs) -> Result<Exit, Problem> 
         if options.create {
             settled_cluster(session).await?;
         }
-        let declared = inventory::declared(session, &settings).await?;
+        let declared = inventory::declared(session, || settings.repository()).await?;
+        if declared.is_none() && (options.create || options.exit_code) {
+            return Err(
+                Problem::error("no commit is deployed here, so no collection is declared")
+                    .with_code(Code::NO_REVISION)
+                    .with_hint("check the chroot, or sync the repository first"),
+            );
+        }
+        let declared = declared.unwrap_or_default();
         let inventory = Inventory::read(session, &declared).await?;
         Ok((declared, inventory))
     }))?;

@@ -355,7 +355,7 @@ impl InitReply {
             ),
             None => overridable(
                 secret.path.as_str(),
-                "its name or its place marks it as a secret".to_owned(),
+                "its name, place or content marks it as a secret".to_owned(),
                 None,
                 true,
             ),

@@ -152,7 +152,7 @@ impl Week {
         self.set_failing("dev-1", false);
         self.open_form(&format!("Retry {fix:.12}"));
         self.submit("the load balancer was down");
-        self.see(&format!("an approval of {fix:.12}"));
+        self.see(&format!("{fix:.12} is waiting for an approval"));
         fix
     }
 }

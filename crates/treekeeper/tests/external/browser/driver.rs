@@ -319,6 +319,15 @@ fn is_root() -> bool {
 
 impl Drop for Browser {
     fn drop(&mut self) {
+        if std::thread::panicking() {
+            let script = json!({ "script": "return document.body.innerText", "args": [] });
+            let page = self.try_send(
+                "POST",
+                &format!("/session/{}/execute/sync", self.session),
+                &script,
+            );
+            eprintln!("the page: {page:?}");
+        }
         if !self.session.is_empty() {
             let _ = self.try_send("DELETE", &format!("/session/{}", self.session), &Value::Null);
         }

@@ -83,7 +83,11 @@ fn a_failed_canary_is_fixed_from_the_page_after_the_leader_has_died() {
 
     leader.signal("-KILL");
     browser.click(&deploy);
-    shows("threads = 0 -> 8");
+    // A form does not update itself, and the standby may still be taking over.
+    wait("the plan of the fix", || {
+        open(&format!("/orders/sync?commit={fix}&force=true"));
+        browser.text().contains("threads = 0 -> 8")
+    });
     browser.fill("#reason", "the fix");
     browser.click("main form button");
     shows(&format!("Synced to {fix:.12}"));

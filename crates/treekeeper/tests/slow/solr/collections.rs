@@ -50,6 +50,12 @@ fn an_empty_cluster_gets_a_collection_that_answers_and_a_second_run_changes_noth
         fixture.run("sync").expect(0);
         fixture.run("collections --create --yes --exit-code").expect(0);
         solr.ask("products/select?q=sofa", "");
+        // This znode tells a collection that is down from a half-created one.
+        assert!(
+            fixture
+                .printed(&["ls", "/collections/products"])
+                .contains("leader_elect")
+        );
         let audit = fixture.run("audit --json").stdout;
         assert_eq!(audit.matches("create-collection").count(), 2, "{audit}");
         fixture.run("collections --create --yes --exit-code").expect(0);

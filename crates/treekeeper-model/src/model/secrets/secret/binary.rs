@@ -13,8 +13,8 @@ const KEY_MAGIC: [&[u8]; 8] = [
     b"\x05\x02",
     b"\x03\xd9\xa2\x9a",
 ];
-const KEY_EXTENSIONS: [&str; 11] = [
-    "bcfks", "bks", "der", "gpg", "jceks", "jks", "key", "keystore", "keytab", "p12", "pfx",
+const KEY_EXTENSIONS: [&str; 12] = [
+    "bcfks", "bks", "der", "gpg", "jceks", "jks", "key", "keystore", "keytab", "p12", "pem", "pfx",
 ];
 /// Random bytes are rarely printable for this long.
 const TEXT_BYTES_MIN: usize = 12;
@@ -31,8 +31,20 @@ pub(super) fn is_binary(data: &[u8]) -> bool {
         && !is_utf16(u16::from_be_bytes)
 }
 
-/// Returns whether a file is a binary key or keystore.
+/// Returns whether a file is a binary key or keystore, or by its names an archive of one.
 pub(super) fn is_keystore(name: &str, data: &[u8]) -> bool {
+    let has_member = |end: &str| data.windows(end.len()).any(|it| it == end.as_bytes());
+    if data.starts_with(b"PK\x03\x04")
+        && [".jceks", ".jks", ".keytab", ".p12", ".pem", ".pfx"]
+            .into_iter()
+            .any(has_member)
+    {
+        return true;
+    }
+    let name = [".bz2", ".gz", ".xz", ".zst"]
+        .iter()
+        .find_map(|end| name.strip_suffix(end))
+        .unwrap_or(name);
     let extension = name.rsplit('.').next().unwrap_or_default().to_ascii_lowercase();
     (KEY_EXTENSIONS.contains(&&*extension) || KEY_MAGIC.iter().any(|magic| data.starts_with(magic)))
         && std::str::from_utf8(data).is_err()

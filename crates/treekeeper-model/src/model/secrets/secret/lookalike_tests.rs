@@ -333,6 +333,7 @@ fn only_strong_patterns_count_in_binary_data() {
         "model.bin",
         &[&noise, b"https://ada:Zq7w@example.com/", &noise]
     ));
+    assert!(is_secret("a.pem.gz", &[&noise]) && is_secret("a.zip", &[b"PK\x03\x04a.jks", &noise]));
     assert!(is_secret("a.jks", &[&noise]) && is_secret("a.bin", &[b"\xfe\xed\xfe\xed", &noise]));
     assert!(is_secret("a", &[b"# gr\xf6\xdfe\npw=Zq7w\n"]));
     let wide: Vec<u8> = "\u{feff}# настройки\npw=Zq7w\n"

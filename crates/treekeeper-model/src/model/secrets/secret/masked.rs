@@ -84,7 +84,7 @@ pub fn first_secret(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Optio
     const SHOWN_BYTES_MAX: usize = 50;
     let text = String::from_utf8_lossy(data);
     let first = secrets_in(&text, extra.at(path)).into_iter().next()?;
-    if is_secret_data(path, data, extra) || binary::is_binary(data) {
+    if is_secret_data(path, data, extra) || binary::is_binary(data) || data.starts_with(b"PK\x03\x04") {
         return None;
     }
 

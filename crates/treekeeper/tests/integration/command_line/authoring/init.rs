@@ -106,7 +106,7 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
       /dubbo/config/mapping             written by Dubbo's providers
 
     Excluded because they contain secrets (see [ownership] in treekeeper.toml):
-      /config/shop,prod/db/password  its name or its place marks it as a secret
+      /config/shop,prod/db/password  its name, place or content marks it as a secret
       /configs/shop/db.properties    line 1: password=•••
       /security.json                 line 1: {"authentication":{"credentials":•••
 
@@ -127,28 +127,33 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
     # A sync keeps the changes of other clients, and is refused if a commit conflicts with them.
     on_drift = "never-overwrite"
 
+    # ClickHouse reloads a change at once, and only logs a configuration that it refuses: add a [health] check.
     [[mount]]
     at = "/clickhouse/config"
     from = "clickhouse/config"
     layout = "files"
     directory_files = true
 
+    # Spring refreshes once for each changed znode; beans outside its refresh scope need a restart.
     [[mount]]
     at = "/config/flag"
     from = "spring/flag"
     layout = "files"
 
+    # Spring refreshes once for each changed znode; beans outside its refresh scope need a restart.
     [[mount]]
     at = "/config/shop,prod"
     from = "spring/shop,prod.yaml"
     layout = "leaves"
 
+    # Solr takes a change when its collections are reloaded, which [solr] in the machine configuration does.
     [[mount]]
     at = "/configs"
     from = "solr/configs"
     layout = "files"
     directory_files = true
 
+    # Dubbo applies rules at once, but reads dubbo.properties only at startup: restart after a change.
     [[mount]]
     at = "/dubbo/config"
     from = "dubbo/config"

@@ -86,7 +86,7 @@ fn status_shows_hosts_and_what_ails_them() {
         ],
         "next_steps": [
           {
-            "action": "plan",
+            "action": "rollback",
             "arguments": [
               "rollback",
               "1",

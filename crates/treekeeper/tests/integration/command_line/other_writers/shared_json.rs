@@ -39,6 +39,21 @@ fn a_key_survives_syncs_repairs_and_a_rollback_to_before_its_declaration() {
         fixture.session().set(PATH, br#"{"ttl":1,"pause":true}"#);
         commit(&fixture, on_drift, DECLARATION, "2");
         expect("sync", 2);
+        for key in ["", "ttl"] {
+            let blamed = fixture
+                .run(format!("blame --json {PATH} {key}").trim())
+                .expect(0)
+                .stdout;
+            assert_eq!(
+                serde_json::from_str::<serde_json::Value>(&blamed).unwrap()["live"],
+                "same"
+            );
+        }
+        assert!(
+            fixture
+                .printed(&["blame", PATH, "pause"])
+                .contains("no sync changes it")
+        );
         expect(&format!("rollback {first}"), 1);
         fixture.session().set(PATH, br#"{"ttl":7,"pause":true}"#);
         expect(&format!("sync --repair --revision {first}"), 1);
@@ -66,6 +81,12 @@ fn data_that_are_not_json_are_neither_written_nor_overwritten() {
     let fixture = Fixture::new();
     commit(&fixture, "overwrite", DECLARATION, "1");
     fixture.run("sync").expect(0);
+    std::fs::write(fixture.repository.path().join("pg.json"), "\u{feff}{}").unwrap();
+    let output = fixture
+        .treekeeper
+        .run_in(&fixture.repository.path(), &["validate"])
+        .expect(1);
+    assert!(output.stderr.contains("byte order mark"), "{}", output.stderr);
     commit(&fixture, "overwrite", DECLARATION, "2,");
     assert!(fixture.run("sync").expect(1).stderr.contains("not a JSON object"));
 

@@ -214,10 +214,10 @@ fn what_is_missing_is_reported() {
     ");
 
     let chroot = format!("{}/absent", Server::shared().address());
-    assert_snapshot!(stage.treekeeper.run(&["demo", "-z", &chroot]).expect(1).stderr, @r"
+    assert_snapshot!(stage.treekeeper.run(&["demo", "-z", &chroot]).expect(1).stderr, @r#"
     error[TK1107]: the chroot /absent does not exist
-    hint: create it with `zkCli.sh create /absent`, or correct the connection string
-    ");
+    hint: create it with `create /absent ""` in zkCli.sh or clickhouse-keeper-client, or correct the connection string
+    "#);
     stage.assert_left_nothing();
 }
 

@@ -23,7 +23,7 @@ fn the_help_of_the_program() {
 
     More commands (described by `treekeeper help commands`):
       Get started       doctor config explain
-      Deploy            apply approve promote reject retry
+      Deploy            apply approve promote reject retry collections
       Inspect           fleet history hosts blame ls tree activity audit acl
       Incidents         stop pause resume rollback unpin restore lock
       Run as a service  agent monitor token
@@ -306,9 +306,8 @@ fn the_help_of_dev_server() {
 
               Possible values:
               - zookeeper:  Apache ZooKeeper 3.8
-              - keeper:     ClickHouse Keeper: a session ends with its connection
-              - old-keeper: ClickHouse Keeper before 25.12, which has no persistent watches and no
-                create2
+              - keeper:     ClickHouse Keeper: a session cannot be resumed
+              - old-keeper: ClickHouse Keeper 24.12, which has no persistent watches and no create2
 
           --allow-remote
               Allow --listen on an address that other machines can reach; the server has no access

@@ -62,10 +62,10 @@ fn a_chroot_that_is_not_there() {
         assert_eq!(fixture.freeze(), before);
         fixture.words(&output.stderr)
     };
-    assert_snapshot!(said(&["sync"]), @r"
+    assert_snapshot!(said(&["sync"]), @r#"
     error[TK1107]: the chroot /CHROOT/nowhere does not exist
-    hint: create it with `zkCli.sh create /CHROOT/nowhere`, or correct the connection string
-    ");
+    hint: create it with `create /CHROOT/nowhere ""` in zkCli.sh or clickhouse-keeper-client, or correct the connection string
+    "#);
     for arguments in [
         &["tree"][..],
         &["status"],

@@ -48,16 +48,38 @@ fn the_list_shows_each_difference_from_the_deployed_commit() {
     let state =
         json!({"half": {"configName": "shop", "shards": {"a": {"replicas": {"1": {"state": "down"}}}}}});
     session.create("/collections/half/state.json", state.to_string().as_bytes());
-    assert_snapshot!(shop.said("collections --exit-code", 2), @"");
+    assert_snapshot!(shop.said("collections --exit-code", 2), @"
+    COLLECTION  STATE            CONFIGSET  SHARDS  ACTIVE  ALIASES
+    catalog     alias            shop       0       0/0
+    half        half-created     shop       1       0/1
+    logs        other-configset  logs       1       1/1     catalog
+    new         missing          shop       0       0/0
+    shop        ok               shop       1       1/1     catalog
+    warning: catalog is the name of an alias, and is not created
+    warning: half is half created: check in Solr's log whether its creation has ended
+    warning: logs uses the configset logs, but is declared with shop
+    ");
+
+    session.create("/collections/half/leader_elect", b"");
+    session.set("/aliases.json", br#"{"collection": {"shop": "logs"}}"#);
+    let said = shop.said("collections", 0);
+    assert!(
+        said.contains("half has a shard without") && said.contains("its requests go to logs"),
+        "{said}"
+    );
 
     session.set("/collections/half/state.json", b"{");
-    assert_snapshot!(shop.said("collections --create --yes", 8), @"");
+    assert_snapshot!(shop.said("collections --create --yes", 8), @"error[TK1101]: the collections are unknown, because /collections/half/state.json cannot be read");
 }
 
 #[test]
 fn nothing_is_created_without_consent_or_in_an_unfit_cluster() {
     let shop = deployed("new", "replicas = 2");
-    assert_snapshot!(shop.said("collections --create --dry-run --quiet", 0), @"");
+    assert_snapshot!(shop.said("collections --create --dry-run --quiet", 0), @"
+    + new: configset shop, shards 1, replicas per shard 2
+    note: a collection that ZooKeeper has lost may still have an index on the disk, which creating it can destroy
+    warning: replicas of new must share a node: each shard has 2, and Solr has 1 node
+    ");
     shop.run("collections --create").expect(64);
     assert_eq!(
         shop.fixture
@@ -75,16 +97,28 @@ fn nothing_is_created_without_consent_or_in_an_unfit_cluster() {
     );
     declare(&shop, "new", "shards = 201");
     shop.run("sync").expect(0);
-    assert_snapshot!(shop.said("collections --create --yes", 3), @"");
+    assert_snapshot!(shop.said("collections --create --yes", 3), @"
+    refused: this would create 201 cores; the limit is 200
+    hint: declare fewer collections at a time, or create them in Solr
+    ");
     shop.run("stop").expect(0);
-    assert_snapshot!(shop.run("collections --create --yes").stderr, @"");
+    assert_snapshot!(shop.run("collections --create --yes").stderr, @"
+    refused[TK1001]: no collection is created during ALL STOP
+    hint: `treekeeper status` shows the next step
+    ");
     assert_eq!(creations(&shop), 0);
 }
 
 #[test]
 fn an_old_index_stops_the_command_at_its_first_request() {
     let shop = deployed("a b", "");
-    assert_snapshot!(shop.said("collections --create --yes", 1), @"");
+    assert_snapshot!(shop.said("collections --create --yes", 1), @"
+    + a: configset shop, shards 1, replicas per shard 1
+    + b: configset shop, shards 1, replicas per shard 1
+    note: a collection that ZooKeeper has lost may still have an index on the disk, which creating it can destroy
+    error: Solr did not create a: another core is already defined there, so an old index is on the disk; repeating this command can destroy it
+    hint: first copy the directories of its cores out of each node's Solr home
+    ");
     assert_eq!(creations(&shop), 1);
     assert!(shop.said("audit", 0).contains("create the collection a"));
 }
@@ -110,5 +144,26 @@ fn validate_checks_names_numbers_and_files() {
             .stderr;
         said.lines().next().unwrap_or_default().to_owned()
     });
-    assert_snapshot!(first_lines.join("\n"), @"");
+    assert_snapshot!(first_lines.join("\n"), @r#"
+    error[TK1110]: `name` of a [[collection]] must be up to 200 letters, digits and `._-`, and begin with neither `.` nor `-`
+    error[TK1110]: the collection a is declared twice
+    error[TK1110]: in the collection "a", `shards` must be at least 1
+    error[TK1110]: in the collection "a", `replicas` or `tlog_replicas` must be at least 1
+    error[TK1110]: unknown field `alias`, expected one of `name`, `configset`, `shards`, `replicas`, `tlog_replicas`, `pull_replicas`, `schema`
+    error[TK1110]: in the collection "a", `schema` must be a file within the configset
+    warning[TK0588]: the collection a needs de.xml in the configset shop, which the repository lacks
+    "#);
+}
+
+#[test]
+fn a_cluster_without_a_commit_does_not_pass() {
+    let fixture = crate::support::fixture::Fixture::new();
+    fixture.run("collections").expect(0);
+    assert!(
+        fixture
+            .run("collections --exit-code")
+            .expect(1)
+            .stderr
+            .contains("no commit is deployed")
+    );
 }

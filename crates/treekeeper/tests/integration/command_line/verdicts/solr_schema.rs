@@ -252,8 +252,8 @@ fn a_sync_names_what_nothing_has_checked() {
         );
     }
     assert_snapshot!(shop.said("sync", 0), @r#"
-    warning: /../logs/select: handler removed. Clients of shop that use it would break.
-    note: shop: not checked: handler "/select"
+    warning: /../logs/select, /select: handler removed. Clients of shop that use them would break.
+    note: shop: not checked: handler "/own"
     + /configs/new
     + /configs/new/a.xml
     + /configs/new/de
@@ -261,7 +261,7 @@ fn a_sync_names_what_nothing_has_checked() {
     + /configs/new/solrconfig.xml
     ~ /configs/shop/solrconfig.xml
     note: new: not in use, so no collection has loaded the files
-    note: shop: handlers not tried in shop: /select
+    note: shop: handlers not tried in shop: /own
     Synced to <next short>: 5 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     Reloaded the collection shop.
     "#);

@@ -21,7 +21,11 @@ pub async fn agent(scene: Rc<Scene>, name: String) {
             client.close().await;
         } else {
             world.count("host died");
-            world.crash();
+            let death = async {
+                world.crash();
+                std::future::pending::<()>().await;
+            };
+            world.crashable(death).await;
             world.sleep(timeout).await;
         }
     }

@@ -115,8 +115,12 @@ pub(super) async fn edit(fleet: &Fleet, cluster: usize) {
 
 /// Approves the commit that waits for it, if one does.
 pub(super) async fn approve(fleet: &Rc<Fleet>) {
-    let (scene, stage) = (&fleet.clusters[0].scene, fleet.stages.len() - 1);
-    let (Some(promoter), Some(checker)) = (scene.daemons.promoter.borrow().clone(), &fleet.checker) else {
+    let scene = &fleet.clusters[0].scene;
+    let (Some(promoter), Some(checker), Some(stage)) = (
+        scene.daemons.promoter.borrow().clone(),
+        &fleet.checker,
+        fleet.stages.len().checked_sub(1),
+    ) else {
         return;
     };
     let clock = Clock::of(&scene.world);

@@ -594,6 +594,9 @@ impl Situation<'_> {
         let named = |commit, text| SyncCommand::new(deployer, commit, Overrides::default()).step(Act, text);
         match (commit, blocked) {
             (Some(commit), _) if deployer == Deployer::Rollback => named(commit, "finish the rollback to"),
+            _ if self.has(Kind::GitDown) => {
+                Step::new(StepKind::Wait, "finish the sync once git can be fetched again")
+            }
             (Some(commit), Some(next)) if next.commit.as_ref() != Some(commit) => {
                 named(commit, "finish the sync of")
             }

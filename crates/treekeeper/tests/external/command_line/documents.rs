@@ -45,9 +45,14 @@ fn every_configuration_in_the_documents_is_ok() {
         for block in blocks("toml", &text) {
             count += 1;
             // Only a repository's own settings have these rules.
-            if ["[[validate]]", "[[acl.rule]]"]
-                .iter()
-                .any(|header| block.contains(header))
+            if [
+                "[[validate]]",
+                "[[acl.rule]]",
+                "[[collection]]",
+                "[ownership.json]",
+            ]
+            .iter()
+            .any(|header| block.contains(header))
             {
                 let file = SourceFile {
                     name: name.to_string(),

@@ -1,5 +1,6 @@
 //! Programs that are run in a fixed environment, killed and paused.
 
+#[cfg(target_os = "linux")]
 use std::path::Path;
 
 use treekeeper_testkit::runner::Runner;

@@ -357,11 +357,11 @@ impl Comparison<'_> {
             .skip(1)
             .filter_map(|rest| rest.split_once('<'));
         for (command, _) in commands {
-            // `capture` works in a clone, and `fleet` and `approve` on all clusters.
+            // `capture` and `doctor` work locally, and `fleet` and `approve` on all clusters.
             assert_eq!(
                 [command.contains("--server"), command.contains("--cluster")],
                 [
-                    !command.starts_with("capture"),
+                    !command.starts_with("capture") && !command.starts_with("doctor"),
                     !command.starts_with("fleet") && !command.starts_with("approve")
                 ],
                 "{name}: {command}"

@@ -7,6 +7,7 @@ use std::process::Command;
 use insta::assert_snapshot;
 
 use crate::support::fixture::Fixture;
+#[cfg(target_os = "linux")]
 use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 

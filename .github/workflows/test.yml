@@ -50,6 +50,4 @@ jobs:
       - uses: actions/checkout@v7
         with:
           persist-credentials: false
-      - run: rustup toolchain install 1.95 --profile minimal && rustup default 1.95
-      - run: make demo
-      - run: cargo check --workspace --all-targets --test '*' --locked
+      - run: scripts/ci-macos

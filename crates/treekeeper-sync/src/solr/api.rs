@@ -1,4 +1,4 @@
-//! What the shell or the simulator provides of a SolrCloud, and the status of its cores.
+//! The SolrCloud interface that the shell and the simulator implement, and the status of Solr's cores.
 //!
 //! Requests go only to the configured URLs, never to an address from a znode or a response.
 

@@ -11,7 +11,7 @@ use super::files::Files;
 use crate::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use crate::plan::JUTE_MAXBUFFER;
 
-/// What a reply has besides the data: its header, the data's length and the stat.
+/// The overhead of a reply: its header, the data's length and the stat.
 const REPLY_BYTES: usize = 88;
 const REQUEST_MAX: Duration = Duration::from_secs(5);
 

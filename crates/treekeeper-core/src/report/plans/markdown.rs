@@ -165,7 +165,7 @@ fn reasons(title: &str, receipt: &Receipt, reader: &Invocation, out: &mut String
         ));
     }
     left_out(found.len(), REASONS_MAX, "reason", out);
-    // Whoever reads a comment must not deploy the commit before its merge.
+    // A pull request comment must not suggest deploying an unmerged commit.
     for step in next::in_review(found) {
         hint(&step.phrase(), reader, out);
     }

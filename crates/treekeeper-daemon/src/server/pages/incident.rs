@@ -1,4 +1,4 @@
-//! What has happened to a cluster whose failed commit is live: the commit, its changes, and the cause.
+//! The incident summary for a failed commit that is still live: the commit, its changes, and the cause.
 
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::ClusterStatus;
@@ -17,7 +17,7 @@ pub(super) struct Incident {
     pub(super) commit: Commit,
     /// Such as the output of the health check.
     pub(super) cause: String,
-    /// Who has stopped the cluster.
+    /// The origin of the stop, if the cluster is stopped.
     pub(super) stop: Option<String>,
     /// The first changes since the last good commit, each with the lines of its difference.
     pub(super) changes: Vec<ChangeView>,

@@ -36,6 +36,8 @@ pub struct Records {
     pub pauses: Observed<Pauses>,
     pub heals: Observed<StoredHeals>,
     pub rewind: Observed<Option<Rewind>>,
+    /// The last change of the ledger and of the pauses, each if it is readable. Only a restore lowers these zxids.
+    pub change_zxids: [Option<i64>; 2],
 }
 
 impl ClusterObservation {
@@ -62,6 +64,7 @@ impl ClusterObservation {
             pauses,
             heals,
             rewind,
+            change_zxids: _,
         } = &self.records;
         let mut faults = Vec::from_iter(ledger.fault());
         faults.extend(self.follow_ups.faults());
@@ -130,6 +133,7 @@ impl Records {
             pauses: Observed::Known(Pauses::default()),
             heals: Observed::Known(StoredHeals::default()),
             rewind: Observed::Known(None),
+            change_zxids: [None; 2],
         }
     }
 

@@ -26,13 +26,34 @@ pub async fn commit(
     halt: &CancellationToken,
 ) -> (CommitAnswer, Vec<Restricted>) {
     let plan = commitment.plan();
-    let acls = match session.acls_for(commitment).await {
+    let acls = match dropped_scheme(session, plan) {
+        Some(scheme) => Err(format!(
+            "ClickHouse Keeper would silently drop the `{scheme}` entries of an ACL"
+        )),
+        None => session
+            .acls_for(commitment)
+            .await
+            .map_err(|error| error.to_string()),
+    };
+
+    /// Returns a scheme in the ACLs of a plan that the server would accept, but not store.
+    fn dropped_scheme(session: &Session, plan: &Plan) -> Option<&'static str> {
+        if !session.is_keeper() {
+            return None;
+        }
+        let changed = plan.acls.changes.iter().map(|change| &change.new);
+        let entries = plan.acls.created.values().chain(changed).flat_map(|acl| &acl.0);
+        ["ip", "sasl", "x509"]
+            .into_iter()
+            .find(|scheme| entries.clone().any(|entry| entry.scheme == *scheme))
+    }
+    let acls = match acls {
         Ok(acls) => acls,
         Err(error) => {
             let rejected = CommitAnswer::Rejected {
                 transaction: 0,
                 operation: None,
-                cause: OpFault::Other(error.to_string()),
+                cause: OpFault::Other(error),
             };
             return (rejected, Vec::new());
         }

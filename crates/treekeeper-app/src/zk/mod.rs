@@ -59,7 +59,8 @@ pub use probe::{
     check_ephemerals, newest_write_ms, persistent_watches, quotas, round_trip, servers, supports_multi_read,
 };
 pub use read::{
-    ExpectedChildren, child_names, has_lost_children, observe, observe_more, observe_permitted, top_level,
+    ExpectedChildren, child_names, has_lost_children, observe, observe_more, observe_past_denials,
+    observe_permitted, top_level,
 };
 pub use servers::split;
 pub use session::{Session, SessionKey};

@@ -86,7 +86,10 @@ pub async fn observe_permitted(session: &Session, path: &ZnodePath) -> Result<Li
 }
 
 /// Reads `scope`; znodes that may not be read are marked as unread.
-pub(super) async fn observe_past_denials(session: &Session, scope: &Scope) -> Result<LiveTree, ZkError> {
+///
+/// # Errors
+/// A lost session or the request deadline.
+pub async fn observe_past_denials(session: &Session, scope: &Scope) -> Result<LiveTree, ZkError> {
     let tree = Tree::new(LiveNode::unread());
     let expected = ExpectedChildren::default();
     observe_more(session, tree, scope, ReadMethod::Batched, &expected).await

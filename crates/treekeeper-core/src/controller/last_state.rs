@@ -3,6 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
+use crate::model::cluster::OUTCOMES_MAX;
 use crate::model::cluster::{ClusterReading, Pin, StopNote};
 use crate::model::{ClusterVersion, Revision};
 use crate::observation::Records;
@@ -22,22 +23,29 @@ pub struct LastState {
     pub hosts_modified_ms: i64,
     /// When the last restore was noticed.
     pub rewound_at: Option<Timestamp>,
+    /// The ids of the last syncs that finished, newest last.
+    pub sync_ids: Vec<String>,
+    /// [`Records::change_zxids`].
+    pub change_zxids: [Option<i64>; 2],
 }
 
 impl LastState {
     /// Returns the state of a later reading. Unreadable znodes change nothing.
     pub fn updated(&self, cluster: &ClusterReading, records: &Records) -> LastState {
-        // A cluster without a sync is a new one at the same address.
-        if cluster.state.is_absent() {
-            return LastState::default();
-        }
-        let Some(state) = cluster.state.state() else {
+        let state = cluster.state.state();
+        if state.is_none() && !cluster.state.is_absent() {
             return self.clone();
-        };
+        }
 
         let hosts = cluster.hosts_node.as_ref();
         LastState {
-            generation: state.generation,
+            generation: state.map_or(0, |state| state.generation),
+            sync_ids: state
+                .iter()
+                .flat_map(|state| &state.outcomes)
+                .map(|outcome| outcome.sync_id.clone())
+                .collect(),
+            change_zxids: records.change_zxids,
             commit: cluster.current(),
             pin: cluster.pin().cloned(),
             is_stopped: cluster.version() == Ok(ClusterVersion::Stop),
@@ -54,12 +62,22 @@ impl LastState {
     /// Returns whether this state lacks a write that `seen` has: it was read from an older copy, or a lagging server.
     pub fn precedes(&self, seen: &LastState) -> bool {
         // A stop does not raise the generation, but lifting it raises the data version of `/hosts`.
-        let lacks_stop = seen.is_stopped
-            && !self.is_stopped
-            && self.generation == seen.generation
-            && self.hosts_data_version.is_some()
-            && self.hosts_data_version <= seen.hosts_data_version;
-        let lacks_write = self.generation < seen.generation || self.rewound_at < seen.rewound_at;
-        self.generation > 0 && (lacks_stop || lacks_write)
+        if seen.is_stopped && !self.is_stopped && self.hosts_data_version <= seen.hosts_data_version {
+            return true;
+        }
+        // A cluster without a sync is a new one at the same address, unless that would end a pin.
+        if self.generation == 0 {
+            return seen.pin.is_some();
+        }
+
+        let lacks_record = self
+            .change_zxids
+            .iter()
+            .zip(&seen.change_zxids)
+            .any(|(now, before)| now.is_some() && now < before);
+        // Syncs from a timer may have raised the generation again.
+        let lacks_sync = self.generation.saturating_sub(seen.generation) < OUTCOMES_MAX as u64
+            && seen.sync_ids.last().is_some_and(|id| !self.sync_ids.contains(id));
+        self.generation < seen.generation || self.rewound_at < seen.rewound_at || lacks_record || lacks_sync
     }
 }

@@ -37,7 +37,7 @@ impl Operation {
         let verb = if managed.len() == 1 { "is" } else { "are" };
         self.receipt.notes.push(format!(
             "{named} {verb} managed: any difference from {commit:.12} there is drift, and a \
-             later sync can revert it"
+             later sync can revert it, unless [ownership] allows it"
         ));
     }
 }

@@ -218,6 +218,8 @@ pub struct Receipt {
     pub applied_part: Option<(usize, usize)>,
     /// Whether another sync has written since our batches, so that their progress is not known.
     pub is_superseded: bool,
+    /// Whether another sync had been interrupted between its batches.
+    pub follows_interruption: bool,
     /// The last transaction's id.
     pub zxid: Option<Zxid>,
     /// Whether `/hosts` was set to something other than the last sync left there.

@@ -457,6 +457,9 @@ impl Operation {
             };
         }
 
+        self.receipt.follows_interruption |=
+            self.cluster.state.is_applying() && self.attempt.progress.is_none();
+
         // Another syncer may have deployed this commit while we waited for the lock.
         let revision = self.target().revision.clone();
         self.receipt.stays_at = self.stays_at();

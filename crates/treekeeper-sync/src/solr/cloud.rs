@@ -56,6 +56,8 @@ pub struct Replica {
     pub node: String,
     /// Whether its node is live, or may be.
     pub is_live: bool,
+    /// A PULL replica cannot become the leader, and so cannot take updates.
+    pub is_pull: bool,
     /// Such as `active`, `recovering` or `down`; `None` if it is unknown.
     pub state: Option<String>,
 }
@@ -131,6 +133,7 @@ impl SolrCloud {
             Replica {
                 name: name.clone(),
                 core: text(&replica["core"]).unwrap_or_default(),
+                is_pull: replica["type"] == "PULL",
                 // If the live nodes cannot be read, every node counts as live.
                 is_live: self.live_nodes.as_ref().is_none_or(|live| live.contains(&node)),
                 node,
@@ -189,9 +192,21 @@ impl Collection {
             .collect()
     }
 
-    /// Returns whether each shard has an active replica.
+    /// Returns whether each shard has an active replica that can take updates.
     pub fn serves_every_shard(&self) -> bool {
-        !self.shards.is_empty() && !self.active_by_shard().contains(&0)
+        let can_lead =
+            |replica: &&Replica| replica.is_active() && replica.state.is_some() && !replica.is_pull;
+        let leaders: BTreeSet<&String> = self
+            .replicas
+            .iter()
+            .filter(can_lead)
+            .map(|replica| &replica.name)
+            .collect();
+        !self.shards.is_empty()
+            && self
+                .shards
+                .iter()
+                .all(|names| names.iter().any(|name| leaders.contains(name)))
     }
 
     /// Says why a read-only collection is left out; safe to print.

@@ -24,6 +24,7 @@ fn replica(core: &str, node: &str, state: &str) -> Replica {
         core: core.to_owned(),
         node: node.to_owned(),
         is_live: node != "gone",
+        is_pull: false,
         state: Some(state.to_owned()),
     }
 }

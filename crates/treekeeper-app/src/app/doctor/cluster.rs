@@ -3,10 +3,12 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use treekeeper_core::model::LiveTree;
 use treekeeper_core::model::cluster::{ClusterReading, HostsPath, LockStyle, StateNode};
 use treekeeper_core::model::lock_queue::{Contender, Queue};
 use treekeeper_core::model::{Observed, ZnodePath, listed, phrase, printable};
 use treekeeper_core::operation::Restricted;
+use treekeeper_core::operation::Scope;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::findings::Finding;
 
@@ -142,6 +144,27 @@ pub fn unreadable_hosts(cluster: &ClusterReading) -> Option<Finding> {
         "hosts",
         cluster.host_fault_summary()?,
         format!("{fix}; until then, the hosts do not count as converged"),
+    ))
+}
+
+/// Reports the znodes below the managed roots that this identity cannot read.
+pub fn unreadable_znodes(live: &LiveTree, scope: &Scope) -> Option<Finding> {
+    let below = scope
+        .subtrees
+        .iter()
+        .filter_map(|root| live.find(root))
+        .flat_map(|root| live.walk_from(root).skip(1));
+    let unread = below
+        .filter(|id| live.content(*id).is_unread())
+        .map(|id| live.path(id));
+    let denied: Vec<ZnodePath> = unread.filter(|path| !scope.ignored.ignores(path)).collect();
+    if denied.is_empty() {
+        return None;
+    }
+    Some(Finding::warning(
+        "access",
+        format!("ACLs deny reading {}", some(&shown(&denied))),
+        "grant read permission to treekeeper's identity, or list the znode in `ownership.ignore`",
     ))
 }
 

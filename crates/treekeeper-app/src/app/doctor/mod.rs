@@ -20,6 +20,7 @@ use treekeeper_core::model::hardening::Hardening;
 use treekeeper_core::model::lock_queue::Queue;
 use treekeeper_core::model::remedy::Fix;
 use treekeeper_core::model::{DesiredTree, printable};
+use treekeeper_core::operation::Scope;
 use treekeeper_core::operation::{KnownCommits, Timestamp};
 use treekeeper_core::report::counted;
 use treekeeper_core::report::findings::{Finding, Level};
@@ -41,8 +42,8 @@ pub struct DoctorOptions<'a> {
     /// The configured lock.
     pub lock: LockStyle,
     pub transaction_bytes_max: usize,
-    /// The top-level znodes that the newest commit defines.
-    pub roots: Vec<ZnodePath>,
+    /// The subtrees that the newest commit manages.
+    pub scope: Scope,
     /// The local record of the cluster's last seen generation.
     pub memory: Option<GenerationRecord>,
     pub solr: Option<Solr>,
@@ -61,11 +62,8 @@ fn finding_of(subject: &'static str, problem: &Problem) -> Finding {
     }
 }
 
-/// Checks git and the repository, if one is configured; also returns the top-level znodes that its newest commit defines.
-pub fn repository(
-    repository: Option<Result<Repository, Problem>>,
-    rules: &Rules,
-) -> (Vec<Finding>, Vec<ZnodePath>) {
+/// Checks git and the repository, if one is configured; also returns the subtrees that its newest commit manages.
+pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules) -> (Vec<Finding>, Scope) {
     let git = match git::version() {
         Ok(version) => verdict::git(&version),
         Err(error) => finding_of("git", &error.into()),
@@ -76,10 +74,10 @@ pub fn repository(
             "not configured: sync, plan and drift detection need a repository",
             sentence(&Fix::ConfigureRepository.into(), Command::Sync),
         );
-        return (vec![git, missing], Vec::new());
+        return (vec![git, missing], Scope::default());
     };
 
-    let mut roots = Vec::new();
+    let mut scope = Scope::default();
     // This becomes a warning if a file cannot be decrypted here, and then replaces the usual finding.
     let mut sealed = None;
     let inspected = repository.and_then(|repository| {
@@ -99,8 +97,13 @@ pub fn repository(
         let (desired, errors) = layer::read(&files, with_values.as_ref().unwrap_or(rules));
 
         let defined = desired.iter().flat_map(|desired| desired.roots.keys());
-        roots.extend(defined.map(|root| ZnodePath::root().join(root)));
-        roots.extend(settings.mounts.iter().map(|declared| declared.mount.at.clone()));
+        scope
+            .subtrees
+            .extend(defined.map(|root| ZnodePath::root().join(root)));
+        scope
+            .subtrees
+            .extend(settings.mounts.iter().map(|declared| declared.mount.at.clone()));
+        scope.ignored = settings.ownership.with(&rules.ownership);
         if !settings.encrypted.is_empty() {
             sealed = not_decrypted(source.tree_in_mirror(&revision, &Arc::new(rules.clone()))?);
         }
@@ -136,7 +139,7 @@ pub fn repository(
             ),
         ),
     });
-    (vec![git, repository], roots)
+    (vec![git, repository], scope)
 }
 
 /// Returns a warning if this machine cannot decrypt a file: it can review commits, but not sync them.
@@ -252,7 +255,7 @@ async fn check_on_session(
 
     // Check the roots that are managed now, and those that the newest commit defines.
     let mut managed = cluster::managed(cluster);
-    managed.extend(subject.roots.iter().cloned());
+    managed.extend(subject.scope.subtrees.iter().cloned());
     managed.sort();
     managed.dedup();
     findings.extend(permissions(subject, session, cluster, &managed).await?);
@@ -311,6 +314,12 @@ async fn permissions(
         cluster::reach(&reach, &cluster.hosts_path, managed.len())
     });
     findings.extend(cluster::unreadable_hosts(cluster));
+    let roots = subject.scope.subtrees.iter().map(|path| &path.as_str()[1..]);
+    let scope = Scope::of_roots(roots).ignoring(&subject.scope.ignored);
+    findings.extend(cluster::unreadable_znodes(
+        &zk::observe_past_denials(session, &scope).await?,
+        &scope,
+    ));
     findings.push(cluster::open_acls(&reach, subject.connection.is_authenticated()));
 
     // Only a syncer can read every ACL.

@@ -4,10 +4,12 @@ use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
 use treekeeper_core::model::cluster::ClusterReading;
+use treekeeper_core::model::printable;
 use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{ClusterVersion, ZnodePath};
 use treekeeper_core::operation::Depth;
 use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::counted;
 use treekeeper_core::solr::{self, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
@@ -31,7 +33,7 @@ pub struct Creation<'a> {
 }
 
 impl Creation<'_> {
-    /// Checks everything that needs no answer of Solr, and returns the warnings about the placement.
+    /// Checks everything that needs no answer of Solr, and returns the warnings.
     ///
     /// # Errors
     /// Returns the first reason to create nothing.
@@ -62,7 +64,7 @@ impl Creation<'_> {
             )));
         }
         let crowded = self.wanted.iter().filter(|it| it.replicas() > nodes);
-        Ok(crowded
+        let mut warnings: Vec<String> = crowded
             .map(|it| {
                 format!(
                     "replicas of {} must share a node: each shard has {}, and Solr has {}",
@@ -71,7 +73,28 @@ impl Creation<'_> {
                     counted(nodes, "node")
                 )
             })
-            .collect())
+            .collect();
+        warnings.extend(self.earlier_creations(session).await?);
+        Ok(warnings)
+    }
+
+    /// Returns a warning for each collection that has existed before, and so may be lost rather than new.
+    async fn earlier_creations(&self, session: &Session) -> Result<Vec<String>, Problem> {
+        let log = audit::log(session).await?;
+        let warning = |wanted: &DeclaredCollection| {
+            let name = &wanted.name;
+            let request = format!("create the collection {name}:");
+            let entry = log
+                .entries
+                .iter()
+                .find(|entry| entry.state == ActionState::Succeeded && entry.request.starts_with(&request))?;
+            Some(format!(
+                "{name} was created before, at {}; the new one will be empty, so unless it was deleted on \
+                 purpose, first look for its old index on every node",
+                printable(&entry.at)
+            ))
+        };
+        Ok(self.wanted.iter().filter_map(warning).collect())
     }
 
     /// Waits until the configured nodes are live, since Solr would put all replicas on the first one.

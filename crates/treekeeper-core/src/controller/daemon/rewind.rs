@@ -142,7 +142,13 @@ impl<P: Process> Daemon<P> {
         cancel: &CancelOf<P>,
     ) -> Result<(), Problem> {
         let last = &self.last_state;
-        let mut commands = Vec::from_iter(last.pin.clone().map(|pin| Command::Repin {
+        // A cluster without a sync has no commit to stay at.
+        let pin = if restored.generation > 0 {
+            last.pin.clone()
+        } else {
+            None
+        };
+        let mut commands = Vec::from_iter(pin.map(|pin| Command::Repin {
             pin,
             generation: last.generation,
         }));

@@ -6,6 +6,7 @@ use serde::de::DeserializeOwned;
 
 use crate::controller::connection::ClusterClient;
 use crate::exchange::{Found, ReadNode};
+use crate::model::cluster::OWN_PATH;
 use crate::model::pauses::PAUSES_PATH;
 use crate::model::rewind::REWIND_PATH;
 use crate::model::{Observed, RecordFault};
@@ -19,16 +20,24 @@ use crate::report::problem::Problem;
 /// # Errors
 /// Fails on a lost session.
 pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
-    let [ledger, pauses, heals, rewind] = session
-        .get_all_permitted([LEDGER_PATH, PAUSES_PATH, HEALS_PATH, REWIND_PATH])
+    let [parent, ledger, pauses, heals, rewind] = session
+        .get_all_permitted([OWN_PATH, LEDGER_PATH, PAUSES_PATH, HEALS_PATH, REWIND_PATH])
         .await?;
+    let ledger_zxid = change_zxid(&ledger, &parent);
+    let pauses_zxid = change_zxid(&pauses, &parent);
+
     let ledger = match ledger {
         Found::Absent => Observed::Known(None),
         found => decode::<Arc<Ledger>>(LEDGER_PATH, found).map(|ledger| Some(Arc::clone(ledger))),
     };
+    let pauses = decode(PAUSES_PATH, pauses);
     Ok(Records {
+        change_zxids: [
+            ledger.known().ok().and(ledger_zxid),
+            pauses.known().ok().and(pauses_zxid),
+        ],
         ledger,
-        pauses: decode(PAUSES_PATH, pauses),
+        pauses,
         heals: decode(HEALS_PATH, heals),
         rewind: decode(REWIND_PATH, rewind),
     })
@@ -51,5 +60,14 @@ fn decode<T: DeserializeOwned + Default>(path: &str, found: Found) -> Observed<T
         Found::Absent => Observed::Known(T::default()),
         Found::Data(data, _) => Observed::parse(path, &data),
         _ => RecordFault::denied(path).into(),
+    }
+}
+
+/// Returns the last transaction that wrote a record, or that can have deleted it.
+fn change_zxid(record: &Found, parent: &Found) -> Option<i64> {
+    match (record, parent) {
+        (Found::Data(_, stat), _) => Some(stat.mzxid),
+        (Found::Absent, Found::Data(_, parent)) => Some(parent.pzxid),
+        _ => None,
     }
 }

@@ -121,7 +121,7 @@ impl CollectionRow {
             CollectionState::HalfCreated => {
                 "is half created: check in Solr's log whether its creation has ended".to_owned()
             }
-            CollectionState::Down => "has a shard without an active replica".to_owned(),
+            CollectionState::Down => "has a shard without an active replica that takes updates".to_owned(),
             CollectionState::OtherConfigset => format!(
                 "uses the configset {}, but is declared with {declared}",
                 printable(&self.configset)

@@ -4,6 +4,7 @@
 
 mod binary;
 mod credentials;
+mod escaped;
 pub mod first_release;
 mod harmless;
 mod keys;
@@ -12,6 +13,7 @@ mod lookalike_tests;
 mod masked;
 mod names;
 mod neighbors;
+mod packed;
 mod prose;
 mod settings;
 mod shapes;
@@ -25,6 +27,7 @@ use std::ops::Range;
 pub use masked::{first_secret, has_secrets, mask_tree, masked_data, without_hashes};
 pub use names::{holds_secrets, looks_secret};
 pub use neighbors::Neighbors;
+pub use packed::is_unsearchable;
 pub use settings::SecretNames;
 pub use siblings::{can_mark_siblings, is_one_of, secret_argument_indexes, secret_sibling_keys};
 
@@ -92,6 +95,7 @@ pub fn secrets_in(text: &str, extra: &SecretNames) -> Vec<Range<usize>> {
     let mut found = Vec::new();
     shapes::find(text, &mut found);
     keys::find(text, extra, &mut found);
+    escaped::find(text, extra, &mut found);
     if text.contains('\0') {
         found.extend(in_wide_text(text, extra));
     }

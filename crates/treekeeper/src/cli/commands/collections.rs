@@ -73,6 +73,9 @@ pub fn run(global: &Global, options: &CollectionsArgs) -> Result<Exit, Problem> 
         let inventory = Inventory::read(session, &declared).await?;
         Ok((declared, inventory))
     }))?;
+    if !global.path.is_empty() {
+        say::say("note: the declarations are read from the directory that is deployed, regardless of --path");
+    }
     say::warnings(&report.warnings);
 
     if options.create && !missing.is_empty() {

@@ -7,6 +7,7 @@ use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::adoption::{AdoptedSubtree, Form, Secret, Skipped, System, mount_existing, repository};
+use treekeeper_core::model::secret::is_unsearchable;
 use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
@@ -123,6 +124,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         warnings = mount_existing(&mut found.roots, &existing);
         warnings.extend(incomplete_configsets(&found.roots));
     }
+    warnings.extend(unsearched_files(&found.roots));
 
     let entries = init::entries(&options.directory);
     let repository = repository(&found.roots, &entries);
@@ -174,6 +176,21 @@ fn incomplete_configsets(roots: &[AdoptedSubtree]) -> Vec<String> {
                     printable(path)
                 ));
             }
+        }
+    }
+    warnings
+}
+
+/// Returns a warning for each compressed file in which a secret would go unnoticed.
+fn unsearched_files(roots: &[AdoptedSubtree]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for root in roots {
+        for (name, _) in root.files.iter().filter(|(_, data)| is_unsearchable(data)) {
+            let path = format!("{}/{name}", root.path);
+            let path = printable(path.trim_end_matches('/'));
+            warnings.push(format!(
+                "{path} cannot be unpacked: check it for passwords before you commit"
+            ));
         }
     }
     warnings

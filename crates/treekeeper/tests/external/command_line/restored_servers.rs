@@ -141,3 +141,46 @@ fn a_stop_that_was_lifted_while_the_daemon_was_away_stays_lifted() {
     cluster.visit("only");
     assert_eq!(cluster.holds(), ["sync", "heal"]);
 }
+
+#[test]
+fn a_restore_that_lost_only_a_pause_is_noticed() {
+    let mut cluster = BackedUp::new();
+    cluster.visit("only");
+    cluster.copy = cluster.server.back_up();
+    cluster.run(&["pause --sync --until 1h"]);
+    cluster.visit("only");
+
+    cluster.restore();
+    cluster.visit("only");
+    assert_eq!(cluster.holds(), ["sync", "heal"]);
+}
+
+#[test]
+fn a_restore_is_noticed_after_a_timer_has_caught_up() {
+    let mut cluster = BackedUp::new();
+    cluster.fixture.push(2);
+    cluster.run(&["sync", "stop"]);
+    cluster.visit("only");
+
+    cluster.restore();
+    cluster.run(&["sync"]);
+    cluster.visit("only");
+    assert_eq!(cluster.holds(), ["stop", "sync", "heal"]);
+}
+
+#[test]
+fn a_copy_from_before_the_first_sync_does_not_lift_a_stop() {
+    let server = ZooKeeper::start();
+    let fixture = Fixture::builder().on(&server.chroot()).files(APP_FILES).build();
+    let mut cluster = BackedUp {
+        copy: server.back_up(),
+        fixture,
+        server,
+    };
+    cluster.run(&["sync", "stop"]);
+    cluster.visit("only");
+
+    cluster.restore();
+    cluster.visit("only");
+    assert_eq!(cluster.holds(), ["stop", "sync", "heal"]);
+}

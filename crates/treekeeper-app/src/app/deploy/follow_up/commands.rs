@@ -23,6 +23,14 @@ pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String
     let commit = commit_of(receipt);
     let operation = if receipt.is_restore { "restore" } else { "sync" };
     for hook in &syncer.optional_hooks {
+        let name = printable(&format!("{} for {}", hook.run[0], hook.globs().join(" "))).into_owned();
+        if receipt.follows_interruption {
+            receipt.warnings.push(format!(
+                "the optional after_sync command {name} has not run for the znodes that the \
+                 interrupted sync wrote; run it yourself if they need it"
+            ));
+        }
+
         let written: Vec<&ZnodePath> = receipt.plan.iter().flat_map(|plan| hook.written(plan)).collect();
         if written.is_empty() {
             continue;
@@ -39,7 +47,7 @@ pub async fn run_optional(syncer: &Syncer, receipt: &mut Receipt) -> Vec<(String
             .as_ref()
             .map(|why| format!("the {operation} succeeded, but {why}"));
         receipt.warnings.extend(warning);
-        let name = printable(&format!("{} for {}", hook.run[0], hook.globs().join(" "))).into_owned();
+
         results.push((
             name,
             failure.map(|why| format!("the optional after_sync command {why}")),

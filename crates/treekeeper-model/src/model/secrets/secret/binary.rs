@@ -59,8 +59,14 @@ pub(super) fn has_strong_pattern(data: &[u8]) -> bool {
         shapes::find(&text, &mut found);
         let lowercase = text.to_ascii_lowercase();
         !found.is_empty()
-            || ["password=", "password:", "password\":"]
-                .iter()
-                .any(|key| lowercase.contains(key))
+            || [
+                "password=",
+                "password =",
+                "<password>",
+                "password:",
+                "password\":",
+            ]
+            .iter()
+            .any(|key| lowercase.contains(key))
     })
 }

@@ -342,3 +342,20 @@ fn only_strong_patterns_count_in_binary_data() {
         .collect();
     assert!(is_secret("a", &[&wide]));
 }
+
+#[test]
+fn gzip_and_zip_files_are_searched() {
+    let zip = [&b"PK\x03\x04\x14\0\0\0\x08"[..], &[0; 17], b"\x01\0\0\0a"].concat();
+    for header in [&b"\x1f\x8b\x08\x08\0\0\0\0\0\x03a.txt\0"[..], &zip] {
+        let is_secret = |line: &str| {
+            let stream = miniz_oxide::deflate::compress_to_vec(line.repeat(50).as_bytes(), 9);
+            has_secrets(
+                &ZnodePath::fixed("/a"),
+                &[header, &stream].concat(),
+                SecretNames::built_in(),
+            )
+        };
+        assert!(is_secret("db.password=Zq7wLp2x\n") && !is_secret("password, passphrase\n"));
+    }
+    assert!(super::is_unsearchable(b"BZh9") && !super::is_unsearchable(&zip));
+}

@@ -1,6 +1,7 @@
 //! Masks the secrets in znode data. The result is for display only, and must never be written.
 
 use super::binary;
+use super::packed;
 use super::{
     MASK, Neighbors, SecretNames, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
     is_secret_if_named, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
@@ -70,7 +71,7 @@ pub fn masked_data(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Vec<u8
 
 /// Returns whether a znode must be kept out of git. For text, that is whether a plan would mask anything.
 pub fn has_secrets(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> bool {
-    if binary::is_keystore(path.name(), data) {
+    if binary::is_keystore(path.name(), data) || binary::has_strong_pattern(&packed::unpacked(data)) {
         return true;
     }
     if binary::is_binary(data) {

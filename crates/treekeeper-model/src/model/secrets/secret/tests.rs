@@ -509,6 +509,8 @@ fn xml_markup_does_not_hide_a_secret() {
         "<![CDATA[Zq7wLp2x]]>",
         "\r\n  <![CDATA[Zq7w</password></str><Lp2x&]]>\r\n",
         "<!-- rotated -->Zq7wLp2x",
+        "<!-- Zq7wLp2x -->${db.password}",
+        "${db.password}<!-- was: Zq7wLp2x -->",
         "Zq7w<!-- a > b -->Lp2x",
         "<!-- rotated -->\n<![CDATA[Zq7w]]><![CDATA[Lp2x]]>",
     ];
@@ -525,4 +527,18 @@ fn xml_markup_does_not_hide_a_secret() {
 
     let reference = "<str name=\"password\"><!-- set at startup --><![CDATA[${db.password}]]></str>";
     assert_eq!(SecretNames::default().mask(reference), reference);
+}
+
+#[test]
+fn secrets_are_found_in_markup_that_is_written_as_entities() {
+    for embedded in [
+        "&lt;password&gt;@&lt;/password&gt;",
+        "&lt;db user=&quot;ä&quot; password=&quot;@&quot;/&gt;",
+        "{&quot;password&quot;: &quot;@&quot;}",
+        "&lt;str name=&quot;password&quot;>@&lt;/str>",
+    ] {
+        let text = format!("<a>{}</a>\n<host>db-1</host>", embedded.replace('@', "Zq7wLp2x"));
+        let masked = SecretNames::default().mask(&text);
+        assert!(!masked.contains("Zq7w") && masked.contains("db-1"), "{masked}");
+    }
 }

@@ -400,3 +400,21 @@ fn a_commit_of_acls_alone_draws_no_warning_about_drift() {
     let said = fixture.transcript("sync --on-drift keep", 0);
     assert!(!said.contains("does not apply"), "{said}");
 }
+
+#[test]
+fn an_acl_that_keeper_would_not_store_is_refused() {
+    let keeper = treekeeper_testkit::server::memkeeper_as(memkeeper::database::Dialect::Keeper);
+    let fixture = Fixture::builder().on(&keeper.address().to_string()).build();
+    fixture.configure("acl.principals.local = 'ip:127.0.0.1'");
+    let rule = "[[acl.rule]]\npaths = ['/app']\ngrant = { local = 'r', anyone = 'cdrwa' }\n";
+    fixture.commit("first", &[("a.zk", "/app\n"), ("treekeeper.toml", rule)]);
+
+    assert!(
+        fixture
+            .run("sync")
+            .expect(1)
+            .stderr
+            .contains("drop the `ip` entries")
+    );
+    assert!(!fixture.session().children("/").contains(&"app".to_owned()));
+}

@@ -74,14 +74,14 @@ fn set_changes_properties_and_leaves_the_others() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     assert_snapshot!(fixture.said(&["set", "/app", "threads=4", "colour='red'"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
-    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it
+    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(fixture.printed(&["get", "/app"]), @r#"{"colour":"red","far =>":"/db port","main ->":"/db","name":"x","threads":4,"type":"service"}"#);
     assert_snapshot!(fixture.said(&["set", "/app", "threads=4"]), @"Done: 0 created, 0 changed, 0 deleted.");
     assert_snapshot!(fixture.said(&["set", "/app/main", "port = 1"]), @"
     Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
-    note: /db is managed: any difference from <first short> there is drift, and a later sync can revert it
+    note: /db is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(fixture.printed(&["get", "/db"]), @r#"{"port":1}"#);
@@ -129,7 +129,7 @@ fn links_are_set_where_they_are_named() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     assert_snapshot!(fixture.said(&["ln", "/db/one", "/app/first"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
-    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it
+    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     fixture.said(&["ln", "/db/", "/app/one"]);
@@ -199,13 +199,13 @@ fn an_import_trims_only_when_reported_and_only_below_what_it_names() {
     assert_eq!(fixture.freeze(), before);
     assert_snapshot!(fixture.said(&["import", file]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
-    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it
+    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
     Done: 1 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_eq!(fixture.session().children("/app"), ["new", "web"]);
     assert_snapshot!(fixture.said(&["import", file, "--trim"]), @"
     Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
-    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it
+    note: /app is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
     Done: 0 created, 0 changed, 1 deleted in 1 transaction.
     ");
     assert_eq!(fixture.session().children("/app"), ["new"]);
@@ -285,7 +285,7 @@ fn an_import_has_the_delete_budget() {
     ");
     assert_snapshot!(fixture.said(&["import", file, "--trim", "--allow-delete", "30"]), @"
     Saved 30 znodes in backup 2; `treekeeper restore 2` restores the data.
-    note: /a is managed: any difference from <first short> there is drift, and a later sync can revert it
+    note: /a is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
     Done: 0 created, 0 changed, 30 deleted in 1 transaction.
     ");
 }

@@ -143,6 +143,26 @@ fn what_would_refuse_a_sync_fails() {
 }
 
 #[test]
+fn an_unreadable_znode_is_named_unless_it_is_ignored() {
+    let fixture = Fixture::synced(&[
+        ("a.zk", "/a\n  /b\n"),
+        ("treekeeper.toml", "ownership.ignore = ['/a/own']"),
+    ]);
+    fixture.session().create("/a/own", b"");
+    for path in ["/a/b", "/a/own"] {
+        wait(
+            fixture
+                .session()
+                .client()
+                .set_acl(path, &[Acl::anyone(Permissions::ADMIN)], -1),
+        )
+        .unwrap();
+    }
+    let report = fixture.run("doctor").stdout;
+    assert!(report.contains("ACLs deny reading /a/b\n"), "{report}");
+}
+
+#[test]
 fn other_syncers_are_seen() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let line = |lines: &str| {

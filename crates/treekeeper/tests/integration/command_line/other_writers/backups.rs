@@ -70,7 +70,7 @@ fn restore_puts_back_the_very_bytes_and_can_be_undone() {
     assert_eq!(fixture.session().json("/app")["n"], 1);
     assert_snapshot!(fixture.said(&["restore", "2"]), @"
     Saved 1 znode in backup 4; `treekeeper restore 4` restores the data.
-    note: /app is managed: any difference from <second short> there is drift, and a later sync can revert it
+    note: /app is managed: any difference from <second short> there is drift, and a later sync can revert it, unless [ownership] allows it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     Self-healing of the restored znodes is paused until TIME.
     ");

@@ -300,7 +300,7 @@ fn an_edit_of_what_a_commit_manages_is_called_drift() {
     fixture.session().create("/free", b"{}");
     assert_snapshot!(fixture.said(&["set", "/a/c", "x=1"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
-    note: /a is managed: any difference from <first short> there is drift, and a later sync can revert it
+    note: /a is managed: any difference from <first short> there is drift, and a later sync can revert it, unless [ownership] allows it
     Done: 0 created, 1 changed, 0 deleted in 1 transaction.
     ");
     assert_snapshot!(fixture.said(&["set", "/free", "x=1"]), @"

@@ -99,7 +99,7 @@ fn the_whole_story() {
        it.
        $ treekeeper set /shop workers=99
        Saved 1 znode in backup 4; `treekeeper restore 4` restores the data.
-       note: /shop is managed: any difference from ce9c027d9c94 there is drift, and a later sync can revert it
+       note: /shop is managed: any difference from ce9c027d9c94 there is drift, and a later sync can revert it, unless [ownership] allows it
        Done: 0 created, 1 changed, 0 deleted in 1 transaction.
        $ treekeeper plan
        Plan for commit ce9c027d9c94 "A bigger pool" (branch main):

@@ -131,3 +131,25 @@ fn the_failure_of_an_optional_command_is_shown_until_it_succeeds() {
         !fixture.printed(&["status"]).contains("no such cache")
     });
 }
+
+#[test]
+fn the_sync_after_an_interrupted_one_names_the_optional_commands() {
+    let fixture = Fixture::synced(&FILES);
+    let _told = record(&fixture, "");
+    let mut state = fixture.state();
+    state["phase"] = "applying".into();
+    state["to"] = fixture.commit("second", &[("a.zk", "/app\n  n = 2\n")]).into();
+    fixture
+        .session()
+        .set("/treekeeper/state", state.to_string().as_bytes());
+    fixture.session().set("/hosts", br#"{"version":false}"#);
+    fixture.session().set("/app", br#"{"n":2}"#);
+
+    assert!(
+        fixture
+            .said(&["sync", "--quiet"])
+            .contains("sh for /app/** has not run")
+    );
+    fixture.commit("third", &FILES);
+    assert_eq!(fixture.said(&["sync", "--quiet"]), "");
+}

@@ -167,3 +167,47 @@ fn a_cluster_without_a_commit_does_not_pass() {
             .contains("no commit is deployed")
     );
 }
+
+#[test]
+fn a_shard_with_only_a_pull_replica_is_down() {
+    let shop = deployed("shop", "");
+    assert!(
+        shop.said("collections --exit-code --path other", 0)
+            .contains("regardless of --path")
+    );
+
+    let session = shop.fixture.session();
+    let path = "/collections/shop/state.json";
+    session.set(
+        path,
+        session
+            .text(path)
+            .replace(r#""core":"#, r#""type":"PULL","core":"#)
+            .as_bytes(),
+    );
+    assert!(
+        shop.said("collections --exit-code", 2)
+            .contains("that takes updates")
+    );
+}
+
+#[test]
+fn an_earlier_creation_is_warned_of() {
+    let shop = deployed("a", "");
+    shop.run("collections --create --yes").expect(1);
+    let warns = || {
+        shop.said("collections --create --dry-run", 0)
+            .contains("a was created before")
+    };
+    assert!(!warns());
+
+    let session = shop.fixture.session();
+    for name in session.children("/treekeeper/audit") {
+        let path = format!("/treekeeper/audit/{name}");
+        session.set(
+            &path,
+            session.text(&path).replace("failed", "succeeded").as_bytes(),
+        );
+    }
+    assert!(warns());
+}

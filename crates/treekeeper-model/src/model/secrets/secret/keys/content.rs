@@ -88,10 +88,28 @@ impl Scan<'_> {
     /// Like [`Scan::add`], for the content of an element.
     pub(super) fn add_content(&mut self, name: &str, content: Content) -> Option<usize> {
         if !self.is_secret(name, &self.joined(&content)) {
+            // A comment beside a placeholder may hold the value that it has replaced.
+            let text = self.text;
+            self.found.extend(
+                content
+                    .comments
+                    .into_iter()
+                    .filter(|comment| !is_remark(&text[comment.clone()])),
+            );
             return None;
         }
         self.found
             .extend(content.pieces.into_iter().chain(content.comments));
         Some(content.end)
     }
+}
+
+/// Returns whether a comment consists of several plain words, and does not quote an earlier value.
+fn is_remark(comment: &str) -> bool {
+    let is_plain = |word: &str| {
+        let word = word.trim_end_matches(['.', ',']);
+        word.chars().all(char::is_alphabetic)
+            && !["was", "old", "previous", "previously"].contains(&&*word.to_lowercase())
+    };
+    comment.split_whitespace().count() != 1 && comment.split_whitespace().all(is_plain)
 }

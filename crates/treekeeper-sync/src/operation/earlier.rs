@@ -256,8 +256,8 @@ impl Operation {
     /// Handles the files of an earlier commit.
     pub(super) fn earlier_files(&mut self, files: Vec<SourceFile>) -> Request {
         let files: Vec<_> = files.into_iter().map(Arc::new).collect();
-        let (desired, _) = layer::read(&files, &self.options.rules);
-        self.earlier_read(desired)
+        let (desired, diagnostics) = layer::read(&files, &self.options.rules);
+        self.earlier_read(desired.filter(|_| diagnostics.is_empty()))
     }
 
     /// Stores the tree of an earlier commit; `None` if it is unavailable.

@@ -31,7 +31,7 @@ pub mod watch_model;
 pub mod world;
 
 pub use counts::{Counts, Violation};
-pub use scenario::{Options, run};
+pub use scenario::{Options, digest, run};
 
 /// A seed allocates small values all the time: with the C library's allocator that is a quarter of its time.
 #[global_allocator]

@@ -25,6 +25,9 @@ struct Arguments {
     /// Prints every event.
     #[arg(long)]
     trace: bool,
+    /// Prints a digest for each seed, which a refactoring must not change.
+    #[arg(long)]
+    digest: bool,
     /// Continues after a violation.
     #[arg(long)]
     all: bool,
@@ -51,6 +54,13 @@ fn main() -> std::process::ExitCode {
         Some(seed) => (seed, 1),
         None => (arguments.first, arguments.seeds),
     };
+    if arguments.digest {
+        for seed in first..first + seeds {
+            println!("{seed} {}", treekeeper_sim::digest(seed, &options));
+        }
+        return std::process::ExitCode::SUCCESS;
+    }
+
     let played = play_in_stages(first..first + seeds, &options, arguments.all);
     played
         .counts

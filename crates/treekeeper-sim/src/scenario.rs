@@ -65,9 +65,22 @@ pub fn run(seed: u64, options: &Options) -> Result<Counts, Box<Violation>> {
     }
 }
 
+/// Runs a seed, and returns a digest of its ZooKeeper requests, git requests, events and results, in order.
+pub fn digest(seed: u64, options: &Options) -> String {
+    played_world(seed, options, Tracing::Digest).digest()
+}
+
 fn play(seed: u64, options: &Options, tracing: Tracing) -> Result<Counts, Box<Violation>> {
+    let world = played_world(seed, options, tracing);
+    match world.violation() {
+        Some(violation) => Err(Box::new(Violation { seed, ..violation })),
+        None => Ok(world.with(|inner| std::mem::take(&mut inner.counts))),
+    }
+}
+
+fn played_world(seed: u64, options: &Options, tracing: Tracing) -> World {
     let mut random = Random::new(seed);
-    let world = if options.is_on_call {
+    if options.is_on_call {
         let (setting, _) = setting(&mut random, options);
         pipeline::play_on_call(random, setting, tracing)
     } else if options.has_stages || seed % STAGES_EVERY == 4 {
@@ -75,10 +88,6 @@ fn play(seed: u64, options: &Options, tracing: Tracing) -> Result<Counts, Box<Vi
         pipeline::play(random, setting, tracing)
     } else {
         play_one_cluster((seed, random), options, tracing)
-    };
-    match world.violation() {
-        Some(violation) => Err(Box::new(Violation { seed, ..violation })),
-        None => Ok(world.with(|inner| std::mem::take(&mut inner.counts))),
     }
 }
 

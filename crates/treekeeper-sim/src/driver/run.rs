@@ -145,6 +145,7 @@ pub async fn run_on(
         text: text.clone(),
     };
     world.trace(|| format!("operation {} ends {ending:?}: {}", number.0, text.trim_end()));
+    world.record(|| format!("{text}{}", ending::json(&receipt)));
     ending::count(&world, ending, &receipt);
     world.with_checker(|checker| checker.reported(number, &reported));
     let driven = Driven {
@@ -159,6 +160,27 @@ fn now(world: &World) -> Timestamp {
     Timestamp::from_second(world.wall_clock()).unwrap_or(Timestamp::UNIX_EPOCH)
 }
 
+/// Describes a request for the digest, with the arguments that git gets; the server records its own requests.
+fn described(request: &Request) -> String {
+    let arguments = match request {
+        Request::Fetch { known, .. } => known.deployed.iter().map(ToString::to_string).collect(),
+        Request::Relate { deployed, target } | Request::ListBetween { deployed, target, .. } => {
+            format!("{deployed} {target}")
+        }
+        Request::ReadFiles {
+            revision,
+            path,
+            was_deployed,
+            ..
+        } => format!(
+            "{revision} {} {was_deployed}",
+            path.as_deref().unwrap_or_default()
+        ),
+        _ => String::new(),
+    };
+    format!("{} {arguments}", request.name())
+}
+
 impl Driver<'_> {
     async fn converse(&mut self, mut operation: Operation, text: &mut String) -> Receipt {
         let (world, number) = (self.drive.access.world.clone(), self.number.0);
@@ -169,6 +191,7 @@ impl Driver<'_> {
             for event in operation.take_events() {
                 self.has_warned |= matches!(event, Event::Unsaved(_));
                 let _ = writeln!(text, "{} {event}", event.level());
+                world.record(|| event.to_string());
             }
             let request = match request {
                 Request::Done(receipt) => {
@@ -181,6 +204,7 @@ impl Driver<'_> {
                 Err(answer) => *answer,
                 Ok(request) => {
                     world.trace(|| format!("operation {number}: {}", request.name()));
+                    world.record(|| described(&request));
                     let answer = self.perform(request).await.unwrap_or_else(Answer::Failed);
                     self.saboteur.answer(answer)
                 }

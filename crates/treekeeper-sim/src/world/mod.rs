@@ -17,6 +17,7 @@ use std::rc::Rc;
 use std::task::Waker;
 
 use memkeeper::database::{Database, DatabaseOptions, Request};
+use sha2::{Digest, Sha256};
 
 pub use answering::{Answering, Lost, Outcome};
 pub use executor::{Crashable, Executor, TaskId};
@@ -107,6 +108,8 @@ struct Trace {
     is_kept: bool,
     lines: VecDeque<String>,
     is_printed: bool,
+    /// The digest of the run so far, if one is wanted.
+    digest: Option<Sha256>,
 }
 
 /// Lines of the trace that a violation prints.
@@ -122,6 +125,8 @@ pub enum Tracing {
     Last,
     /// Each is printed at once.
     Print,
+    /// No, but a digest is computed.
+    Digest,
 }
 
 impl World {
@@ -149,7 +154,8 @@ impl World {
                 troubled_until: 0,
                 counts: Counts::default(),
                 trace: Trace {
-                    is_kept: tracing != Tracing::Off,
+                    is_kept: matches!(tracing, Tracing::Last | Tracing::Print),
+                    digest: (tracing == Tracing::Digest).then(Sha256::new),
                     is_printed: tracing == Tracing::Print,
                     ..Trace::default()
                 },
@@ -211,6 +217,21 @@ impl World {
     /// Adds an event to the trace.
     pub fn trace(&self, line: impl FnOnce() -> String) {
         self.with(|inner| inner.trace(line));
+    }
+
+    /// Adds a text to the digest of the run.
+    pub fn record(&self, text: impl FnOnce() -> String) {
+        self.with(|inner| inner.record(|| text().into_bytes()));
+    }
+
+    /// Returns the digest of the run, in hexadecimal digits.
+    pub fn digest(&self) -> String {
+        let digest = self.with(|inner| inner.trace.digest.clone()).unwrap_or_default();
+        digest
+            .finalize()
+            .iter()
+            .map(|byte| format!("{byte:02x}"))
+            .collect()
     }
 
     /// Gives `work` the checker, set to the current time.
@@ -299,6 +320,15 @@ impl Inner {
 
     fn clock(&self) -> i64 {
         EPOCH + (self.now / MILLISECOND) as i64
+    }
+
+    /// Adds bytes to the digest of the run, with the time and the cluster.
+    fn record(&mut self, bytes: impl FnOnce() -> Vec<u8>) {
+        if let Some(digest) = &mut self.trace.digest {
+            let bytes = bytes();
+            digest.update(format!("{} {} {} ", self.now, self.cluster, bytes.len()));
+            digest.update(bytes);
+        }
     }
 
     /// Adds an event to the trace.

@@ -121,6 +121,11 @@ impl Inner {
     /// Makes the database serve a request, and reports it to the checker.
     fn serve(&mut self, client: ClientId, request: Request, sent: Option<Sent>) -> Reply {
         let (connection, session) = (self.clients[client.0].connection, self.clients[client.0].session);
+        self.record(|| {
+            let mut bytes = session.0.to_be_bytes().to_vec();
+            treekeeper_wire::client::encode_request(&mut bytes, 0, &request);
+            bytes
+        });
         let copy = (sent.is_some() || self.trace.is_kept).then(|| request.clone());
         let now = self.clock();
         let reply = self.ensemble.database.call(connection, request, now);

@@ -143,6 +143,18 @@ fn a_seed_is_always_the_same_run() {
 }
 
 #[test]
+fn a_digest_depends_only_on_its_seed() {
+    for has_stages in [false, true] {
+        let options = Options {
+            has_stages,
+            ..Options::default()
+        };
+        let [once, again, other] = [1, 1, 2].map(|seed| treekeeper_sim::digest(seed, &options));
+        assert!(once == again && once != other);
+    }
+}
+
+#[test]
 fn a_superseded_sync_reports_what_it_overwrote_without_a_backup() {
     let played = treekeeper_sim::run(78_094, &Options::default());
     assert_eq!(played.err().map(|violation| violation.to_string()), None);

@@ -3,10 +3,12 @@
 
 #![allow(clippy::unwrap_used)]
 
+use std::sync::{Arc, Mutex};
 use std::thread;
 
 use insta::assert_snapshot;
 use tokio_util::sync::CancellationToken;
+use tracing_subscriber::layer::SubscriberExt;
 use treekeeper::app::deploy::sync::sync;
 use treekeeper::app::deploy::syncer::Syncer;
 use treekeeper::app::settings::Settings;
@@ -275,4 +277,85 @@ fn who_ends_a_sync_before_it_writes_finds_nothing_written_and_no_lock_held() {
     assert_snapshot!(reported(&receipt), @"failed[TK1131]: interrupted; nothing was written");
     engine.fixture.expect_clean(&before);
     assert!(connection.is_usable());
+}
+
+/// Cancels an operation when it announces its request with this number, and records all of them.
+#[derive(Clone)]
+struct Canceller {
+    at: usize,
+    cancel: CancellationToken,
+    requests: Arc<Mutex<Vec<String>>>,
+}
+
+impl<S: tracing::Subscriber> tracing_subscriber::Layer<S> for Canceller {
+    fn on_event(&self, event: &tracing::Event<'_>, _: tracing_subscriber::layer::Context<'_, S>) {
+        if !event.metadata().target().contains("engine::drive") {
+            return;
+        }
+        let mut requests = self.requests.lock().unwrap();
+        if requests.len() == self.at {
+            self.cancel.cancel();
+        }
+        event.record(&mut |_: &tracing::field::Field, message: &dyn std::fmt::Debug| {
+            requests.extend(format!("{message:?}").split(' ').next().map(str::to_owned));
+        });
+    }
+}
+
+#[test]
+fn a_cancellation_at_any_request_frees_the_lock_and_leaves_no_backup() {
+    let engine = Engine::new();
+    let session = engine.fixture.session();
+    engine.fixture.commit_tree("/a\n  x = 1\n");
+    engine.sync(&mut engine.link());
+    // This drift is too large for the plan's transaction, so its backup is written ahead.
+    let drift = "x".repeat(4_000);
+    session.set("/a", drift.as_bytes());
+    engine.fixture.commit_tree("/a\n  x = 2\n");
+
+    // While only one subscriber exists, tracing asks the thread that first reaches an event whether it is wanted.
+    let _second = tracing::Dispatch::new(tracing_subscriber::registry());
+    let mut lines = Vec::new();
+    for at in 0..30 {
+        let canceller = Canceller {
+            at,
+            cancel: CancellationToken::new(),
+            requests: Arc::default(),
+        };
+        let mut connection = engine.link();
+        let _installed =
+            tracing::subscriber::set_default(tracing_subscriber::registry().with(canceller.clone()));
+        let receipt = engine.sync_until(&mut connection, 0, &canceller.cancel);
+        lines.push(format!(
+            "{} => {}",
+            canceller.requests.lock().unwrap()[at..].join(" "),
+            reported(&receipt)
+        ));
+
+        assert!(
+            connection.is_usable() && session.children("/ZktoolsLocks/,hosts").is_empty(),
+            "{lines:?}"
+        );
+        if receipt.outcome.is_success() {
+            break;
+        }
+        assert_eq!(session.text("/a"), drift);
+        assert_eq!(receipt.backup, None);
+    }
+    assert_snapshot!(lines.join("\n"), @"
+    reading => failed[TK1131]: interrupted; nothing was written
+    fetching => failed[TK1131]: interrupted; nothing was written
+    checking => failed[TK1131]: interrupted; nothing was written
+    reading => failed[TK1131]: interrupted; nothing was written
+    reading => failed[TK1131]: interrupted; nothing was written
+    acquiring => failed[TK1131]: interrupted; nothing was written
+    reading releasing => failed[TK1131]: interrupted; nothing was written
+    comparing releasing => failed[TK1131]: interrupted; nothing was written
+    reading releasing => failed[TK1131]: interrupted; nothing was written
+    listing releasing => failed[TK1131]: interrupted; nothing was written
+    reading releasing => failed[TK1131]: interrupted; nothing was written
+    sending listing releasing => failed[TK1131]: interrupted; nothing was written
+    sending listing sending releasing => failed[TK1131]: interrupted; nothing was written
+     => Applied
+    ");
 }

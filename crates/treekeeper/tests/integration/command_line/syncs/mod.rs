@@ -7,6 +7,7 @@ pub(super) mod ownership;
 pub(super) mod protect;
 pub(super) mod reader;
 pub(super) mod refusals;
+pub(super) mod requests;
 pub(super) mod round_trips;
 pub(super) mod signals;
 pub(super) mod unchanged;

@@ -290,3 +290,11 @@ fn a_sync_names_what_nothing_has_checked() {
         "last_index_time=1"
     );
 }
+
+#[test]
+fn solr_is_asked_between_the_plan_and_the_write() {
+    let shop = indexed();
+    commit_schema(&shop, "Float", "");
+    assert_snapshot!(shop.fixture.requests_of("sync", 3), @"read fetch relate files hosts lock hosts observe collections indexes release");
+    assert_snapshot!(shop.fixture.requests_of("sync --allow-reindex shop", 0), @"read fetch relate files hosts lock hosts observe collections indexes baseline commit");
+}

@@ -9,7 +9,8 @@ use treekeeper_core::model::acl::{ALL, READ};
 use treekeeper_core::model::acl_rules::AclRule;
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{DesiredTree, Revision};
-use treekeeper_core::operation::{Answer, Failure, KnownCommits};
+use treekeeper_core::operation::stepper::Answer;
+use treekeeper_core::operation::{Failure, KnownCommits};
 use treekeeper_core::treefile::SourceFile;
 
 use crate::commit::{Commit, READER};

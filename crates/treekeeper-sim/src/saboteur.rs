@@ -5,7 +5,8 @@ use memkeeper::database::{Create, CreateMode};
 use treekeeper_core::gate::Relation;
 use treekeeper_core::model::cluster::{ClusterReading, StateNode};
 use treekeeper_core::model::{ClusterVersion, LiveTree, Observed, SharedBytes, ZnodePath};
-use treekeeper_core::operation::{Answer, CommitAnswer, LockAnswer, Request};
+use treekeeper_core::operation::stepper::{Answer, Request};
+use treekeeper_core::operation::{CommitAnswer, LockAnswer};
 
 use crate::process::Session;
 use crate::repository::Mirror;

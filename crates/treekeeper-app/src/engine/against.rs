@@ -1,105 +1,203 @@
 //! Drives a plan without ZooKeeper: a snapshot answers the operation's requests.
 
+use std::future::ready;
 use std::sync::Arc;
+use std::time::Duration;
 
+use futures_util::FutureExt;
 use treekeeper_core::code::Code;
+use treekeeper_core::gate::{Blocker, Relation};
 use treekeeper_core::layer::Rules;
+use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
 use treekeeper_core::model::phrase;
-use treekeeper_core::operation::{Answer, Event, Failure, Receipt, Request, Timestamp};
+use treekeeper_core::model::{LiveTree, Revision, ZnodePath};
+use treekeeper_core::operation::{
+    AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
+    Failure, Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Receipt, Scope, ServerCheckAnswer,
+    Shell, Store, Survey, Timestamp,
+};
+use treekeeper_core::plan::acls::FoundAcl;
 use treekeeper_core::plan::{Change, Plan};
 use treekeeper_core::snapshot::Snapshot;
+use treekeeper_core::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 use super::annotate::annotate;
 use super::{Job, RepositorySource, no_repository};
 
 /// Runs a read-only job to completion, passing each event to `on_event` as it happens.
 pub fn run_against(job: Job, snapshot: &Snapshot, on_event: &mut dyn FnMut(&Event)) -> Receipt {
-    let Job {
-        mut operation,
-        mut repository,
-        ..
-    } = job;
+    let mut shell = Offline {
+        snapshot,
+        repository: job.repository,
+        on_event,
+        rules: Arc::default(),
+    };
+    let receipt = job.operation.run(&mut shell, &mut None).now_or_never();
+    let mut receipt = receipt.unwrap_or_else(|| unreachable!("every answer is ready at once"));
 
-    let mut answer = Answer::Done;
-    let mut rules_read = Arc::default();
-    loop {
-        let request = operation.next(answer, Timestamp::now());
-        operation.take_events().iter().for_each(&mut *on_event);
-        answer = match request {
-            Request::Done(mut receipt) => {
-                if let (Some(plan), Some(repository)) = (&mut receipt.plan, &mut repository) {
-                    show_deployed_values(Arc::make_mut(plan), snapshot, repository, &rules_read);
-                }
-                // Git knows where missing files were moved, and which added files no mount covers.
-                if let Some(Ok(mirror)) = repository.as_mut().map(RepositorySource::mirror) {
-                    annotate(&mut receipt, mirror);
-                }
-                return *receipt;
-            }
-            Request::ReadFiles { ref rules, .. } => {
-                // The deployed commit is read with the same rules at the end.
-                rules_read = Arc::clone(rules);
-                perform(&request, snapshot, repository.as_mut()).unwrap_or_else(Answer::Failed)
-            }
-            request => perform(&request, snapshot, repository.as_mut()).unwrap_or_else(Answer::Failed),
-        };
+    if let Some(repository) = &mut shell.repository {
+        if let Some(plan) = &mut receipt.plan {
+            show_deployed_values(Arc::make_mut(plan), snapshot, repository, &shell.rules);
+        }
+        // Git knows where missing files were moved, and which added files no mount covers.
+        if let Ok(mirror) = repository.mirror() {
+            annotate(&mut receipt, mirror);
+        }
+    }
+    receipt
+}
+
+/// A shell that answers from a snapshot and git.
+struct Offline<'a> {
+    snapshot: &'a Snapshot,
+    repository: Option<RepositorySource>,
+    on_event: &'a mut dyn FnMut(&Event),
+    /// The rules of the last commit that was read, with which the deployed one is read at the end.
+    rules: Arc<Rules>,
+}
+
+impl Offline<'_> {
+    fn git(&mut self) -> Result<&mut RepositorySource, Failure> {
+        self.repository.as_mut().ok_or_else(no_repository)
     }
 }
 
-/// Answers a request from the snapshot and git; fails for a request that needs a server.
-fn perform(
-    request: &Request,
-    snapshot: &Snapshot,
-    repository: Option<&mut RepositorySource>,
-) -> Result<Answer, Failure> {
-    let git = || repository.ok_or_else(no_repository);
-    Ok(match request {
-        Request::ReadCluster(_) => Answer::Cluster(snapshot.cluster.clone()),
-        Request::Fetch { known, .. } => git()?.fetch_target(known)?,
-        Request::Relate { deployed, target } => Answer::Relation(git()?.relation(deployed, target)?),
-        Request::ListBetween {
-            deployed,
-            target,
-            commits_max,
-        } => git()?.between(deployed, target, *commits_max)?,
-        Request::ReadFiles {
-            revision,
-            path,
-            rules,
-            was_deployed,
-            ..
-        } => {
-            let rules = if *was_deployed {
-                Arc::new(rules.without_write_limits())
-            } else {
-                Arc::clone(rules)
-            };
-            git()?.read_desired_at(path.clone(), revision, &rules, &Arc::default())?
-        }
-        Request::Observe(scope) => {
-            let live = snapshot
+impl Shell for Offline<'_> {
+    fn now(&self) -> Timestamp {
+        Timestamp::now()
+    }
+
+    fn log(&mut self, event: Event) {
+        (self.on_event)(&event);
+    }
+
+    fn read_cluster(&mut self, _: Depth) -> Pending<'_, ClusterReading> {
+        answer(Ok(self.snapshot.cluster.clone()))
+    }
+
+    fn fetch(&mut self, known: KnownCommits, _: Scope) -> Pending<'_, Fetched> {
+        answer(self.git().and_then(|git| git.fetch_target(&known)))
+    }
+
+    fn relate(&mut self, deployed: Revision, target: Revision) -> Pending<'_, Relation> {
+        answer(self.git().and_then(|git| git.relation(&deployed, &target)))
+    }
+
+    fn list_between(
+        &mut self,
+        deployed: Revision,
+        target: Revision,
+        commits_max: usize,
+    ) -> Pending<'_, Vec<Revision>> {
+        answer(
+            self.git()
+                .and_then(|git| git.between(&deployed, &target, commits_max)),
+        )
+    }
+
+    fn read_files(&mut self, request: FilesRequest) -> Pending<'_, Evaluation> {
+        self.rules = Arc::clone(&request.rules);
+        let rules = if request.was_deployed {
+            Arc::new(request.rules.without_write_limits())
+        } else {
+            request.rules
+        };
+        answer(
+            self.git().and_then(|git| {
+                git.read_desired_at(request.path, &request.revision, &rules, &Arc::default())
+            }),
+        )
+    }
+
+    fn prepare(&mut self, _: AbsentNodes) -> Pending<'_, ()> {
+        needs_server("prepare nodes")
+    }
+
+    fn acquire_lock(&mut self, _: Duration, _: Option<LockStyle>) -> Pending<'_, LockAnswer> {
+        needs_server("take the lock")
+    }
+
+    fn observe(&mut self, scope: Scope) -> Pending<'_, LiveTree> {
+        answer(
+            self.snapshot
                 .observe(&scope.subtrees, &scope.nodes)
-                .map_err(|lacking| {
-                    let shown = treekeeper_core::model::printable(lacking.as_str()).into_owned();
-                    Failure::new(format!(
-                        "{shown} exists and the commit defines it, but the snapshot does not \
-                         contain it"
-                    ))
-                    .with_code(Code::SNAPSHOT_LACKS)
-                    .with_hint(phrase!(
-                        "create a snapshot that does: `treekeeper export --snapshot FILE {}`",
-                        lacking.as_str()
-                    ))
-                })?;
-            Answer::Observed(Box::new(live))
-        }
-        other => {
-            return Err(Failure::new(format!(
-                "a snapshot can only be used to plan, not to {}",
-                other.name()
-            )));
-        }
-    })
+                .map_err(|lacking| not_in_snapshot(&lacking)),
+        )
+    }
+
+    fn read_collections(&mut self, _: Reads) -> Pending<'_, Znodes> {
+        needs_server("read Solr's collections")
+    }
+
+    fn read_indexes(&mut self, _: IndexQuery) -> Pending<'_, Indexes> {
+        needs_server("ask Solr")
+    }
+
+    fn read_baseline(&mut self, _: Vec<Probe>) -> Pending<'_, Baseline> {
+        needs_server("ask Solr")
+    }
+
+    fn survey(&mut self, _: Scope) -> Pending<'_, Survey> {
+        needs_server("survey")
+    }
+
+    fn read_acls(&mut self, _: Vec<ZnodePath>) -> Pending<'_, Vec<FoundAcl>> {
+        needs_server("read ACLs")
+    }
+
+    fn approve(&mut self, _: Box<ApprovalRequest>) -> Pending<'_, Option<Blocker>> {
+        needs_server("run before_sync commands")
+    }
+
+    fn read_store(&mut self, _: Vec<ZnodePath>) -> Pending<'_, Result<Store, String>> {
+        needs_server("read the backups")
+    }
+
+    fn commit(&mut self, _: Arc<Commitment>) -> Pending<'_, CommitAnswer> {
+        needs_server("commit")
+    }
+
+    fn check_on_server(&mut self, _: AbsentNodes, _: Arc<Commitment>) -> Pending<'_, ServerCheckAnswer> {
+        needs_server("check on the server")
+    }
+
+    fn check_access(&mut self, _: Arc<Plan>, _: usize) -> Pending<'_, Vec<Denial>> {
+        needs_server("check access")
+    }
+
+    fn barrier(&mut self) -> Pending<'_, BarrierAnswer> {
+        needs_server("barrier")
+    }
+
+    fn reopen(&mut self) -> Pending<'_, ClusterReading> {
+        needs_server("reopen")
+    }
+
+    fn release(&mut self) -> Pending<'_, ()> {
+        needs_server("release")
+    }
+}
+
+fn answer<'a, T: 'a>(result: Result<T, Failure>) -> Pending<'a, T> {
+    Box::pin(ready(result))
+}
+
+fn needs_server<'a, T: 'a>(action: &str) -> Pending<'a, T> {
+    answer(Err(Failure::new(format!(
+        "a snapshot can only be used to plan, not to {action}"
+    ))))
+}
+
+fn not_in_snapshot(lacking: &ZnodePath) -> Failure {
+    let shown = treekeeper_core::model::printable(lacking.as_str()).into_owned();
+    Failure::new(format!(
+        "{shown} exists and the commit defines it, but the snapshot does not contain it"
+    ))
+    .with_code(Code::SNAPSHOT_LACKS)
+    .with_hint(phrase!(
+        "create a snapshot that does: `treekeeper export --snapshot FILE {}`",
+        lacking.as_str()
+    ))
 }
 
 /// Replaces the snapshot's hashes in the plan with the original values, where these match the deployed commit.
@@ -123,9 +221,10 @@ fn show_deployed_values(
     };
 
     let read = repository.read_desired(&deployed, rules, &Arc::default());
-    let Ok(Answer::Desired { desired, .. }) = read else {
+    let Ok(Ok(files)) = read else {
         return;
     };
+    let desired = files.desired;
 
     for change in &mut plan.changes {
         if let Change::Set { path, old, .. } = change

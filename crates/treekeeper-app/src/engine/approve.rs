@@ -2,14 +2,14 @@
 
 use treekeeper_core::gate::Blocker;
 use treekeeper_core::model::printable;
-use treekeeper_core::operation::{Answer, ApprovalRequest};
+use treekeeper_core::operation::ApprovalRequest;
 use treekeeper_core::plan::Secrets;
 use treekeeper_core::report::plan::{PlanView, write_json};
 
 use crate::program::{Output, Program, ProgramError};
 
 /// Passes the plan, as `plan --json` prints it, to each command, and stops at the first failure.
-pub(super) async fn approve(approval: &ApprovalRequest) -> Answer {
+pub(super) async fn approve(approval: &ApprovalRequest) -> Option<Blocker> {
     let names = &approval.receipt.secrets;
     let view = PlanView {
         secrets: Secrets::Masked(names),
@@ -45,11 +45,11 @@ pub(super) async fn approve(approval: &ApprovalRequest) -> Answer {
             ProgramError::Failed { output, .. } => (error.to_string(), names.mask(output)),
             _ => (error.to_string(), "".into()),
         };
-        return Answer::Vetoed(Blocker::Vetoed {
+        return Some(Blocker::Vetoed {
             program: printable(program).into_owned(),
             how,
             output: output.lines().map(|line| printable(line).into_owned()).collect(),
         });
     }
-    Answer::Done
+    None
 }

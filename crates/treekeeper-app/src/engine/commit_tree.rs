@@ -9,7 +9,7 @@ use std::sync::Arc;
 use treekeeper_core::layer::validation::{Checks, ValidationSummary};
 use treekeeper_core::layer::{self, Assembly, DeclaredMount, Rules, Vault};
 use treekeeper_core::model::{DesiredTree, Revision};
-use treekeeper_core::operation::{Answer, Failure};
+use treekeeper_core::operation::{Evaluation, Failure, ValidFiles};
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
 use super::decrypt::Decrypters;
@@ -74,9 +74,9 @@ impl From<Vec<Diagnostic>> for CommitTreeError {
 
 impl CommitTreeError {
     /// Converts the error into the answer to an operation's request.
-    pub fn answer(self) -> Result<Answer, Failure> {
+    pub fn answer(self) -> Result<Evaluation, Failure> {
         match self {
-            CommitTreeError::Invalid(diagnostics) => Ok(Answer::Invalid(diagnostics)),
+            CommitTreeError::Invalid(diagnostics) => Ok(Err(diagnostics)),
             CommitTreeError::Failed(failure) => Err(failure),
         }
     }
@@ -84,10 +84,10 @@ impl CommitTreeError {
 
 impl CommitTree {
     /// Returns the tree as the answer to an operation's request.
-    pub fn answer(&self) -> Answer {
-        Answer::Desired {
+    pub fn answer(&self) -> ValidFiles {
+        ValidFiles {
             names: Arc::clone(&self.listing.names),
-            desired: Box::new(DesiredTree {
+            desired: Arc::new(DesiredTree {
                 ownership: self.settings.ownership.clone(),
                 acl_rules: Arc::clone(&self.settings.acl_rules),
                 on_drift: self.settings.on_drift,

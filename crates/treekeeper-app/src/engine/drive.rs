@@ -1,35 +1,32 @@
-//! Drives an operation over a borrowed session: performs each request and passes back the answer, until the operation
-//! returns a receipt.
+//! Runs an operation over a borrowed session, and completes its receipt.
 //!
 //! The driver makes no decisions: it performs a request or reports its failure. The caller may cancel between two
 //! requests.
+
+mod requests;
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::controller::CANCEL_GRACE;
+
 use treekeeper_core::exchange::LastReading;
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
 use treekeeper_core::model::{ClusterVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_core::operation::{
-    Answer, CommitAnswer, Commitment, Depth, Failure, FailureKind, KnownCommits, LockAnswer, Outcome,
-    Receipt, Request, Restricted, Scope, Timestamp,
+    CommitAnswer, Commitment, Depth, Evaluation, Event, Failure, FailureKind, Fetched, KnownCommits,
+    LockAnswer, Outcome, Receipt, Restricted, Scope, Timestamp,
 };
-use treekeeper_core::report::steps;
 
 use super::after_operation::{note_missed, restricted, warn_if_backup_denied};
 use super::annotate::{annotate, needs_annotation};
-use super::approve::approve;
-use super::connection::compute_digest_in_background;
 use super::git_thread::GitThread;
 use super::prefetch::Prefetch;
-use super::request_size::{check_largest_write, dropped};
+use super::request_size::dropped;
 use super::{Connection, Job, RepositorySource, Updates, no_repository};
-use crate::progress::Amount;
-use crate::solr::{Solr, read_for_plan};
+use crate::solr::Solr;
 use crate::zk::{self, ExpectedChildren, ZkError};
 
 /// Runs a job to completion on the session of `connection`.
@@ -42,17 +39,17 @@ pub async fn drive(
     updates: &Updates,
     cancel: &CancellationToken,
 ) -> Receipt {
-    let mut operation = job.operation;
     // The operation borrows the comparisons of earlier operations, and returns them at the end.
-    if let Some(plans) = &mut connection.diff_cache {
-        operation = operation.with_cache(std::mem::take(plans));
-    }
+    let mut cache = connection.diff_cache.as_mut().map(std::mem::take);
     connection.session.begin(updates.progress());
     let mut driver = Driver {
         connection,
         git: job.repository.map(GitThread::new),
         solr: job.solr,
-        takes_lock: operation.takes_lock(),
+        takes_lock: job.operation.takes_lock(),
+        events: Vec::new(),
+        answered_at: Timestamp::now(),
+        trees: Vec::new(),
         updates,
         cancel,
         cancelled: Arc::default(),
@@ -65,36 +62,20 @@ pub async fn drive(
         is_cleaning_up: false,
     };
 
-    let mut answer = Answer::Done;
-    let mut holds_trees = false;
-    let mut receipt = loop {
-        let request = operation.next(answer, Timestamp::now());
-        updates.events(operation.take_events()).await;
-        answer = match request {
-            Request::Done(receipt) => break *receipt,
-            request => {
-                holds_trees |= matches!(request, Request::ReadFiles { .. } | Request::Observe(_));
-                if let (Request::AcquireLock(..), Some(digest)) = (&request, operation.tree_digest()) {
-                    // From here on the operation mostly waits for the servers.
-                    compute_digest_in_background(digest);
-                }
-                tracing::debug!("{}", steps::step(&request));
-                driver.is_cleaning_up = operation.is_cleaning_up();
-                driver.perform_or_cancel(request).await
-            }
-        };
-    };
+    let mut receipt = job.operation.run(&mut driver, &mut cache).await;
+    updates.events(std::mem::take(&mut driver.events)).await;
 
     if let Some(plans) = &mut driver.connection.diff_cache {
-        *plans = operation.take_memory().unwrap_or_default();
+        *plans = cache.unwrap_or_default();
     }
     driver.conclude(&mut receipt).await;
     driver.conclude_with_git(&mut receipt).await;
-    if holds_trees && driver.connection.diff_cache.is_none() {
-        // Freeing 100,000 nodes takes long, and nothing depends on it: the process may exit meanwhile.
-        std::thread::spawn(move || drop(operation));
-    }
     driver.stop_reading().await;
+    if !driver.trees.is_empty() && driver.connection.diff_cache.is_none() {
+        // Freeing 100,000 nodes takes long, and nothing depends on it: the process may exit meanwhile.
+        let trees = (driver.trees, driver.desired);
+        std::thread::spawn(move || drop(trees));
+    }
     receipt
 }
 
@@ -103,6 +84,11 @@ struct Driver<'a> {
     git: Option<GitThread>,
     solr: Option<Solr>,
     takes_lock: bool,
+    /// The events to show before the next request.
+    events: Vec<Event>,
+    answered_at: Timestamp,
+    /// The trees of all commits that were read, which are freed at the end.
+    trees: Vec<Arc<DesiredTree>>,
     updates: &'a Updates,
     cancel: &'a CancellationToken,
     /// When the cancellation was noticed. All requests share one grace period.
@@ -118,32 +104,8 @@ struct Driver<'a> {
     /// The new znodes that are not open to every client.
     restricted: Vec<Restricted>,
     last_reading: LastReading,
-    /// Whether the current request is performed even after a cancellation.
+    /// Whether the remaining requests are performed even after a cancellation.
     is_cleaning_up: bool,
-}
-
-/// The handling of a running request when the operation is cancelled.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum CancelPolicy {
-    /// Abandon the request at once: it writes nothing, or only ephemeral znodes.
-    None,
-    /// Wait for the grace period: the request may have written something.
-    Grace,
-}
-
-fn cancel_policy(request: &Request) -> CancelPolicy {
-    match request {
-        Request::Commit(_) | Request::Barrier | Request::Reopen | Request::Release => CancelPolicy::Grace,
-        _ => CancelPolicy::None,
-    }
-}
-
-/// Returns the answer to an abandoned request.
-fn abandoned(request: &Request) -> Answer {
-    match request {
-        Request::Commit(_) => Answer::Commit(CommitAnswer::Unknown("interrupted".to_owned())),
-        _ => Answer::Failed(Failure::interrupted()),
-    }
 }
 
 fn without(paths: &[ZnodePath], known: &[ZnodePath]) -> Vec<ZnodePath> {
@@ -156,52 +118,6 @@ fn without(paths: &[ZnodePath], known: &[ZnodePath]) -> Vec<ZnodePath> {
 }
 
 impl Driver<'_> {
-    /// Performs a request and reports its progress; abandons it when the operation is cancelled.
-    async fn perform_or_cancel(&mut self, request: Request) -> Answer {
-        // After a cancellation, a request that may have written something gets time to finish (`Grace`). Any
-        // other request is abandoned at once (`None`).
-        let policy = if self.is_cleaning_up {
-            CancelPolicy::Grace
-        } else {
-            cancel_policy(&request)
-        };
-        let answer_if_abandoned = abandoned(&request);
-        let takes_lock = matches!(request, Request::AcquireLock(..));
-        if self.cancel.is_cancelled() && policy == CancelPolicy::None {
-            return answer_if_abandoned;
-        }
-
-        self.show_progress(&request);
-        let updates = self.updates;
-        let cancel = self.cancel;
-        let cancelled = Arc::clone(&self.cancelled);
-        let ended = async {
-            cancel.cancelled().await;
-            // All remaining requests share one grace period.
-            let since = *cancelled.get_or_init(Instant::now);
-            if policy == CancelPolicy::Grace {
-                tokio::time::sleep_until((since + CANCEL_GRACE).into()).await;
-            }
-        };
-        let answer = {
-            let performing = updates.during(self.perform(request));
-            tokio::select! {
-                biased;
-                answer = performing => Some(answer.unwrap_or_else(Answer::Failed)),
-                () = ended => None,
-            }
-        };
-
-        answer.unwrap_or_else(|| {
-            if let Some(git) = &self.git {
-                git.halt();
-            }
-            // The session may own a lock candidate that we do not know of.
-            self.connection.must_close |= takes_lock || policy == CancelPolicy::Grace;
-            answer_if_abandoned
-        })
-    }
-
     /// Returns the token that stops the sending of further transactions.
     fn halt(&self) -> CancellationToken {
         if self.is_cleaning_up {
@@ -211,105 +127,14 @@ impl Driver<'_> {
         }
     }
 
-    /// Performs one request of the operation with git, ZooKeeper, Solr or a configured command.
-    async fn perform(&mut self, request: Request) -> Result<Answer, Failure> {
-        let session = &self.connection.session;
-        Ok(match request {
-            Request::ReadCluster(depth) => Answer::Cluster(self.read_cluster(depth).await?),
-            Request::Fetch { known, prefetch } => self.fetch(known, prefetch).await?,
-            Request::Relate { deployed, target } => {
-                let relate = move |source: &mut RepositorySource| source.relation(&deployed, &target);
-                Answer::Relation(self.git()?.run(relate).await?)
-            }
-            Request::ListBetween {
-                deployed,
-                target,
-                commits_max,
-            } => {
-                self.git()?
-                    .run(move |source| source.between(&deployed, &target, commits_max))
-                    .await?
-            }
-            Request::ReadFiles {
-                revision,
-                path,
-                rules,
-                was_deployed,
-                prefetch,
-            } => {
-                // The configured rules come first, because cached commits were read with them.
-                let read = self.read_files(
-                    revision.clone(),
-                    path.clone(),
-                    Arc::clone(&rules),
-                    prefetch.clone(),
-                );
-                match read.await? {
-                    Answer::Invalid(_) if was_deployed => {
-                        self.read_files(revision, path, Arc::new(rules.without_write_limits()), prefetch)
-                            .await?
-                    }
-                    answer => answer,
-                }
-            }
-            Request::Prepare { hosts, state } => {
-                zk::prepare(session, hosts.as_ref(), state.as_deref()).await?;
-                Answer::Done
-            }
-            Request::AcquireLock(wait, style) => self.acquire(wait, style).await?,
-            Request::Observe(scope) => Answer::Observed(Box::new(self.observe(&scope).await?)),
-            Request::ReadCollections(reads) => {
-                Answer::Collections(read_for_plan(session, reads).await?.into())
-            }
-            Request::ReadIndexes(query) => Answer::Indexes(self.solr()?.indexes(query).await),
-            Request::ReadBaseline(probes) => Answer::Baseline(self.solr()?.baseline(probes).await?),
-            Request::Survey(scope) => Answer::Surveyed(Box::new(zk::survey(session, scope).await?)),
-            Request::ReadAcls(paths) => Answer::Acls(zk::found_acls(session, &paths).await?),
-            Request::Approve(approval) => approve(&approval).await,
-            Request::ReadStore(paths) => Answer::Store(zk::read_store(session, &paths).await?),
-            Request::Commit(commitment) => Answer::Commit(self.commit(&commitment).await),
-            Request::CheckOnServer {
-                hosts,
-                state,
-                commitment,
-            } => {
-                let hosts = hosts.as_ref();
-                let state = state.as_deref();
-                Answer::ServerChecked(zk::check_on_server(session, hosts, state, &commitment).await?)
-            }
-            Request::CheckAccess(plan, bytes) => {
-                check_largest_write(session, bytes).await?;
-                Answer::Denied(zk::denied(session, &plan).await?)
-            }
-            // A barrier is a write that follows all requests in flight, so the read after it shows whether an
-            // unanswered transaction was applied. `held` says whether we still have the lock.
-            Request::Barrier => {
-                let held = zk::barrier(session, &self.connection.lock.candidates).await?;
-                Answer::BarrierAnswered {
-                    held,
-                    cluster: self.read_cluster(Depth::Hosts).await?,
-                }
-            }
-            Request::Reopen => Answer::Cluster(self.connection.reopen().await?),
-            Request::Release => {
-                // If the release fails or is abandoned, only closing the session frees the lock.
-                self.connection.must_close = true;
-                self.connection.lock.release(session).await?;
-                self.connection.must_close = false;
-                Answer::Done
-            }
-            Request::Done(_) => unreachable!("the loop ends before"),
-        })
-    }
-
-    async fn read_cluster(&mut self, depth: Depth) -> Result<ClusterReading, ZkError> {
+    async fn read_and_remember(&mut self, depth: Depth) -> Result<ClusterReading, ZkError> {
         let connection = self.connection.session.connection();
         let cluster = zk::read_cluster(&self.connection.session, depth).await?;
         self.last_reading = LastReading::new(connection, &cluster);
         Ok(cluster)
     }
 
-    async fn commit(&mut self, commitment: &Arc<Commitment>) -> CommitAnswer {
+    async fn send(&mut self, commitment: &Arc<Commitment>) -> CommitAnswer {
         let session = &self.connection.session;
         let connection = self.connection.session.connection();
         if let Err(answer) = self
@@ -333,7 +158,7 @@ impl Driver<'_> {
         answer
     }
 
-    async fn fetch(&mut self, known: KnownCommits, prefetch: Scope) -> Result<Answer, Failure> {
+    async fn fetch_commit(&mut self, known: KnownCommits, prefetch: Scope) -> Result<Fetched, Failure> {
         // An earlier prefetch may be older than the commit that is fetched here.
         self.prefetch = None;
         self.read_ahead(prefetch);
@@ -341,7 +166,7 @@ impl Driver<'_> {
         let git = self.git()?;
         let named = git.idle().filter(|source| !source.is_of_branch);
         let answer = match named.and_then(|source| source.cached_commit_and_root(&known)) {
-            Some((revision, repository)) => Answer::Fetched {
+            Some((revision, repository)) => Fetched {
                 revision,
                 repository,
                 branch: None,
@@ -349,20 +174,18 @@ impl Driver<'_> {
             None => git.run(move |source| source.fetch_target(&known)).await?,
         };
 
-        if let Answer::Fetched { revision, .. } = &answer {
-            self.fetched = Some(revision.clone());
-        }
+        self.fetched = Some(answer.revision.clone());
         Ok(answer)
     }
 
     /// Reads the files, and meanwhile prefetches the part of the tree that will most likely be requested.
-    async fn read_files(
+    async fn evaluate(
         &mut self,
         revision: Revision,
         path: Option<String>,
         rules: Arc<Rules>,
         prefetch: Scope,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<Evaluation, Failure> {
         self.read_ahead(prefetch);
         let is_read = self.prefetch.as_ref().is_none_or(Prefetch::is_finished);
         // While the prefetch runs, its progress is shown.
@@ -386,7 +209,7 @@ impl Driver<'_> {
             move |source: &mut RepositorySource| source.read_desired_at(path, &revision, &rules, &progress);
         let read = async {
             match known {
-                Some(known) => Ok(known),
+                Some(known) => Ok(Ok(known)),
                 None => git.run(read).await,
             }
         };
@@ -401,10 +224,12 @@ impl Driver<'_> {
         let read = read?;
 
         // An operation can read other commits too, but the live tree is compared with the target.
-        if is_target && let Answer::Desired { desired, .. } = &read {
-            self.expected_children.complete(&desired.tree);
-            self.desired = Some((**desired).clone());
+        if is_target && let Ok(files) = &read {
+            self.expected_children.complete(&files.desired.tree);
+            self.desired = Some(DesiredTree::clone(&files.desired));
         }
+        self.trees
+            .extend(read.iter().map(|files| Arc::clone(&files.desired)));
         Ok(read)
     }
 
@@ -485,31 +310,8 @@ impl Driver<'_> {
         }
     }
 
-    fn show_progress(&self, request: &Request) {
-        let (name, amount) = match request {
-            Request::Fetch { .. } => ("fetching from git", Amount::Uncounted),
-            Request::ReadFiles { .. } => ("reading znodes", Amount::Unknown),
-            Request::AcquireLock(..) => ("waiting for the lock", Amount::Uncounted),
-            Request::Observe(_) => (
-                "reading znodes",
-                self.desired
-                    .as_ref()
-                    .map_or(Amount::Unknown, |desired| Amount::Known(desired.tree.len())),
-            ),
-            Request::ReadAcls(paths) => ("reading ACLs", Amount::Known(paths.len())),
-            Request::CheckAccess(..) => ("reading ACLs", Amount::Uncounted),
-            Request::CheckOnServer { .. } => ("checking on the server", Amount::Uncounted),
-            Request::Commit(commitment) => {
-                ("applying changes", Amount::Known(commitment.plan().changes.len()))
-            }
-            // The other requests are fast, because they do not depend on the size of the tree.
-            _ => ("", Amount::Uncounted),
-        };
-        self.updates.progress().begin(name, amount);
-    }
-
     /// Reads a scope, except for the prefetched part.
-    async fn observe(&mut self, scope: &Scope) -> Result<LiveTree, ZkError> {
+    async fn read_tree(&mut self, scope: &Scope) -> Result<LiveTree, ZkError> {
         if let Some(tree) = self.connection.recall(scope, self.desired.as_ref()).await? {
             return Ok(tree);
         }
@@ -556,7 +358,7 @@ impl Driver<'_> {
         self.git.as_mut().ok_or_else(no_repository)
     }
 
-    async fn acquire(&mut self, wait: Duration, style: Option<LockStyle>) -> Result<Answer, Failure> {
+    async fn acquire(&mut self, wait: Duration, style: Option<LockStyle>) -> Result<LockAnswer, Failure> {
         let Connection {
             options,
             session,
@@ -571,12 +373,12 @@ impl Driver<'_> {
             tracing::debug!("the agents will create their directories: {error}");
         }
 
-        Ok(Answer::Lock(match busy {
+        Ok(match busy {
             Some(holder) => LockAnswer::Busy(holder),
             None => LockAnswer::Held {
                 candidates: lock.candidates.clone(),
                 since_ms: lock.since_ms,
             },
-        }))
+        })
     }
 }

@@ -7,7 +7,7 @@ use treekeeper_core::controller::Mirrored;
 use treekeeper_core::gate::Relation;
 use treekeeper_core::layer::{DeclaredMount, Rules, Vault};
 use treekeeper_core::model::{DesiredTree, Ownership, Revision, ZnodePath};
-use treekeeper_core::operation::{Answer, Failure, KnownCommits};
+use treekeeper_core::operation::{Evaluation, Failure, Fetched, KnownCommits, ValidFiles};
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
 use super::commit_cache::{CachedCommit, CommitCache};
@@ -167,7 +167,7 @@ impl RepositorySource {
     }
 
     /// Fetches the commit that an operation is to deploy, from the branch that its cluster follows.
-    pub(super) fn fetch_target(&mut self, known: &KnownCommits) -> Result<Answer, Failure> {
+    pub(super) fn fetch_target(&mut self, known: &KnownCommits) -> Result<Fetched, Failure> {
         let recorded = known.branch.as_deref();
         // A cluster without a record must not reset the branch that its fleet shares.
         let chooses_branch = self.revision.is_none() || (self.is_of_branch && recorded.is_some());
@@ -181,7 +181,7 @@ impl RepositorySource {
         } else {
             None
         };
-        Ok(Answer::Fetched {
+        Ok(Fetched {
             revision,
             repository,
             branch,
@@ -332,9 +332,9 @@ impl RepositorySource {
         deployed: &Revision,
         target: &Revision,
         count: usize,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<Vec<Revision>, Failure> {
         let commits = self.mirror_with(target)?.between(deployed, target, count);
-        commits.map(Answer::Commits).map_err(failure)
+        commits.map_err(failure)
     }
 
     /// Returns the desired tree at `revision` with the names of its files, or the errors in the files.
@@ -346,7 +346,7 @@ impl RepositorySource {
         revision: &Revision,
         rules: &Arc<Rules>,
         progress: &Progress,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<Evaluation, Failure> {
         // Clusters that share the cache take turns, so that the later ones find the commit in it.
         let shared = self
             .cache
@@ -354,7 +354,7 @@ impl RepositorySource {
             .filter(|cache| cache.is_shared() && !cache.has(revision, &self.options.path));
         let _turn = shared.as_ref().map(|shared| shared.reading.lock());
         if let Some(known) = self.cached_tree(revision, rules) {
-            return Ok(known);
+            return Ok(Ok(known));
         }
 
         // Try the cheapest method first: the changes since a cached commit, then all files in parallel.
@@ -390,7 +390,7 @@ impl RepositorySource {
                 tree,
             });
         }
-        Ok(answer)
+        Ok(Ok(answer))
     }
 
     /// Like [`RepositorySource::read_desired`], but from the directory `path`, if one is given.
@@ -400,7 +400,7 @@ impl RepositorySource {
         revision: &Revision,
         rules: &Arc<Rules>,
         progress: &Progress,
-    ) -> Result<Answer, Failure> {
+    ) -> Result<Evaluation, Failure> {
         let Some(path) = path else {
             return self.read_desired(revision, rules, progress);
         };
@@ -421,9 +421,9 @@ impl RepositorySource {
     ///
     /// # Errors
     /// See [`RepositorySource::read`].
-    pub fn read_uncached(&mut self, revision: &Revision, rules: &Rules) -> Result<Answer, Failure> {
+    pub fn read_uncached(&mut self, revision: &Revision, rules: &Rules) -> Result<Evaluation, Failure> {
         let read = self.reading(revision, rules)?.read_in_full();
-        read.map_or_else(CommitTreeError::answer, |tree| Ok(tree.answer()))
+        read.map_or_else(CommitTreeError::answer, |tree| Ok(Ok(tree.answer())))
     }
 
     fn reading<'a>(
@@ -441,7 +441,7 @@ impl RepositorySource {
     }
 
     /// Returns the desired tree of a commit from the cache, without running git.
-    pub(super) fn cached_tree(&self, revision: &Revision, rules: &Rules) -> Option<Answer> {
+    pub(super) fn cached_tree(&self, revision: &Revision, rules: &Rules) -> Option<ValidFiles> {
         Some(self.cached_commit(revision, rules)?.tree.answer())
     }
 
@@ -532,13 +532,10 @@ impl RepositorySource {
 
         // Nothing is written from this tree.
         let mut answer = self.read_desired(revision, rules, &Progress::default())?;
-        if matches!(answer, Answer::Invalid(_)) {
+        if answer.is_err() {
             answer = self.read_uncached(revision, &rules.without_write_limits())?;
         }
-        Ok(match answer {
-            Answer::Desired { desired, .. } => Some(*desired),
-            _ => None,
-        })
+        Ok(answer.ok().map(|files| Arc::unwrap_or_clone(files.desired)))
     }
 
     /// Returns how far the branch is ahead of `deployed`, according to the last known tip of the remote.

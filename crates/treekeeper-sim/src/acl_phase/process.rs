@@ -16,9 +16,10 @@ use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_core::operation::stepper::{Answer, Request, Stepper};
 use treekeeper_core::operation::{
-    Answer, BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Request, Scope,
-    Survey, SyncOptions, Timestamp,
+    BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, Survey, SyncOptions,
+    Timestamp,
 };
 use treekeeper_core::plan::BatchLimits;
 use treekeeper_core::plan::acls::{FoundAcl, SetAcl};
@@ -126,7 +127,7 @@ impl<'a> Process<'a> {
 
     /// Syncs a commit, and returns whether it was applied.
     pub fn sync(&mut self, number: usize, commit: &Commit) -> bool {
-        let mut operation = Operation::sync(SyncOptions::default(), context(number));
+        let mut operation = Stepper::new(Operation::sync(SyncOptions::default(), context(number)), None);
         let mut answer = Some(Answer::Done);
         for _ in 0..REQUESTS_MAX {
             let Some(given) = answer.filter(|_| !self.is_dead) else {

@@ -17,9 +17,9 @@ use treekeeper_core::model::cluster::OWN_PATH;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
 use treekeeper_core::model::lock_queue::Queue;
 use treekeeper_core::model::{LiveNode, Tree, ZnodePath};
+use treekeeper_core::operation::stepper::{Answer, Request};
 use treekeeper_core::operation::{
-    Answer, CommitAnswer, Commitment, Depth, Event, Failure, LockAnswer, Operation, Outcome, Receipt,
-    Request, Timestamp,
+    CommitAnswer, Commitment, Depth, Event, Failure, LockAnswer, Operation, Outcome, Receipt, Timestamp,
 };
 use treekeeper_core::operation::{Scope, Store, Survey};
 use treekeeper_core::solr::{Znodes, baseline, read_indexes};
@@ -182,10 +182,10 @@ fn described(request: &Request) -> String {
 }
 
 impl Driver<'_> {
-    async fn converse(&mut self, mut operation: Operation, text: &mut String) -> Receipt {
+    async fn converse(&mut self, operation: Operation, text: &mut String) -> Receipt {
         let (world, number) = (self.drive.access.world.clone(), self.number.0);
         let mut answer = Answer::Done;
-        operation = self.session.remind(operation);
+        let mut operation = self.session.remind(operation);
         for _ in 0..REQUESTS_MAX {
             let request = operation.next(answer, now(&world));
             for event in operation.take_events() {

@@ -4,6 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_core::exchange::{Expected, TreeCache};
 use treekeeper_core::model::{LiveTree, ZnodePath};
+use treekeeper_core::operation::stepper::Stepper;
 use treekeeper_core::operation::{Operation, Scope};
 use treekeeper_core::plan::DiffCache;
 
@@ -25,19 +26,19 @@ impl Session {
     }
 
     /// Gives an operation what earlier plans have shown.
-    pub fn remind(&self, operation: Operation) -> Operation {
+    pub fn remind(&self, operation: Operation) -> Stepper {
         let Some(mut remembered) = self.remembered.take() else {
-            return operation;
+            return Stepper::new(operation, None);
         };
         let plans = std::mem::take(&mut remembered.plans);
         self.remembered.set(Some(remembered));
-        operation.with_cache(plans)
+        Stepper::new(operation, Some(plans))
     }
 
     /// Keeps what an operation leaves for the next one.
-    pub fn learn(&self, operation: &mut Operation) {
+    pub fn learn(&self, operation: &mut Stepper) {
         if let Some(mut remembered) = self.remembered.take() {
-            remembered.plans = operation.take_memory().unwrap_or_default();
+            remembered.plans = operation.take_cache().unwrap_or_default();
             self.remembered.set(Some(remembered));
         }
     }

@@ -15,16 +15,22 @@ mod superseded;
 mod unchanged;
 
 use std::collections::VecDeque;
+use std::time::Duration;
 
+use super::stepper::{Answer, Request, Stepper};
 use super::*;
 use crate::gate::{HostRules, Policy, Relation};
 use crate::layer::LayerLimits;
 use crate::model::cluster::{
-    ClusterState, Host, HostsNode, LockStyle, Meaning, Phase, Pin, StateNode, StateReading,
+    ClusterReading, ClusterState, Host, HostsNode, LockStyle, Meaning, Phase, Pin, StateNode, StateReading,
 };
 use crate::model::history::Entry;
+use crate::model::protect::Glob;
 use crate::model::secret::SecretNames;
-use crate::model::{Bump, ClusterVersion, Intent, LiveNode, LiveTree, Observed, Overlay, Text, Tree, Zxid};
+use crate::model::{
+    Bump, ClusterVersion, DataVersion, Intent, LiveNode, LiveTree, Observed, Overlay, Revision, Text, Tree,
+    ZnodePath, Zxid,
+};
 use crate::plan::{BatchLimits, Change, DeleteBudget, Trim};
 use crate::remedies::{Command, sentence, sentences};
 use crate::treefile::{ParseLimits, SourceFile};
@@ -114,7 +120,8 @@ impl World {
         self.reported()
     }
 
-    fn drive(&mut self, mut operation: Operation) {
+    fn drive(&mut self, operation: Operation) {
+        let mut operation = Stepper::new(operation, None);
         let mut answer = Answer::Done;
         for _ in 0..200 {
             let request = operation.next(answer, Timestamp::UNIX_EPOCH);

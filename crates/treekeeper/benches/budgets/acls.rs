@@ -8,7 +8,8 @@ use treekeeper_core::model::acl::ALL;
 use treekeeper_core::model::acl_rules::{ANYONE, AclRule};
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{DesiredTree, Revision};
-use treekeeper_core::operation::{Answer, Mode, Operation, Request, SyncOptions, Timestamp};
+use treekeeper_core::operation::stepper::{Answer, Request, Stepper};
+use treekeeper_core::operation::{Mode, Operation, SyncOptions, Timestamp};
 use treekeeper_wire::message;
 
 use crate::Options;
@@ -67,7 +68,7 @@ async fn plan(session: &Session, desired: &DesiredTree) -> f64 {
         mode: Mode::Plan,
         ..SyncOptions::default()
     };
-    let mut operation = Operation::sync(options, context(session.chroot_bytes()));
+    let mut operation = Stepper::new(Operation::sync(options, context(session.chroot_bytes())), None);
     let revision = Revision::parse(&"1".repeat(40)).expect("a commit");
     let (mut answer, mut began) = (Answer::Done, None);
     loop {

@@ -11,9 +11,9 @@ use treekeeper_core::gate::HostRules;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::model::{DataVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_core::operation::stepper::{Answer, Request as Step, Stepper};
 use treekeeper_core::operation::{
-    Answer, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Request as Step, Scope,
-    SyncOptions, Timestamp,
+    CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, SyncOptions, Timestamp,
 };
 use treekeeper_core::plan::{self, BatchLimits, Change, DeleteBudget, DiffOptions, Plan, WireSizes};
 use treekeeper_testkit::launcher::ZooKeeper;
@@ -140,7 +140,10 @@ pub fn apply_ours(connect: &str, desired: &DesiredTree) -> f64 {
 
 /// Runs a sync of an empty cluster, without git, until it holds the lock and wants to write.
 async fn first_commitment(session: &Session, desired: &DesiredTree) -> Arc<Commitment> {
-    let mut operation = Operation::sync(SyncOptions::default(), context(session.chroot_bytes()));
+    let mut operation = Stepper::new(
+        Operation::sync(SyncOptions::default(), context(session.chroot_bytes())),
+        None,
+    );
     let commit = Revision::parse(&"1".repeat(40)).expect("an id");
     let mut answer = Answer::Done;
     loop {

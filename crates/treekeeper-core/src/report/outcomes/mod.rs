@@ -7,5 +7,4 @@ pub mod ending;
 pub mod follow_up;
 pub mod interventions;
 pub mod problem;
-pub mod steps;
 pub mod summary;

@@ -10,7 +10,7 @@ use crate::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};
 fn saved(world: &mut World) -> Arc<SavedPlan> {
     let mut options = options();
     options.mode = Mode::Plan;
-    let mut operation = Operation::sync(options, context());
+    let mut operation = Stepper::new(Operation::sync(options, context()), None);
     let mut answer = Answer::Done;
     let receipt = loop {
         match operation.next(answer, Timestamp::UNIX_EPOCH) {

@@ -8,7 +8,7 @@ fn check_on_server(mut world: World, edit: impl FnOnce(&mut SyncOptions, &mut Co
     let (mut options, mut context) = (options(), context());
     options.mode = Mode::Plan;
     edit(&mut options, &mut context);
-    let mut operation = Operation::sync(options, context).with_server_check();
+    let mut operation = Stepper::new(Operation::sync(options, context).with_server_check(), None);
     let mut answer = Answer::Done;
     let mut asked = Vec::new();
     let receipt = loop {

@@ -14,7 +14,7 @@ use treekeeper::progress::Progress;
 use treekeeper_core::layer::{Destination, Rules};
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{DesiredTree, Layers, Revision};
-use treekeeper_core::operation::{Answer, Failure, KnownCommits};
+use treekeeper_core::operation::{Evaluation, Failure, KnownCommits, ValidFiles};
 use treekeeper_core::plan::TreeDigest;
 use treekeeper_testkit::random::Random;
 use treekeeper_testkit::repository::Repository;
@@ -163,15 +163,15 @@ fn read(source: &Source, revision: &Revision) -> (Result<String, String>, bool) 
     (revised, format!("{:?}", progress.now()) != idle)
 }
 
-fn meaning(answer: Result<Answer, Failure>) -> Result<String, String> {
+fn meaning(answer: Result<Evaluation, Failure>) -> Result<String, String> {
     match answer {
-        Ok(Answer::Desired {
+        Ok(Ok(ValidFiles {
             names,
             desired,
             protect,
             unread,
             validated,
-        }) => {
+        })) => {
             let digest = TreeDigest::of(&desired).force().to_owned();
             let DesiredTree {
                 tree,
@@ -181,7 +181,7 @@ fn meaning(answer: Result<Answer, Failure>) -> Result<String, String> {
                 acl_rules,
                 encrypted,
                 on_drift,
-            } = *desired;
+            } = &*desired;
             let nodes: Vec<_> = tree.walk().map(|id| (tree.path(id), tree.content(id))).collect();
             Ok(format!(
                 "{names:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {acl_rules:?} {encrypted:?} {on_drift:?} {nodes:?} {digest}"

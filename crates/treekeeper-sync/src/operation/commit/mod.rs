@@ -1,0 +1,173 @@
+//! Step 8: the plan's transactions are sent, and a rejection is traced to its cause.
+
+mod applied;
+pub mod lost_reply;
+
+use std::sync::Arc;
+
+use super::lock::Lock;
+use super::progress::Progress;
+use super::read::Reading;
+use super::run::{End, Run, Setback};
+use super::transactions::acl_phase::is_probe;
+use super::{CommitAnswer, Commitment, Denial, Failure, OpFault, Right};
+use crate::code::Code;
+use crate::gate::Blocker;
+use crate::model::{ZnodePath, printable};
+use crate::plan::acls::AclFault;
+
+pub use applied::report_applied;
+
+/// Sends the transactions.
+pub async fn send(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    commitment: Arc<Commitment>,
+    lock: &mut Lock,
+    progress: &mut Progress<'_>,
+) -> Result<(), Setback> {
+    progress.sent = Some(Arc::clone(&commitment));
+    let answer = run
+        .shell
+        .commit(Arc::clone(&commitment))
+        .await
+        .map_err(|_| Setback::SessionLost)?;
+
+    match answer {
+        CommitAnswer::Applied { zxid } => {
+            run.receipt.zxid = zxid;
+            Ok(())
+        }
+        CommitAnswer::Unknown(_) => Err(Setback::ReplyLost),
+        CommitAnswer::Halted { transactions } => {
+            progress.advance(transactions, &run.receipt);
+            Err(End::Failed(Failure::interrupted()).into())
+        }
+        CommitAnswer::AclRejected {
+            transactions,
+            path,
+            cause,
+        } => {
+            progress.advance(transactions, &run.receipt);
+            check_conflict("set the ACL of", path, cause, progress)?;
+            Err(Setback::Replan)
+        }
+        CommitAnswer::Rejected {
+            transaction,
+            operation,
+            cause,
+        } => {
+            progress.advance(transaction, &run.receipt);
+            let rejection = Rejection {
+                commitment: &commitment,
+                transaction,
+                operation,
+                cause,
+            };
+            check_rejection(run, reading, rejection, lock, progress).await?;
+            Err(Setback::Replan)
+        }
+    }
+}
+
+/// A transaction that the server has rejected.
+struct Rejection<'a> {
+    commitment: &'a Commitment,
+    transaction: usize,
+    /// `None` if the request was refused as a whole.
+    operation: Option<usize>,
+    cause: OpFault,
+}
+
+/// Ends the operation unless a new plan can avoid the rejection.
+async fn check_rejection(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    rejection: Rejection<'_>,
+    lock: &mut Lock,
+    progress: &mut Progress<'_>,
+) -> Result<(), End> {
+    let Rejection {
+        commitment,
+        transaction,
+        operation,
+        cause,
+    } = rejection;
+    let plan = Arc::clone(commitment.plan());
+    let Some(operation) = operation else {
+        // ClickHouse Keeper can deny a transaction without saying which operation is at fault.
+        if cause == OpFault::NoAuth {
+            return Err(progress.denied(&run.shell.check_access(plan, 0).await?));
+        }
+        return Err(server_refusal("the plan", &cause));
+    };
+    if lock.has_failed_fence(operation, &cause) {
+        return Err(lock.lose(progress));
+    }
+
+    // A rejected write to the history or the backups is left out of the next attempt.
+    let place = commitment
+        .action_at(transaction, operation)
+        .map_or_else(ZnodePath::root, |(_, path)| path);
+    if progress
+        .entry
+        .is_undeletable(commitment.tail_op(transaction, operation))
+        || progress.is_backup_refused(&place, &cause)
+    {
+        return progress.count_conflict(place.as_str());
+    }
+
+    match cause {
+        // Another client could replace this znode while decrypted data are written to it.
+        OpFault::Unguarded => Err(Blocker::Acl {
+            fault: AclFault::Replaceable(place),
+            more: 0,
+        }
+        .into()),
+        OpFault::NoAuth => {
+            run.receipt.warnings.clear();
+            // Listing the plan's denials would add nothing for a later batch, whose permissions were checked
+            // in advance, or for the cluster's own znodes, which are not in the plan.
+            let is_known = transaction > 0
+                || place.is_within(reading.cluster.hosts_path.path())
+                || place.names().next() == Some("treekeeper");
+            let mut denied = if is_known {
+                Vec::new()
+            } else {
+                run.shell.check_access(plan, 0).await?
+            };
+            if denied.is_empty() {
+                denied.push(Denial::of(Right::Write, &place));
+            }
+            Err(progress.denied(&denied))
+        }
+        cause => check_conflict("write", place, cause, progress),
+    }
+}
+
+/// Records a conflict at `place`, and fails after any other rejection.
+fn check_conflict(
+    action: &str,
+    place: ZnodePath,
+    cause: OpFault,
+    progress: &mut Progress<'_>,
+) -> Result<(), End> {
+    if cause.is_conflict() {
+        return progress.note_conflict(place, cause);
+    }
+    if is_probe(&place) {
+        return Err(server_refusal("an ACL of the rules", &cause));
+    }
+    Err(server_refusal(
+        &format!("to {action} {}", printable(place.as_str())),
+        &cause,
+    ))
+}
+
+fn server_refusal(subject: &str, cause: &OpFault) -> End {
+    End::Failed(
+        Failure::new(format!("the server refused {subject}: {cause}"))
+            .with_code(Code::SERVER_REFUSED)
+            .with_remedy(cause.remedy()),
+    )
+}

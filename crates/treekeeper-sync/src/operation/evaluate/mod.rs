@@ -1,0 +1,127 @@
+//! Step 3: the desired tree of the commit.
+
+pub mod earlier;
+mod encrypted;
+mod roots;
+
+use std::sync::Arc;
+
+use self::earlier::EarlierCommits;
+use super::fetch::Resolved;
+use super::fetch::versions::Versions;
+use super::read::Reading;
+use super::run::{End, Run};
+use super::{Context, EditOptions, Mode, Outcome, SyncOptions, ValidFiles};
+use crate::gate::{Policy, Target};
+use crate::model::cluster::ClusterReading;
+use crate::model::{Bump, DesiredTree, Redaction};
+use crate::plan::TreeDigest;
+
+/// The source of an operation's changes.
+pub enum Subject<'a> {
+    Commit(Box<Evaluated>),
+    Edit(&'a EditOptions),
+}
+
+/// A commit whose files are valid.
+pub struct Evaluated {
+    pub resolved: Resolved,
+    files: ValidFiles,
+    /// See [`Versions::digest`].
+    pub digest: Option<TreeDigest>,
+    /// See [`Versions::reencrypts`].
+    reencrypts: Option<String>,
+    pub earlier: EarlierCommits,
+}
+
+/// A read-only view of an evaluated commit and the cluster that is to get it.
+#[derive(Clone, Copy)]
+pub struct Deployment<'a> {
+    pub options: &'a SyncOptions,
+    pub context: &'a Context,
+    pub policy: &'a Policy,
+    pub redaction: Option<&'a Redaction>,
+    pub cluster: &'a ClusterReading,
+    pub target: &'a Target,
+    pub versions: Versions<'a>,
+    pub files: &'a ValidFiles,
+    pub desired: &'a Arc<DesiredTree>,
+    pub earlier: &'a EarlierCommits,
+}
+
+/// Reads and checks the files of the commit.
+pub async fn read_files(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    resolved: Resolved,
+    earlier: EarlierCommits,
+) -> Result<Evaluated, End> {
+    let options = &reading.operation.options;
+    let request = resolved
+        .versions(reading)
+        .files_request(resolved.target.revision.clone(), reading.prefetch_scope(run));
+    let files = run
+        .shell
+        .read_files(request)
+        .await?
+        .map_err(|diagnostics| End::with(Outcome::Invalid(diagnostics)))?;
+
+    run.receipt.sources = Arc::clone(&files.names);
+    run.receipt.roots = Arc::clone(&files.desired.roots);
+    for warning in files.desired.mounted.iter().flat_map(|mounted| &mounted.warnings) {
+        run.receipt.warn_once(warning.clone());
+    }
+
+    let needs_digest = options.mode == Mode::Apply || options.bump == Bump::Tree;
+    let mut commit = Evaluated {
+        resolved,
+        digest: needs_digest.then(|| TreeDigest::of(&files.desired)),
+        files,
+        reencrypts: None,
+        earlier,
+    };
+    let deployment = commit.deployment(reading);
+    if let Some(failure) = deployment
+        .defines_hosts()
+        .or_else(|| deployment.owns_run_time_data(&mut run.receipt))
+        .or_else(|| deployment.lacks_tree_files())
+        .or_else(|| deployment.lacks_plaintext(&mut run.receipt))
+    {
+        return Err(End::Failed(failure));
+    }
+
+    commit.reencrypts = encrypted::reencrypted_digest(run, reading, &mut commit).await?;
+    Ok(commit)
+}
+
+impl Subject<'_> {
+    /// Returns the deployment, unless this is an edit.
+    pub fn deployment<'a>(&'a self, reading: &'a Reading<'_>) -> Option<Deployment<'a>> {
+        match self {
+            Subject::Commit(commit) => Some(commit.deployment(reading)),
+            Subject::Edit(_) => None,
+        }
+    }
+}
+
+impl Evaluated {
+    /// Returns the deployment of this commit to a cluster.
+    pub fn deployment<'a>(&'a self, reading: &'a Reading<'_>) -> Deployment<'a> {
+        Deployment {
+            options: &reading.operation.options,
+            context: &reading.operation.context,
+            policy: &reading.policy,
+            redaction: reading.operation.redaction.as_ref(),
+            cluster: &reading.cluster,
+            target: &self.resolved.target,
+            versions: Versions {
+                digest: self.digest.as_ref(),
+                reencrypts: self.reencrypts.as_deref(),
+                ..self.resolved.versions(reading)
+            },
+            files: &self.files,
+            desired: &self.files.desired,
+            earlier: &self.earlier,
+        }
+    }
+}

@@ -1,0 +1,95 @@
+//! The branch and the directory from which a commit is read, both of which can change between commits.
+
+use std::sync::Arc;
+
+use super::versions::Versions;
+use crate::model::cluster::{ClusterState, Meaning};
+use crate::model::{Layers, Revision, history};
+use crate::operation::{FilesRequest, Scope};
+
+impl Versions<'_> {
+    /// Returns whether the commit is from another branch than the cluster has recorded.
+    pub fn changes_branch(&self) -> bool {
+        let recorded = self.cluster.state.state().and_then(|state| state.branch.as_ref());
+        let ours = self.target.branch.as_ref();
+        recorded
+            .zip(ours)
+            .is_some_and(|(recorded, ours)| *recorded != ours.name)
+    }
+
+    /// Returns the directory from which the target was deployed, if it lies before a move of the files.
+    pub fn find_former_path(&self) -> Option<String> {
+        let state = self.cluster.state.state()?;
+        let target = self.target;
+        if state.other_meaning(&target.meaning).is_some() {
+            return None;
+        }
+
+        let path = if state.to.as_ref().or(state.commit.as_ref()) == Some(&target.revision) {
+            &state.meaning.as_ref()?.path
+        } else {
+            history::path_of(&self.options.admission.history, target.revision.as_str())?
+        };
+        (path != target.meaning.path).then(|| path.to_owned())
+    }
+
+    /// Returns the settings with which the target is read.
+    pub fn target_meaning(&self) -> Meaning {
+        let configured = &self.target.meaning;
+        configured.at(self.former_path.unwrap_or(&configured.path))
+    }
+
+    /// Returns the directory of the deployed commit, if the settings differ in nothing else.
+    pub fn moved_from(&self) -> Option<&str> {
+        let recorded = self.cluster.state.state()?.meaning.as_ref()?;
+        let target = self.target;
+        let has_moved = *recorded != target.meaning && *recorded == target.meaning.at(&recorded.path);
+        let is_other_commit = self.cluster.current()? != target.revision;
+        (has_moved && is_other_commit && !self.cluster.state.is_applying()).then_some(&recorded.path)
+    }
+
+    /// Returns the request for the files of a commit, in the directory that they had then.
+    pub fn files_request(&self, revision: Revision, prefetch: Scope) -> FilesRequest {
+        let path = if revision == self.target.revision {
+            self.former_path.map(str::to_owned)
+        } else if [self.cluster.current(), self.cluster.deployed()].contains(&Some(revision.clone())) {
+            self.moved_from().map(str::to_owned)
+        } else {
+            None
+        };
+
+        let mut rules = self.options.rules.clone();
+        if let Some(path) = &path {
+            rules.layers = Layers::of_path(path);
+        }
+        let was_deployed = revision != self.target.revision
+            || [self.cluster.current(), self.cluster.deployed()].contains(&Some(revision.clone()))
+            || self
+                .options
+                .admission
+                .history
+                .iter()
+                .any(|entry| entry.commit == revision.as_str());
+        FilesRequest {
+            was_deployed,
+            revision,
+            path,
+            rules: Arc::new(rules),
+            prefetch,
+        }
+    }
+
+    /// Records the target's branch and directory.
+    pub fn note_source(&self, state: &mut ClusterState) {
+        let target = self.target;
+        if let Some(branch) = &target.branch {
+            state.branch = Some(branch.name.clone());
+        }
+
+        let meaning = Some(self.target_meaning());
+        if state.meaning != meaning {
+            state.configured_path = self.former_path.is_some().then(|| target.meaning.path.clone());
+            state.meaning = meaning;
+        }
+    }
+}

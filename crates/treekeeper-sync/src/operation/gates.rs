@@ -1,0 +1,146 @@
+//! Step 4: the gates that need no tree. A plan only reports their blockers.
+
+use super::evaluate::{Deployment, Evaluated};
+use super::read::Reading;
+use super::run::{End, Run};
+use super::{Event, Mode, Op, Outcome, Receipt, Timestamp};
+use crate::gate;
+use crate::gate::{Absence, Blocker, MissingHost};
+use crate::model::cluster::{ROSTER_PATH, RosterEntry};
+use crate::model::{Intent, ZnodePath, utc};
+use crate::plan::TreeDigest;
+
+/// Reads the hosts, and runs the gates of a sync.
+pub async fn check_hosts(
+    run: &mut Run<'_>,
+    reading: &mut Reading<'_>,
+    commit: &Evaluated,
+) -> Result<(), End> {
+    let cluster = run.shell.read_cluster(reading.hosts_depth()).await?;
+    reading.update(run, cluster)?;
+    if reading.outdates_saved_plan() {
+        // Nothing will be resynced.
+        run.logged.resync = true;
+        return Ok(());
+    }
+    check_commit(run, reading, commit)?;
+
+    let versions = commit.deployment(reading).versions;
+    run.receipt.stays_at = versions.stays_at();
+    if versions.options.mode == Mode::DryRun && versions.only_notes() {
+        return Err(End::with(Outcome::InSync));
+    }
+    Ok(())
+}
+
+/// Runs the gates of a sync on the last reading.
+pub fn check_commit(run: &mut Run<'_>, reading: &mut Reading<'_>, commit: &Evaluated) -> Result<(), End> {
+    reading.grant_again(&commit.resolved.target.revision);
+    let deployment = commit.deployment(reading);
+    let versions = deployment.versions;
+
+    let mut blockers = deployment.blockers(run.shell.now());
+    blockers.extend(deployment.lost_files());
+    // The sync may only have to record a commit with the same tree, or a new branch name.
+    let keeps_version =
+        versions.stays_at().is_some() || (versions.changes_branch() && versions.is_finished());
+    if keeps_version && !versions.compares_at_equal_version() {
+        // The version does not change, so unconverged hosts do not block the sync.
+        blockers.retain(|blocker| !blocker.is_of_hosts());
+    }
+    if blockers.is_empty() {
+        return Ok(());
+    }
+
+    if deployment.options.mode == Mode::Plan {
+        // A sync at an equal version runs none of these gates.
+        if !versions.is_already_deployed() || versions.changes_branch() {
+            run.receipt.blockers.extend(blockers);
+        }
+        return Ok(());
+    }
+
+    for lagging in blockers.iter().flat_map(Blocker::logged) {
+        run.shell.log(Event::NotConverged(lagging));
+    }
+    // The roster records when a host was first found missing.
+    deployment.note_missed(&blockers, run.shell.now(), &mut run.receipt);
+    Err(End::with(Outcome::Refused(blockers)))
+}
+
+/// Runs the gates of an edit: with another lock than the syncs take, it would not exclude them.
+pub fn check_edit(reading: &Reading<'_>) -> Result<(), End> {
+    match gate::other_lock(&reading.cluster, &reading.policy).or_else(|| gate::other_hosts(&reading.cluster))
+    {
+        Some(blocker) => Err(blocker.into()),
+        None => Ok(()),
+    }
+}
+
+impl Deployment<'_> {
+    fn blockers(&self, now: Timestamp) -> Vec<Blocker> {
+        let policy = self.policy;
+        let rules = &self.context.hosts;
+        let mut blockers = gate::blockers(self.cluster, self.target, policy, rules, now);
+        let digest = || {
+            let digest = self
+                .versions
+                .digest
+                .cloned()
+                .unwrap_or_else(|| TreeDigest::of(self.desired));
+            Some(digest.force().to_owned())
+        };
+        let withheld = self
+            .options
+            .admission
+            .refusal(self.cluster, self.target, policy.intent, digest);
+        blockers.splice(..0, withheld.map(Blocker::Withheld));
+        if self.options.reverts.is_some() && blockers.is_empty() {
+            blockers.extend(gate::replaced_before_heal(self.cluster, self.target).map(Blocker::Withheld));
+        }
+        blockers
+    }
+
+    /// Records when a sync first found a host missing, which the host's agent cannot do.
+    fn note_missed(&self, blockers: &[Blocker], now: Timestamp, receipt: &mut Receipt) {
+        if self.options.mode != Mode::Apply {
+            return;
+        }
+        let Some(fleet) = &self.cluster.fleet else {
+            return;
+        };
+
+        let now = utc(now);
+        let missing = blockers.iter().filter_map(|blocker| match blocker {
+            Blocker::Absent(Absence::Missing(hosts)) => Some(hosts),
+            _ => None,
+        });
+        let note = |host: &MissingHost| {
+            let known = fleet.entry(&host.name).filter(|known| known.missed.is_none())?;
+            let missed = RosterEntry {
+                missed: Some(now.clone()),
+                ..known.clone()
+            };
+            let path = ZnodePath::fixed(ROSTER_PATH).join(&host.name);
+            Some(Op::Set(path, missed.to_bytes(), known.data_version?))
+        };
+        receipt.missed = missing.flatten().filter_map(note).collect();
+    }
+
+    /// Refuses a commit that has lost all its tree files and mounts.
+    fn lost_files(&self) -> Option<Blocker> {
+        // Older releases have deployed such commits.
+        let policy = self.policy;
+        let is_known = policy.intent == Intent::Rollback
+            || self.cluster.current().as_ref() == Some(&self.target.revision);
+        if !self.files.names.is_empty() || (is_known && !policy.overrides.prune_roots) {
+            return None;
+        }
+
+        let roots = self.possible_orphans().len();
+        (roots > 0).then_some(Blocker::NoFiles {
+            roots,
+            moved_to: Vec::new(),
+        })
+    }
+}

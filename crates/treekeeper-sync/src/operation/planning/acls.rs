@@ -1,0 +1,517 @@
+//! The ACLs of a sync or a restore: the reads, and the changes and refusals that follow from them.
+//!
+//! Without ACL rules, encrypted files and saved ACLs, this module makes no request.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::mem::discriminant;
+use std::sync::Arc;
+
+use super::restored_acls::{closed_parents, keep_secrets_closed, open_parents};
+use crate::gate::{Blocker, Policy};
+use crate::model::acl::{ALL, Acl, Identity, READ};
+use crate::model::acl_rules::{AclMode, SELF};
+use crate::model::cluster::ClusterReading;
+use crate::model::{DesiredTree, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
+use crate::operation::evaluate::Deployment;
+use crate::operation::read::Reading;
+use crate::operation::run::{End, Run};
+use crate::operation::{Goal, Operation, Receipt, Scope};
+use crate::plan::acls::{AclCheck, AclFault, AclMatcher, AclSelection, FoundAcl, Target};
+use crate::plan::{Change, DiffCache, Plan};
+
+/// The result of checking a plan's ACLs.
+pub struct AclOutcome {
+    pub blockers: Vec<Blocker>,
+    /// The identities of `self`, if the commit has rules.
+    pub identities: Option<Vec<String>>,
+}
+
+/// The inputs and the findings of one check.
+struct AclPlanner<'a> {
+    operation: &'a Operation,
+    policy: &'a Policy,
+    cluster: &'a ClusterReading,
+    desired: Option<&'a DesiredTree>,
+    receipt: &'a mut Receipt,
+    cache: &'a mut Option<DiffCache>,
+    session: Vec<Identity>,
+    own: Vec<Identity>,
+    /// The ACL of each rule, if all of them could be resolved.
+    resolved: Option<Vec<Arc<Acl>>>,
+    faults: Vec<AclFault>,
+}
+
+/// The ACLs that a plan depends on.
+struct AclReads {
+    targets: Vec<Target>,
+    /// The ACL of each target; `None` if it must be read.
+    cached: Vec<Option<FoundAcl>>,
+    /// The znodes whose ACLs are always read.
+    others: BTreeSet<ZnodePath>,
+}
+
+/// Reads the identities and the ACLs that a plan depends on, if any, and adds its ACL changes.
+pub async fn check(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    deployment: Option<Deployment<'_>>,
+    plan: &mut Plan,
+    live: &LiveTree,
+) -> Result<AclOutcome, End> {
+    let mut planner = AclPlanner {
+        operation: reading.operation,
+        policy: &reading.policy,
+        cluster: &reading.cluster,
+        desired: deployment.map(|it| &**it.desired),
+        receipt: &mut run.receipt,
+        cache: run.cache,
+        session: Vec::new(),
+        own: Vec::new(),
+        resolved: None,
+        faults: Vec::new(),
+    };
+
+    if let Some(scope) = planner.survey_scope(plan, live) {
+        let survey = run.shell.survey(scope).await?;
+        planner.identify(survey.session);
+        let targets = match deployment {
+            Some(deployment) => {
+                planner.ruled_targets(plan, live, &survey.outside, &deployment.possible_orphans())
+            }
+            None => planner.restored_targets(live),
+        };
+
+        let reads = planner.reads(plan, targets);
+        let found = run.shell.read_acls(reads.paths()).await?;
+        planner.add_changes(plan, live, reads, found);
+    }
+    Ok(AclOutcome {
+        identities: planner.identities(),
+        blockers: planner.acl_blockers(),
+    })
+}
+
+impl AclReads {
+    /// Returns the uncached targets, and then the other znodes.
+    fn paths(&self) -> Vec<ZnodePath> {
+        let unknown = self
+            .targets
+            .iter()
+            .zip(&self.cached)
+            .filter(|(_, cached)| cached.is_none());
+        let unknown = unknown
+            .map(|(target, _)| &target.path)
+            .filter(|path| !self.others.contains(path));
+        unknown.chain(&self.others).cloned().collect()
+    }
+}
+
+impl AclPlanner<'_> {
+    fn matcher(&self) -> Option<AclMatcher<'_>> {
+        Some(AclMatcher {
+            desired: self.desired?,
+            scope: &self.operation.context.acl.scope,
+            hosts: self.cluster.hosts_path.path(),
+        })
+    }
+
+    /// Returns the znodes to read with the session's identities; `None` if the plan depends on no ACL.
+    fn survey_scope(&mut self, plan: &Plan, live: &LiveTree) -> Option<Scope> {
+        let has_rules = self.has_acl_rules();
+        let has_encrypted = self.desired.is_some_and(|desired| !desired.encrypted.is_empty());
+        if has_rules && self.operation.redaction.is_some() {
+            self.receipt
+                .warn_once("ACLs are not compared, because a snapshot has none".to_owned());
+        }
+
+        // A restore may have to open the ACLs of parents temporarily, to create znodes below them.
+        let has_parents = self.operation.restored().is_some()
+            && !(plan.parents.is_empty() && closed_parents(self.operation).is_empty());
+        let is_needed = has_rules
+            || has_encrypted
+            || !self.previewed_secrets(plan).is_empty()
+            || has_parents
+            || !self.restored_targets(live).is_empty();
+        if !is_needed || self.operation.redaction.is_some() {
+            return None;
+        }
+
+        // The survey reads the session's identities, the unmanaged subtrees that rules may cover, and the top
+        // znode of each stray glob, which points outside both the commit and the ACL scope.
+        let scope = self.matcher().map(|matcher| {
+            let within = self.operation.options.within.as_ref();
+            let narrowed = |top: ZnodePath| match within {
+                Some(within) if within.is_within(&top) => Some(within.clone()),
+                _ => within.is_none_or(|within| top.is_within(within)).then_some(top),
+            };
+            let subtrees = matcher.outside().into_iter().filter_map(narrowed);
+            let strays: BTreeSet<_> = matcher.strays().map(|glob| glob.prefix()).collect();
+            Scope::new(subtrees.collect(), strays.into_iter().collect())
+        });
+        Some(scope.unwrap_or_default())
+    }
+
+    /// Returns the ACLs that the targets and the plan need, with those that are cached.
+    fn reads(&self, plan: &Plan, mut targets: Vec<Target>) -> AclReads {
+        if let Some(within) = &self.operation.options.within {
+            targets.retain(|target| target.path.is_within(within));
+        }
+
+        // These ACLs are always read afresh, because the safety of a write or of a secret depends on them.
+        let mut others = AclCheck::uncached_paths(plan, self.desired, &targets);
+        others.extend(
+            closed_parents(self.operation)
+                .into_iter()
+                .map(|it| it.path.clone()),
+        );
+        for path in self.previewed_secrets(plan) {
+            others.extend(path.parent());
+            others.insert(path.clone());
+        }
+
+        // A sync reuses the ACLs that earlier plans have read.
+        let memory = match self.operation.goal {
+            Goal::Sync => self.cache.as_ref(),
+            Goal::Edit(_) => None,
+        };
+        let known = |target: &Target| match target.live {
+            None => Some(FoundAcl::Absent),
+            Some(_) if others.contains(&target.path) => None,
+            Some(_) => Some(FoundAcl::Present(
+                memory?.acls.recall(target, self.cluster.state.version())?.clone(),
+            )),
+        };
+        AclReads {
+            cached: targets.iter().map(known).collect(),
+            targets,
+            others,
+        }
+    }
+
+    /// Determines the identities that the principal `self` stands for.
+    fn identify(&mut self, session: Option<Vec<Identity>>) {
+        let configured = self.operation.context.acl.principals.get(SELF);
+        let session = session.or_else(|| configured.cloned()).unwrap_or_default();
+        let own = configured.cloned();
+        let mut own = own.unwrap_or_else(|| {
+            session
+                .iter()
+                .filter(|it| it.is_authenticated())
+                .cloned()
+                .collect()
+        });
+
+        // If `self` covered more identities in earlier syncs, applying the rules would lock those out.
+        let recorded = self.cluster.state.state().map_or(&[][..], |it| &it.identities);
+        let is_dropped = |label: &&String| !own.iter().any(|it| it.label() == **label);
+        let dropped: Vec<String> = recorded.iter().filter(is_dropped).cloned().collect();
+        if !dropped.is_empty() && self.has_acl_rules() && !self.policy.overrides.adopt {
+            if self.operation.options.is_comparison {
+                // Drift must not depend on the identity that checks for it.
+                own = recorded.iter().map(|label| Identity::of_label(label)).collect();
+            } else {
+                self.faults.push(AclFault::DropsIdentities(dropped));
+            }
+        }
+
+        self.session = session;
+        self.own = own;
+    }
+
+    /// Returns the secret znodes that a previewed plan overwrites, each of which the real operation would guard.
+    fn previewed_secrets<'p>(&self, plan: &'p Plan) -> Vec<&'p ZnodePath> {
+        if self.operation.takes_lock() || self.operation.options.is_comparison {
+            return Vec::new();
+        }
+        let (_, sets, _) = plan.parts();
+        sets.iter()
+            .map(Change::path)
+            .filter(|path| plan.secret.has(path))
+            .collect()
+    }
+
+    fn has_acl_rules(&self) -> bool {
+        self.desired.is_some_and(|it| !it.acl_rules.is_empty())
+    }
+
+    /// Returns the identities of `self` for the state, if this sync has applied rules.
+    pub fn identities(&self) -> Option<Vec<String>> {
+        let labels: BTreeSet<String> = self.own.iter().map(Identity::label).collect();
+        self.has_acl_rules().then(|| labels.into_iter().collect())
+    }
+
+    /// Returns the znodes that the ACL rules match, and records the faults and warnings of the rules.
+    fn ruled_targets(
+        &mut self,
+        plan: &Plan,
+        live: &LiveTree,
+        outside: &LiveTree,
+        orphans: &BTreeSet<Box<str>>,
+    ) -> Vec<Target> {
+        let Some(matcher) = self.matcher() else {
+            return Vec::new();
+        };
+
+        // A stray glob points outside both the commit and the machine's ACL scope. It is a fault if its top
+        // znode is reserved, or exists and is not left from an earlier commit.
+
+        let is_taken = |top: ZnodePath| {
+            let is_orphan = top.prefixes().any(|root| orphans.contains(root));
+            matcher.is_reserved(&top) || (outside.find(&top).is_some() && !is_orphan)
+        };
+        let strays = matcher.strays().filter(|glob| is_taken(glob.prefix()));
+        let mut faults: Vec<_> = strays
+            .map(|it| AclFault::OutOfScope(it.as_str().to_owned()))
+            .collect();
+
+        let rules = &matcher.desired.acl_rules;
+        let acls = rules.iter().map(|rule| {
+            rule.resolved(&self.operation.context.acl, &self.own)
+                .map(Arc::new)
+        });
+        let acls = acls.collect::<Result<Vec<_>, _>>();
+        let (targets, warnings) = match &acls {
+            Ok(acls) => {
+                let (targets, mut idle) = self.unsettled_targets(matcher, acls, plan, live, outside);
+                // Idle rules match no znode. A plan for one subtree cannot tell, and a fault says more.
+                if self.operation.options.within.is_some() || !faults.is_empty() {
+                    idle.clear();
+                }
+                let named = idle
+                    .into_iter()
+                    .map(|rule| printable(rules[rule].paths[0].as_str()));
+                let warnings = named.map(|glob| format!("the [[acl.rule]] for {glob} matches no znode"));
+                (targets, warnings.take(NAMED_MAX).collect())
+            }
+            Err(name) => {
+                let fault = AclFault::UnknownPrincipal((*name).to_owned());
+                let warning = self
+                    .operation
+                    .options
+                    .is_comparison
+                    .then(|| format!("ACLs are not compared: {fault}"));
+                faults.push(fault);
+                (Vec::new(), Vec::from_iter(warning))
+            }
+        };
+
+        self.resolved = acls.ok();
+        self.faults.append(&mut faults);
+        for warning in warnings {
+            self.receipt.warn_once(warning);
+        }
+        targets
+    }
+
+    /// Like [`AclMatcher::targets`], but omits the znodes that the plan does not change and whose ACLs are known to be
+    /// correct.
+    fn unsettled_targets(
+        &self,
+        matcher: AclMatcher<'_>,
+        acls: &[Arc<Acl>],
+        plan: &Plan,
+        live: &LiveTree,
+        outside: &LiveTree,
+    ) -> (Vec<Target>, Vec<usize>) {
+        let memory = self.cache.as_ref().map(|memory| &memory.acls);
+        let mut only = memory.and_then(|memory| memory.unsettled(matcher, acls, live));
+        if let Some(only) = &mut only {
+            only.extend(plan.changes.iter().map(|change| change.path().clone()));
+            only.extend(AclCheck::uncached_paths(plan, Some(matcher.desired), &[]));
+        }
+
+        // Debug builds verify that the cache hides no znode whose ACL differs.
+        let is_covered = |target: &Target| {
+            let known = memory.and_then(|memory| memory.recall(target, self.cluster.state.version()));
+            only.as_ref().is_none_or(|only| only.contains(&target.path))
+                || self
+                    .operation
+                    .options
+                    .within
+                    .as_ref()
+                    .is_some_and(|within| !target.path.is_within(within))
+                || known.is_some_and(|known| known.acl.is_same_as(&target.acl))
+                || outside.find(&target.path).is_some()
+        };
+        debug_assert!(
+            matcher
+                .targets(acls, live, outside, None)
+                .0
+                .iter()
+                .all(is_covered),
+            "memory is true"
+        );
+
+        matcher.targets(acls, live, outside, only.as_ref())
+    }
+
+    /// Returns the existing znodes whose ACLs a restore puts back, except those that would expose decrypted data.
+    fn restored_targets(&mut self, live: &LiveTree) -> Vec<Target> {
+        // Use the backup's entries for replaced ACLs. An ACL whose password hashes the server masked cannot
+        // be written back.
+        let originals = self.operation.restored().into_iter().flat_map(|it| &it.znodes);
+        let originals = originals.filter(|it| !it.replaced.is_data() && !it.acl.is_masked());
+        let secret = self.cluster.state.decrypted();
+        let (exposing, originals): (Vec<_>, Vec<_>) =
+            originals.partition(|it| it.acl.anonymous_permissions() & READ != 0 && secret.has(&it.path));
+
+        let targets = originals.into_iter().filter_map(|original| {
+            let node = live.content(live.find(&original.path)?);
+            // Identities that `self` has gained since the backup keep their access.
+            let is_new = |identity: &&Identity| original.acl.granted_to(std::slice::from_ref(identity)) == 0;
+            let added = self
+                .own
+                .iter()
+                .filter(is_new)
+                .map(|identity| (identity.clone(), ALL));
+            Some(Target {
+                path: original.path.clone(),
+                acl: Arc::new(Acl::of_grants(original.acl.grants().chain(added))),
+                live: Some((node.czxid, node.acl_version)),
+                is_in_scope: true,
+            })
+        });
+        let mut targets: Vec<Target> = targets.collect();
+        targets.sort_by(|one, other| one.path.cmp(&other.path));
+
+        let named: Vec<_> = exposing.iter().map(|it| printable(it.path.as_str())).collect();
+        if !named.is_empty() {
+            let named = listed(&named, NAMED_MAX);
+            self.receipt.warn_once(format!(
+                "the ACL of {named} is not restored: anyone could read decrypted data"
+            ));
+        }
+        targets
+    }
+
+    /// Adds the changes that follow from the live ACLs to the plan.
+    fn add_changes(&mut self, plan: &mut Plan, live: &LiveTree, reads: AclReads, mut read: Vec<FoundAcl>) {
+        let AclReads {
+            targets,
+            cached,
+            others: paths,
+        } = reads;
+        // The answers for the uncached targets come first, and `complete` merges them with the cached ACLs.
+        let of_others = read.split_off(read.len() - paths.len());
+        let others: BTreeMap<ZnodePath, FoundAcl> = paths.into_iter().zip(of_others).collect();
+        let found = self.complete(&targets, cached, read, &others);
+        self.remember_checked(live, targets.iter().zip(&found));
+
+        let hidden = targets
+            .iter()
+            .zip(&found)
+            .filter(|(_, acl)| **acl == FoundAcl::Hidden);
+        let hidden: Vec<_> = hidden
+            .map(|(target, _)| printable(target.path.as_str()))
+            .collect();
+        if !hidden.is_empty() {
+            let named = listed(&hidden, NAMED_MAX);
+            self.receipt.warn_once(format!(
+                "the ACL of {named} cannot be read, so it is not compared"
+            ));
+        }
+
+        let check = AclCheck {
+            plan,
+            desired: self.desired,
+            targets: &targets,
+            found: &found,
+            others: &others,
+            default: self.operation.context.acl.default.as_ref(),
+            session: &self.session,
+            own: &self.own,
+            // Report mode corrects no ACL, a heal only the drift that it was given, and any other operation
+            // every ACL outside the subtrees where self-healing is paused.
+            selection: match (
+                &self.operation.goal,
+                self.operation.context.acl.mode,
+                &self.operation.options.reverts,
+            ) {
+                (Goal::Sync, AclMode::Report, _) => AclSelection::Nothing,
+                (_, _, Some(marks)) => AclSelection::Only(marks),
+                (_, _, None) => AclSelection::Except(&self.operation.options.held.paths),
+            },
+            secret: &plan.secret,
+        };
+        let (mut acls, mut faults) = check.judge();
+        // A real sync is refused if another client could replace a znode while a secret is written to it. A
+        // preview has to predict that from the ACLs.
+        for path in self.previewed_secrets(plan) {
+            faults.extend(check.unguardable(path, &acls));
+        }
+        if self.operation.restored().is_some() {
+            keep_secrets_closed(&mut acls, &plan.secret, self.receipt);
+        }
+        self.faults.append(&mut faults);
+
+        if self.operation.takes_lock()
+            && let Some(memory) = self.cache
+        {
+            memory.acls.forget(acls.changes.iter().map(|change| &change.path));
+        }
+
+        plan.acls = acls;
+        open_parents(self.operation, plan, &self.session, &self.own, &others);
+    }
+
+    /// Returns the ACL of each target, and caches the ACLs that were just read.
+    fn complete(
+        &mut self,
+        targets: &[Target],
+        known: Vec<Option<FoundAcl>>,
+        read: Vec<FoundAcl>,
+        others: &BTreeMap<ZnodePath, FoundAcl>,
+    ) -> Vec<FoundAcl> {
+        let mut read = read.into_iter();
+        let state = self.cluster.state.version();
+
+        let mut memory = self.cache.as_mut().map(|memory| &mut memory.acls);
+        let found = targets.iter().zip(known).map(|(target, known)| {
+            known.unwrap_or_else(|| {
+                let found = others.get(&target.path).cloned().or_else(|| read.next());
+                if let (Some(memory), Some(FoundAcl::Present(acl))) = (&mut memory, &found) {
+                    memory.keep(target.path.clone(), acl.clone(), state);
+                }
+                found.unwrap_or(FoundAcl::Absent)
+            })
+        });
+        found.collect()
+    }
+
+    fn remember_checked<'t>(
+        &mut self,
+        live: &LiveTree,
+        found: impl Iterator<Item = (&'t Target, &'t FoundAcl)>,
+    ) {
+        let resolved = self.resolved.take();
+        let Some(mut memory) = self.cache.take() else {
+            return;
+        };
+        match (self.matcher(), resolved) {
+            (Some(matcher), Some(acls)) if self.operation.options.within.is_none() => {
+                memory.acls.checked(matcher, acls, live, found)
+            }
+            // These ACLs may have changed since the last complete check.
+            _ => memory.acls.unsettle(found.map(|(target, _)| target.path.clone())),
+        }
+        *self.cache = Some(memory);
+    }
+
+    /// Returns the ACL blockers: the first fault of each kind, with the number of further faults.
+    fn acl_blockers(&mut self) -> Vec<Blocker> {
+        let mut kinds: Vec<(AclFault, usize)> = Vec::new();
+        for fault in std::mem::take(&mut self.faults) {
+            match kinds
+                .iter_mut()
+                .find(|(it, _)| discriminant(it) == discriminant(&fault))
+            {
+                Some((_, more)) => *more += 1,
+                None => kinds.push((fault, 0)),
+            }
+        }
+        kinds
+            .into_iter()
+            .map(|(fault, more)| Blocker::Acl { fault, more })
+            .collect()
+    }
+}

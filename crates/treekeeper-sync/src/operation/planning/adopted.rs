@@ -1,0 +1,153 @@
+//! The part of an automatic rollback that git cannot provide: the znodes that existed before the failed commit began to
+//! manage them.
+//!
+//! The target does not define them, so its plan would leave the failed data in place, or delete the znodes.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter::successors;
+use std::mem::take;
+
+use super::restore;
+use crate::model::acl::Acl;
+use crate::model::backup::OriginalZnode;
+use crate::model::{DesiredTree, LiveTree, NodeId, ZnodePath};
+use crate::operation::Restore;
+use crate::operation::evaluate::Deployment;
+use crate::plan::{Change, Plan};
+use crate::solr::layout::CONFIG_FILE;
+
+impl Deployment<'_> {
+    /// Changes the plan of an automatic rollback so that it returns adopted znodes to their earlier state.
+    pub fn put_back_adopted(&self, plan: &mut Plan, live: &LiveTree) {
+        let Some((target, failed)) = self.undone_trees() else {
+            return;
+        };
+        // A znode is adopted if it is in a subtree that the failed commit defines and the target does not.
+        // `originals` are the backups of those that the failed commit overwrote.
+        let is_as_written = |id| has_data_of(failed, live, id);
+        let is_added = |id: NodeId| self.is_created_by_undone(live, id) && is_as_written(id);
+        let mut originals = self.adopted_originals();
+
+        // Solr may use an adopted configset, so it stays, and loses only the files that the failed commit added.
+        let configs = live
+            .walk()
+            .filter(|id| live.name(*id) == CONFIG_FILE && !self.is_created_by_undone(live, *id));
+        let configsets = configs
+            .map(|id| live.parent(id))
+            .filter(|id| is_adopted(&live.path(*id), target, failed));
+        let files: Vec<NodeId> = configsets
+            .flat_map(|configset| live.walk_from(configset))
+            .collect();
+        let (added, older): (Vec<NodeId>, Vec<NodeId>) = files
+            .into_iter()
+            .partition(|id| live.walk_from(*id).all(is_added));
+        let mut staying: BTreeSet<ZnodePath> = older.into_iter().map(|id| live.path(id)).collect();
+        if self.on_drift().keeps() {
+            staying.extend(originals.iter().map(|original| original.path.clone()));
+        }
+        // Drop the changes of the staying znodes. Drift that was kept earlier is set aside meanwhile, so that
+        // it is not subtracted twice from the losses that the delete budget checks.
+        let discounted = take(&mut plan.kept_drift);
+        plan.keep_drift(|path| staying.contains(path));
+        plan.discount_kept_drift(target);
+        plan.kept_drift.extend(discounted);
+        Change::sort(&mut plan.kept_drift);
+
+        // A znode that another client has written since then is not ours to overwrite.
+        let deleted: BTreeSet<ZnodePath> = plan
+            .parts()
+            .2
+            .iter()
+            .map(|change| change.path().clone())
+            .collect();
+        originals.retain(|original| {
+            live.find(&original.path)
+                .map_or(original.is_deleted, is_as_written)
+                && !lineage(&original.path).any(|path| deleted.contains(&path))
+        });
+        // Plan the remaining originals like the restore of a backup; the planner ignores the number.
+        let saved = Restore {
+            number: 0,
+            znodes: originals,
+            parents: Vec::new(),
+        };
+        let restoring = restore::plan(&saved, live).unwrap_or_default();
+        plan.changes.extend(restoring.changes);
+        plan.parents.extend(restoring.parents);
+
+        for id in added {
+            let node = live.content(id);
+            plan.changes.push(Change::Delete {
+                path: live.path(id),
+                version: node.version,
+                czxid: node.czxid,
+            });
+        }
+        Change::sort(&mut plan.changes);
+    }
+
+    /// Returns the saved ACLs of the adopted znodes that a plan creates again.
+    pub fn adopted_acls(&self, plan: &Plan) -> BTreeMap<ZnodePath, Acl> {
+        let originals = self.adopted_originals().into_iter();
+        let is_created = |original: &OriginalZnode| {
+            plan.parts()
+                .0
+                .iter()
+                .any(|change| *change.path() == original.path)
+        };
+        originals
+            .filter(is_created)
+            .map(|original| (original.path, original.acl))
+            .collect()
+    }
+
+    /// Returns the trees of the target and of the failed commit, if this is an automatic rollback.
+    fn undone_trees(&self) -> Option<(&DesiredTree, &DesiredTree)> {
+        let failed = self
+            .tree_of(self.options.admission.undoes.as_ref()?)
+            .or(self.deployed_tree())?;
+        Some((self.desired, failed))
+    }
+
+    fn adopted_originals(&self) -> Vec<OriginalZnode> {
+        let Some((target, failed)) = self.undone_trees() else {
+            return Vec::new();
+        };
+        let overwritten = self.options.admission.overwritten.iter();
+        overwritten
+            .filter(|original| is_adopted(&original.path, target, failed))
+            .cloned()
+            .collect()
+    }
+
+    /// Returns whether an undone sync has created a znode, and nothing has written it since.
+    pub fn is_created_by_undone(&self, live: &LiveTree, id: NodeId) -> bool {
+        let node = live.content(id);
+        node.czxid == node.mzxid
+            && self
+                .options
+                .admission
+                .undone_syncs
+                .iter()
+                .any(|times| times.contains(&node.mtime_ms))
+    }
+}
+
+/// Returns whether a live znode has exactly the data that a commit gives it.
+pub fn has_data_of(commit: &DesiredTree, live: &LiveTree, id: NodeId) -> bool {
+    let wanted = commit.tree.find(&live.path(id));
+    wanted.is_some_and(|wanted| commit.tree.content(wanted).data == live.content(id).data)
+}
+
+/// Returns whether a znode is in a subtree that the failed commit defines and the target does not.
+fn is_adopted(path: &ZnodePath, target: &DesiredTree, failed: &DesiredTree) -> bool {
+    let top = lineage(path)
+        .take_while(|path| target.tree.find(path).is_none())
+        .last();
+    top.is_some_and(|top| failed.tree.find(&top).is_some())
+}
+
+/// Returns a znode and its ancestors.
+fn lineage(path: &ZnodePath) -> impl Iterator<Item = ZnodePath> {
+    successors(Some(path.clone()), ZnodePath::parent)
+}

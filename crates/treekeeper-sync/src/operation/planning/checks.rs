@@ -1,0 +1,277 @@
+//! The checks of a plan that need no request.
+
+use std::sync::Arc;
+
+use super::{Draft, saved};
+use crate::code::Code;
+use crate::gate::{Blocker, Withheld};
+use crate::model::cluster::Rollout;
+use crate::model::protect::Protection;
+use crate::model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed};
+use crate::operation::evaluate::Deployment;
+use crate::operation::progress::Progress;
+use crate::operation::read::Reading;
+use crate::operation::read::unusable::reserved_for_hosts;
+use crate::operation::run::{End, Run};
+use crate::operation::types::denial;
+use crate::operation::{Event, Failure, Goal, Mode, Receipt};
+use crate::plan::{Change, OrphanReason, Plan, Secrets, TakeoverLosses};
+use crate::{gate, plan};
+
+/// Checks the plan of a sync, and adds its warnings to the receipt.
+pub(super) fn check_sync(
+    run: &mut Run<'_>,
+    deployment: Deployment<'_>,
+    mut plan: Plan,
+    live: &LiveTree,
+    progress: &mut Progress<'_>,
+) -> Result<Draft, End> {
+    let Deployment {
+        options,
+        context,
+        desired,
+        cluster,
+        ..
+    } = deployment;
+    deployment.warn_of_unknown_drift(&plan, &mut run.receipt);
+    // Earlier batches may have written those znodes already.
+    if progress.batches.is_none() {
+        deployment.warn_of_idle_overwrites(&plan, &mut run.receipt);
+    }
+    deployment.warn_of_skipped_canaries(&mut run.receipt);
+    deployment.warn_of_named_failure(&mut run.receipt);
+
+    // Drift is judged first, while the plan's data are still redacted like those of the live tree.
+    let drift = deployment.refused_drift(&plan, live);
+    if let Some(redaction) = deployment.redaction {
+        // The plan was made against a snapshot's hashes, so put the real new data back.
+        plan = clear(plan, desired, redaction);
+    }
+    let protections = gate::protections(&context.protect, &deployment.files.protect, cluster);
+    let plan = complete(plan, live, Some(desired), &protections)?;
+    deployment.warn_of_unread(&plan, &mut run.receipt);
+    let drift = drift.or_else(|| deployment.refused_conflicts(&plan, live));
+
+    if let Some(saved) = &progress.operation.saved {
+        saved::check(saved, deployment, &plan.concealed(), live, progress)?;
+    }
+    check_obstacles(&plan)?;
+
+    match options.mode {
+        // The history entry records the digest of the plan that would undo this one.
+        Mode::Apply => {
+            progress.entry.inverse = Some(plan::inverse_digest(
+                &plan,
+                live,
+                Secrets::Masked(&context.secrets),
+            ))
+        }
+        Mode::Plan => run.receipt.last_writes = plan::last_writes(&plan, live),
+        Mode::DryRun => {}
+    }
+    if let Some(failure) = deployment.replaces_decrypted(&plan) {
+        return Err(End::Failed(failure));
+    }
+
+    deployment.warn_of_content(&plan, run);
+    deployment.warn_of_owned_edits(&plan, live, run);
+    deployment.log_files(run);
+    Ok(Draft {
+        plan,
+        blockers: Vec::from_iter(drift),
+        ..Draft::default()
+    })
+}
+
+/// Checks the plan of an edit.
+pub(super) fn check_edit(reading: &Reading<'_>, plan: Plan, live: &LiveTree) -> Result<Draft, End> {
+    let cluster = &reading.cluster;
+    let protections = gate::protections(&reading.operation.context.protect, &[], cluster);
+    let plan = complete(plan, live, None, &protections)?;
+    check_obstacles(&plan)?;
+
+    if plan
+        .changes
+        .iter()
+        .any(|change| change.path().is_within(cluster.hosts_path.path()))
+    {
+        return Err(End::Failed(reserved_for_hosts(cluster)));
+    }
+    Ok(Draft {
+        plan,
+        ..Draft::default()
+    })
+}
+
+/// Adds the facts that masking and the gates need; fails if the plan depends on an unreadable znode.
+fn complete(
+    mut plan: Plan,
+    live: &LiveTree,
+    desired: Option<&DesiredTree>,
+    protections: &[Protection],
+) -> Result<Arc<Plan>, End> {
+    // Masking needs the neighbors: a sibling such as `name` can mark a znode as secret.
+    plan.note_neighbors(live, desired);
+    plan.protected = plan::protected(&plan, protections);
+    if !plan.denied.is_empty() {
+        return Err(End::Failed(denial::unread(&plan.denied)));
+    }
+
+    for orphan in &mut plan.orphans {
+        if protections.iter().any(|it| it.glob.matches(&orphan.path)) {
+            orphan.stays = OrphanReason::Protected;
+        }
+    }
+    // Find other treekeeper clusters inside this tree whose version or state the plan would change.
+    plan.nested = plan::nested(&plan, live);
+    Ok(Arc::new(plan))
+}
+
+fn check_obstacles(plan: &Plan) -> Result<(), End> {
+    match plan.obstacles.first() {
+        Some(obstacle) => Err(End::Failed(
+            Failure::new(plan::display::obstacle_text(obstacle)).with_code(Code::OBSTACLE),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Returns a blocker for each protected glob that the plan's deletions match.
+pub fn protected(plan: &Plan) -> Vec<Blocker> {
+    let mut blockers: Vec<Blocker> = Vec::new();
+    for found in &plan.protected {
+        let same = blockers.iter_mut().find_map(|blocker| match blocker {
+            Blocker::Protected { more, protection, .. } if *protection == found.by => Some(more),
+            _ => None,
+        });
+        match same {
+            Some(more) => *more += 1,
+            None => blockers.push(Blocker::Protected {
+                path: found.path.as_str().to_owned(),
+                more: 0,
+                protection: found.by.clone(),
+            }),
+        }
+    }
+    blockers.extend(plan.nested.iter().cloned().map(Blocker::OtherCluster));
+    blockers
+}
+
+/// Returns the blockers for deletions that are not protected but need an explicit grant.
+pub fn losses(reading: &Reading<'_>, plan: &Plan) -> Vec<Blocker> {
+    let granted = reading.policy.overrides.allow_delete;
+    let over = plan.over_budget(&reading.operation.context.delete_budget, granted);
+    let unmanaged =
+        not_taken_over(reading, plan).filter(|unmanaged| unmanaged.allowance() > granted.unwrap_or(0));
+    let over = over.into_iter().map(Blocker::TooManyDeletes);
+    over.chain(unmanaged.map(Blocker::NotTakenOver)).collect()
+}
+
+/// Returns the plan's deletions in top-level znodes that no sync has managed so far.
+fn not_taken_over(reading: &Reading<'_>, plan: &Plan) -> Option<TakeoverLosses> {
+    if !matches!(reading.operation.goal, Goal::Sync) || plan.losses.is_empty() {
+        return None;
+    }
+    let state = reading.cluster.state.state();
+    let managed = state.iter().flat_map(|state| state.roots.union(&state.orphans));
+    let taken_over = reading.policy.overrides.take_over.iter();
+    let taken_over = taken_over.filter_map(|root| root.prefixes().next_back());
+    TakeoverLosses::of(plan, &managed.map(String::as_str).chain(taken_over).collect())
+}
+
+impl Deployment<'_> {
+    /// Warns of rules that check nothing, of the data of written znodes, and of ignored definitions.
+    fn warn_of_content(&self, plan: &Plan, run: &mut Run<'_>) {
+        let desired = self.desired;
+        let written = plan
+            .changes
+            .iter()
+            .filter_map(|change| Some((change.path(), change.data()?)));
+        let secrets = &self.context.secrets;
+        for warning in self.files.validated.warnings(desired, written, secrets) {
+            run.receipt.warn_once(warning);
+        }
+        // A daemon, which has a cache, plans too often to walk the tree each time.
+        if run.cache.is_none() && self.options.mode != Mode::Apply {
+            for (path, rule) in desired.ownership.ignored_in(&desired.tree) {
+                run.receipt
+                    .warn_once(format!("{} [{}]", rule.overriding(&path), Code::IGNORED_ZNODE));
+            }
+        }
+    }
+
+    fn log_files(&self, run: &mut Run<'_>) {
+        if run.logged.files || self.options.mode == Mode::Plan {
+            return;
+        }
+        run.logged.files = true;
+        let dry_run = self.options.mode == Mode::DryRun;
+        let files = Arc::clone(&self.files.names);
+        if !files.is_empty() {
+            run.shell.log(Event::Importing { files, dry_run });
+        }
+    }
+
+    /// Warns if the target has failed before, and is deployed only because the operator has named it.
+    fn warn_of_named_failure(&self, receipt: &mut Receipt) {
+        if let Some(Withheld { commit, why, .. }) = &self.options.admission.named_failure
+            && *commit == self.target.revision
+            && self.cluster.current().as_ref() != Some(commit)
+        {
+            receipt.warn_once(format!(
+                "{commit:.12} is accepted because its id was named, although {why}"
+            ));
+        }
+    }
+
+    /// Returns the order in which hosts deploy the commit, if that is configured and their version changes.
+    pub fn rollout(&self) -> Option<Rollout> {
+        let revision = self.versions.deployed_revision();
+        if self.cluster.version().is_ok_and(|version| version.is(&revision)) {
+            return None;
+        }
+        self.context.hosts.rollout(&revision, self.cluster)
+    }
+
+    /// Warns of canaries that will not deploy the commit first.
+    fn warn_of_skipped_canaries(&self, receipt: &mut Receipt) {
+        let Some(rollout) = self.rollout() else {
+            return;
+        };
+        if !rollout.skipped.is_empty() {
+            let names = listed(&rollout.skipped_names(), NAMED_MAX);
+            receipt.warn_once(format!("skipping the canary {names}, which is offline"));
+        }
+        if self.context.hosts.are_canaries_drained(self.cluster) {
+            let warning = "every canary is drained, so all hosts deploy this version at once";
+            receipt.warn_once(warning.to_owned());
+        }
+    }
+}
+
+/// Replaces the redacted data in a plan by the data that would be sent. Of the live data, only the parts that differ
+/// stay redacted.
+fn clear(mut plan: Plan, desired: &DesiredTree, redaction: &Redaction) -> Plan {
+    for change in &mut plan.changes {
+        let Some(id) = desired.tree.find(change.path()) else {
+            continue;
+        };
+        let clear = &desired.tree.content(id).data;
+        match change {
+            Change::Create { data, .. } => *data = clear.clone(),
+            Change::Set { path, data, old, .. } => {
+                *old = redaction.beside(old, clear).into();
+                let scope = desired.root_of(path).and_then(|root| desired.roots.get(root));
+                *data = match scope {
+                    Some(RootScope::Add) if !desired.is_mounted(path) => plan::added(old, clear),
+                    _ => clear.clone(),
+                };
+                if let Some(keys) = desired.ownership.keys_at(path) {
+                    *data = keys.merge(data, old);
+                }
+            }
+            Change::Delete { .. } => {}
+        }
+    }
+    plan
+}

@@ -1,0 +1,241 @@
+//! The requests that `solr` needs to check a plan. There are none unless the plan changes a configset.
+
+use std::collections::BTreeSet;
+use std::mem::take;
+
+use crate::gate::Blocker;
+use crate::model::{Intent, LiveTree, ZnodePath, printable};
+use crate::operation::evaluate::Deployment;
+use crate::operation::progress::Progress;
+use crate::operation::read::Reading;
+use crate::operation::run::{End, Run};
+use crate::operation::{Operation, Receipt};
+use crate::plan::{Change, Plan};
+use crate::solr::{
+    BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, abridged, layout,
+};
+
+/// The result of checking a plan against Solr's collections.
+#[derive(Default)]
+pub struct SolrCheck {
+    pub effect: PlanEffect,
+    /// Whether the findings rest on an earlier answer of Solr.
+    pub is_repeated: bool,
+    /// Why Solr could not read a file of the plan.
+    oversized: Vec<String>,
+}
+
+/// Checks a plan against the collections, and asks Solr for their fields if a finding depends on them.
+pub async fn check(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    deployment: Option<Deployment<'_>>,
+    plan: &mut Plan,
+    live: &LiveTree,
+    progress: &Progress<'_>,
+) -> Result<SolrCheck, End> {
+    let operation = reading.operation;
+    run.receipt.reloads.clear();
+    run.receipt.schema_findings.clear();
+    if operation.options.is_comparison {
+        return Ok(SolrCheck::default());
+    }
+
+    // Each further round has taken a configset out of the plan.
+    let mut effect = loop {
+        // A plan against a snapshot cannot read the collections, so its findings come from the trees alone.
+        let changed = ChangedConfigsets::of(plan, live);
+        let reads = if operation.redaction.is_none() {
+            changed.reads(live)
+        } else {
+            None
+        };
+        let Some(reads) = reads else {
+            if let Some(deployment) = deployment {
+                let deployed = deployment.deployed_tree().map(|tree| &**tree);
+                run.receipt.schema_findings =
+                    changed.unchecked_findings(live, deployed, deployment.desired, &plan.secret);
+            }
+            for warning in changed.unchecked_warnings(live) {
+                run.receipt.warn_once(warning);
+            }
+            return Ok(SolrCheck::default());
+        };
+
+        let read = run.shell.read_collections(reads).await?;
+        let effect = changed.effect(live, &read, &check_rules(reading, deployment, plan));
+        if !deployment.is_some_and(|it| it.keep_used_configsets(plan, &effect.broken, &mut run.receipt)) {
+            break effect;
+        }
+    };
+    run.receipt.reloads.clone_from(&effect.needed);
+    for warning in effect.warnings.drain(..) {
+        run.receipt.warn_once(warning);
+    }
+    run.receipt.note_once(effect.unused_note());
+
+    let mut indexes = None;
+    if reloads_automatically(operation)
+        && let Some(mut query) = index_query(&effect)
+    {
+        // A daemon that polls the same commit again may reuse Solr's recent answer.
+        if operation.options.admission.is_poll && !progress.replans.needs_fresh_indexes {
+            query.polled = deployment.map(|it| it.target.revision.clone());
+        }
+        indexes = Some(run.shell.read_indexes(query).await?);
+    }
+    Ok(SolrCheck::new(effect, indexes.as_ref(), &mut run.receipt))
+}
+
+fn reloads_automatically(operation: &Operation) -> bool {
+    operation.context.follow_ups.reloads_solr && operation.is_followed_up()
+}
+
+fn check_rules<'a>(
+    reading: &'a Reading<'_>,
+    deployment: Option<Deployment<'a>>,
+    plan: &'a Plan,
+) -> CheckRules<'a> {
+    let admission = &reading.operation.options.admission;
+    CheckRules {
+        generation: reading.cluster.state.state().map_or(0, |state| state.generation),
+        removable: &reading.policy.overrides.remove_configset,
+        automatic: reloads_automatically(reading.operation),
+        goes_back: reading.policy.intent == Intent::Rollback || reading.operation.restored().is_some(),
+        // The same commit, read with the same settings, only reverts drift.
+        is_repair: deployment.is_some_and(|it| {
+            it.cluster.current().as_ref() == Some(&it.target.revision) && !it.versions.is_other_meaning()
+        }),
+        reindexed: &reading.policy.overrides.allow_reindex,
+        last_loaded: admission
+            .last_loaded
+            .as_ref()
+            .and_then(|commit| deployment?.tree_of(commit))
+            .map(|tree| &**tree),
+        secret: &plan.secret,
+    }
+}
+
+/// Returns the question to Solr, if a finding depends on its indexes or its limits.
+fn index_query(effect: &PlanEffect) -> Option<IndexQuery> {
+    let dependent: Vec<_> = effect
+        .schemas
+        .iter()
+        .filter(|schema| schema.needs_indexes())
+        .collect();
+    let reads_limits = !effect.large_files.is_empty();
+    (reads_limits || !dependent.is_empty()).then(|| IndexQuery {
+        reads_limits,
+        collections: dependent
+            .iter()
+            .flat_map(|schema| schema.users.collections.clone())
+            .collect(),
+        is_advisory: dependent.iter().all(|schema| !schema.may_block),
+        polled: None,
+    })
+}
+
+impl SolrCheck {
+    /// Completes the findings with Solr's answer.
+    fn new(mut effect: PlanEffect, indexes: Option<&Indexes>, receipt: &mut Receipt) -> SolrCheck {
+        let mut oversized = Vec::new();
+        let limits = indexes.map_or(&[][..], |indexes| &indexes.limits);
+        for file in take(&mut effect.large_files) {
+            if file.may_block
+                && let Some(excess) = file.excess(limits)
+            {
+                oversized.push(excess);
+            } else if let Some(warning) = file.warning(limits) {
+                receipt.warn_once(warning);
+            }
+        }
+        for schema in take(&mut effect.schemas) {
+            receipt.schema_findings.extend(schema.findings(indexes));
+            receipt.note_once(indexes.and_then(|indexes| schema.unchecked_note(indexes)));
+        }
+        SolrCheck {
+            effect,
+            is_repeated: indexes.is_some_and(|indexes| indexes.is_repeated),
+            oversized,
+        }
+    }
+
+    /// Returns the reasons for which the plan would break a collection.
+    pub fn blockers(&self, receipt: &Receipt) -> impl Iterator<Item = Blocker> {
+        let broken = self.effect.broken.iter().cloned().map(Blocker::ConfigsetInUse);
+        let findings = receipt.schema_findings.iter().filter(|finding| finding.blocks);
+        let oversized = self.oversized.iter().cloned().map(Blocker::TooLargeForSolr);
+        broken
+            .chain(oversized)
+            .chain(abridged(findings).into_iter().map(Blocker::BreaksIndex))
+    }
+}
+
+impl Deployment<'_> {
+    /// Leaves the files that Solr's APIs wrote in mounted configsets. They are not drift.
+    pub fn keep_api_files(&self, plan: &mut Plan) {
+        let desired = self.desired;
+        let commits: Vec<_> = self
+            .cluster
+            .current()
+            .into_iter()
+            .chain(self.interrupted_commits())
+            .collect();
+        let was_defined = |path: &ZnodePath| {
+            commits
+                .iter()
+                .filter_map(|commit| self.tree_of(commit))
+                .any(|old| old.tree.find(path).is_some())
+        };
+
+        let (_, _, deletes) = plan.parts();
+        let kept: BTreeSet<ZnodePath> = deletes
+            .iter()
+            .map(Change::path)
+            .filter(|path| {
+                layout::is_api_file(desired, path)
+                    && !was_defined(path)
+                    && !self.policy.overrides.overwrite.contains(path)
+            })
+            .cloned()
+            .collect();
+        if !kept.is_empty() {
+            // Remove the deletes from the plan and the delete budget like kept drift, but do not report them.
+            plan.keep_drift(|path| kept.contains(path));
+            plan.discount_kept_drift(desired);
+            plan.kept_drift.clear();
+        }
+    }
+
+    /// Takes the configsets that are in use, and that a rollback's commit lacks, out of the plan; returns whether it did.
+    fn keep_used_configsets(
+        &self,
+        plan: &mut Plan,
+        broken: &[BrokenConfigset],
+        receipt: &mut Receipt,
+    ) -> bool {
+        let desired = self.desired;
+        let kept: Vec<_> = broken
+            .iter()
+            .filter(|broken| desired.tree.find(&broken.configset).is_none())
+            .collect();
+        if kept.is_empty() || self.policy.intent != Intent::Rollback {
+            return false;
+        }
+
+        // Drift that is already kept must not be subtracted from the delete budget twice.
+
+        let drift = take(&mut plan.kept_drift);
+        plan.keep_drift(|path| kept.iter().any(|kept| path.is_within(&kept.configset)));
+        plan.discount_kept_drift(desired);
+        plan.kept_drift = drift;
+
+        for BrokenConfigset { configset, users, .. } in kept {
+            let path = printable(configset.as_str());
+            receipt.warn_once(format!(
+                "the rollback keeps {path}, which its commit lacks, because {users}"
+            ));
+        }
+        true
+    }
+}

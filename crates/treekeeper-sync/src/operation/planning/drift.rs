@@ -1,0 +1,164 @@
+//! Drift handling in a sync (`on_drift`).
+
+use crate::gate::Blocker;
+use crate::model::{Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, printable};
+use crate::operation::evaluate::Deployment;
+use crate::operation::{Mode, Receipt};
+use crate::plan::{DriftCheck, Origins, Plan};
+
+impl Deployment<'_> {
+    /// Returns how this operation handles drift.
+    pub fn on_drift(&self) -> OnDrift {
+        let options = &self.options;
+        let mut mode = options.on_drift;
+        if options.is_on_drift_default {
+            mode = mode.max(self.repository_on_drift());
+        }
+        // At the deployed commit only `--overwrite` makes a sync compare the tree, and it must not repair the rest.
+        let only_overwrites = || {
+            !self.policy.overrides.overwrite.is_empty()
+                && self.cluster.deployed() == Some(self.versions.deployed_revision())
+        };
+        match self.policy.intent {
+            Intent::Rollback if mode.keeps() => OnDrift::Keep,
+            Intent::Deploy if !mode.keeps() && only_overwrites() => OnDrift::Keep,
+            Intent::Deploy | Intent::Repair | Intent::Rollback => mode,
+        }
+    }
+
+    /// Removes the drift that must be kept from a plan, and marks the drift that the plan still overwrites.
+    pub fn settle_drift(&self, plan: &mut Plan, live: &LiveTree) {
+        let desired = self.desired;
+        let options = &self.options;
+        let mode = self.on_drift();
+        if options.reverts.is_none() && mode == OnDrift::Overwrite && options.held.paths.is_empty() {
+            return;
+        }
+
+        // Only the trees of the earlier commits can tell drift from the changes of this commit.
+        let desired = &self.planned_tree(desired);
+        let earlier = self.earlier_trees();
+        if options.lacks_history && earlier.is_empty() && self.cluster.deployed().is_some() {
+            return;
+        }
+        let commits = DriftCheck {
+            new: desired,
+            earlier: &earlier,
+        };
+
+        // A heal reverts only the drift in `reverts`. Under `keep`, and where self-healing is paused
+        // (`held`), drift stays unless the commit changes the same znode.
+        let keeps = mode == OnDrift::Keep;
+        if let Some(marks) = &options.reverts {
+            plan.revert_only(marks);
+        } else if mode == OnDrift::NeverOverwrite {
+            self.spare_other_writes(plan, commits, live);
+        } else if !earlier.is_empty() && (keeps || !options.held.paths.is_empty()) {
+            let is_held = |path: &ZnodePath| keeps || options.held.contains(path);
+            plan.keep_drift(|path| {
+                is_held(path) && !commits.change(path) && !self.policy.overrides.overwrite.contains(path)
+            });
+        }
+        // The removed changes no longer count against the delete budget.
+        plan.discount_kept_drift(desired);
+
+        if options.reverts.is_none() && mode != OnDrift::NeverOverwrite {
+            let drifted = plan
+                .changes
+                .iter()
+                .filter(|change| commits.is_drift(change, live));
+            let drifted = drifted.map(|change| change.path().clone());
+            plan.conflicts = drifted.filter(|path| keeps || commits.change(path)).collect();
+        }
+    }
+
+    /// Warns the reader of a plan about the znodes whose drift is unknown, because their ACLs deny reading them.
+    pub fn warn_of_unread(&self, plan: &Plan, receipt: &mut Receipt) {
+        let paths: Vec<_> = plan.unread.iter().map(|it| printable(it.as_str())).collect();
+        if !paths.is_empty() && self.options.mode == Mode::Plan {
+            let named = listed(&paths, NAMED_MAX);
+            receipt.warn_once(format!("{named} cannot be read, and is not checked for drift"));
+        }
+    }
+
+    /// Warns if drift cannot be told from the commit's changes, so that `on_drift` and pauses have no effect, or if the
+    /// pauses are unknown.
+    pub fn warn_of_unknown_drift(&self, plan: &Plan, receipt: &mut Receipt) {
+        if self.options.lacks_history {
+            return;
+        }
+        let mode = self.on_drift();
+        let held = &self.options.held;
+        let Some(deployed) = self.cluster.deployed() else {
+            return;
+        };
+
+        let is_held = plan.changes.iter().any(|change| held.contains(change.path()));
+        let guard = match mode {
+            OnDrift::Keep | OnDrift::Refuse if !plan.changes.is_empty() => {
+                Some(format!("on_drift = \"{}\"", mode.into_str()))
+            }
+            OnDrift::Overwrite if is_held => Some("a pause of self-healing".to_owned()),
+            _ => None,
+        };
+
+        let warning = match (guard, &held.unknown) {
+            (Some(guard), _) if self.earlier_trees().is_empty() => format!(
+                "{guard} does not apply, since this commit cannot be compared with the deployed {deployed:.12}: any drift is overwritten"
+            ),
+            (_, Some(why)) => {
+                format!("self-healing counts as paused everywhere, so only the commit's changes apply: {why}")
+            }
+            (_, None) => return,
+        };
+        receipt.warn_once(warning);
+    }
+
+    /// Warns of each `--overwrite` that changes nothing, since its path may be misspelled.
+    pub fn warn_of_idle_overwrites(&self, plan: &Plan, receipt: &mut Receipt) {
+        for path in &self.policy.overrides.overwrite {
+            if !plan.changes.iter().any(|change| change.path() == path) {
+                let path = printable(path.as_str());
+                receipt.warn_once(format!(
+                    "overwriting {path} has no effect: the plan does not change this znode"
+                ));
+            }
+        }
+    }
+
+    /// Returns why a plan may not be applied under `on_drift = "refuse"`.
+    pub fn refused_drift(&self, plan: &Plan, live: &LiveTree) -> Option<Blocker> {
+        let new = self.desired;
+        if self.on_drift() != OnDrift::Refuse {
+            return None;
+        }
+        if self.options.mode == Mode::Plan && self.versions.is_already_deployed() {
+            return None;
+        }
+
+        let new = &self.planned_tree(new);
+        let earlier = &self.earlier_trees();
+        let commits = DriftCheck { new, earlier };
+        let changes = plan.for_reading().map(|(_, change)| change);
+        let drifted = changes.filter(|change| commits.is_drift(change, live) && !self.may_overwrite(change));
+        let drifted: Vec<ZnodePath> = drifted.map(|change| change.path().clone()).collect();
+        (!drifted.is_empty()).then_some(Blocker::Drift(drifted))
+    }
+
+    /// Returns the origins of the changes in a plan that is only shown, if they are known.
+    pub fn origins(&self, plan: &Plan) -> Option<Origins> {
+        // Files that are read with other settings can't be compared with the deployed tree.
+        let is_shown = self.options.mode != Mode::Apply;
+        if !is_shown
+            || plan.is_empty()
+            || self.cluster.state.is_applying()
+            || self.versions.is_other_meaning()
+        {
+            return None;
+        }
+        if self.cluster.deployed()? == self.target.revision {
+            return Some(Origins::of_deployed(plan));
+        }
+        Some(Origins::of(plan, &self.comparable(self.deployed_tree()?)))
+    }
+}

@@ -1,0 +1,179 @@
+//! Step 6: the plan, and the gates that need it.
+
+mod acls;
+mod adopted;
+mod approval;
+mod checks;
+mod compare;
+mod configsets;
+mod conflicts;
+mod drift;
+mod edit;
+mod owned;
+mod restore;
+mod restored_acls;
+mod saved;
+mod shared_json;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use self::configsets::SolrCheck;
+use super::evaluate::Subject;
+use super::progress::Progress;
+use super::read::Reading;
+use super::run::{End, Run};
+use super::{EditOptions, Event, Mode, Outcome};
+use crate::gate::Blocker;
+use crate::model::acl::Acl;
+use crate::model::{Intent, LiveTree, ZnodePath};
+use crate::plan;
+use crate::plan::{Plan, WireSizes};
+
+pub use approval::approve;
+
+/// A plan that has passed the gates, with the results of its checks.
+#[derive(Default)]
+pub struct CheckedPlan {
+    pub plan: Arc<Plan>,
+    pub solr: SolrCheck,
+    /// The identities of `self` for the state, if the commit has ACL rules.
+    pub identities: Option<Vec<String>>,
+    /// The saved ACLs of the znodes that a restore or an automatic rollback puts back.
+    pub restored_acls: BTreeMap<ZnodePath, Acl>,
+}
+
+/// A plan before the decision about its blockers.
+#[derive(Default)]
+struct Draft {
+    plan: Arc<Plan>,
+    solr: SolrCheck,
+    identities: Option<Vec<String>>,
+    blockers: Vec<Blocker>,
+}
+
+/// Computes the plan, and refuses it if anything blocks it; `Mode::Plan` only reports the blockers.
+pub async fn plan(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    subject: &mut Subject<'_>,
+    progress: &mut Progress<'_>,
+) -> Result<CheckedPlan, End> {
+    let operation = reading.operation;
+    let mut draft = Draft::default();
+    if !subject
+        .deployment(reading)
+        .is_some_and(|it| it.versions.only_notes())
+    {
+        let live = observe(run, reading, subject).await?;
+        draft = make_draft(run, reading, subject, &live, progress).await?;
+        progress.note_overwritten(&draft.plan, &live, &reading.cluster, subject.deployment(reading));
+    }
+    let plan = draft.plan;
+    progress.plan = Some(Arc::clone(&plan));
+
+    let is_announced = reading.policy.intent == Intent::Rollback
+        || (operation.restored().is_some() && progress.replans.count == 0);
+    if operation.options.mode == Mode::Apply && is_announced {
+        let batches = plan::batches(&plan, &progress.limits).unwrap_or_default();
+        run.shell.log(Event::Planned(plan.concealed(), batches));
+    }
+
+    let restored_acls = match operation.restored() {
+        Some(restore) => restored_acls::saved_acls(restore, &plan),
+        None => subject
+            .deployment(reading)
+            .map(|it| it.adopted_acls(&plan))
+            .unwrap_or_default(),
+    };
+    restored_acls::warn_of_masked_acls(&plan, &restored_acls, &mut run.receipt);
+
+    // Collect every blocker, so that the operator sees all of them at once.
+    let mut blockers = checks::protected(&plan);
+    blockers.extend(checks::losses(reading, &plan));
+    blockers.extend(draft.blockers);
+    blockers.extend(progress.backup_blocker());
+    if operation.options.mode == Mode::Plan {
+        run.receipt.blockers.extend(blockers);
+    } else if !blockers.is_empty() {
+        return Err(End::with(Outcome::Refused(blockers)));
+    }
+    Ok(CheckedPlan {
+        plan,
+        solr: draft.solr,
+        identities: draft.identities,
+        restored_acls,
+    })
+}
+
+/// Returns whether the live tree already has all changes of an edit.
+pub async fn is_edit_applied(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    edit: &EditOptions,
+    progress: &mut Progress<'_>,
+) -> Result<bool, End> {
+    let subject = &mut Subject::Edit(edit);
+    let live = observe(run, reading, subject).await?;
+    let remaining = make_draft(run, reading, subject, &live, progress).await?.plan;
+    Ok(progress.plan.insert(remaining).is_empty())
+}
+
+async fn observe(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    subject: &mut Subject<'_>,
+) -> Result<LiveTree, End> {
+    let scope = match subject {
+        Subject::Commit(commit) => compare::scope(run, reading, commit).await?,
+        Subject::Edit(options) => edit::scope(options),
+    };
+    Ok(run.shell.observe(scope).await?)
+}
+
+/// Compares the live tree with the subject, and checks the changes against Solr, the ACLs and the drift.
+async fn make_draft(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    subject: &mut Subject<'_>,
+    live: &LiveTree,
+    progress: &mut Progress<'_>,
+) -> Result<Draft, End> {
+    let mut plan = match subject {
+        Subject::Commit(commit) => compare::changes(run, reading, commit, live).await?,
+        Subject::Edit(options) => {
+            // An edit does not keep the cache up to date.
+            *run.cache = None;
+            let mut plan = edit::plan(options, live).map_err(End::Failed)?;
+            progress.record_unanswered(&plan, &run.receipt);
+            plan.secret = reading.cluster.state.decrypted();
+            plan
+        }
+    };
+
+    let deployment = subject.deployment(reading);
+    let solr = configsets::check(run, reading, deployment, &mut plan, live, progress).await?;
+    let acls = acls::check(run, reading, deployment, &mut plan, live).await?;
+
+    // A create carries its ACL, so batches must have room for the largest one.
+    let bytes = |acl: &Arc<Acl>| WireSizes::acl_bytes(acl.0.iter().map(|it| (&*it.scheme, &*it.id)));
+    let wire = &mut progress.limits.wire;
+    wire.acl_bytes = plan
+        .acls
+        .created
+        .values()
+        .map(bytes)
+        .fold(wire.acl_bytes, usize::max);
+
+    let mut draft = match deployment {
+        Some(deployment) => checks::check_sync(run, deployment, plan, live, progress)?,
+        None => checks::check_edit(reading, plan, live)?,
+    };
+    draft.blockers.extend(solr.blockers(&run.receipt));
+    draft.blockers.extend(acls.blockers);
+    Ok(Draft {
+        solr,
+        identities: acls.identities,
+        ..draft
+    })
+}

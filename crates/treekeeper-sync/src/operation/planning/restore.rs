@@ -1,0 +1,72 @@
+//! The plan of `restore`: znodes of a backup are put back, and nothing else is touched.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
+
+use crate::model::backup::OriginalZnode;
+use crate::model::{LiveTree, SharedBytes, ZnodePath};
+use crate::operation::types::denial;
+use crate::operation::{Failure, Restore, Scope};
+use crate::plan::{Change, Plan};
+
+/// Returns the saved znodes and their ancestors, parents first.
+fn with_ancestors(originals: &[OriginalZnode]) -> BTreeSet<ZnodePath> {
+    let line = |original: &OriginalZnode| iter::successors(Some(original.path.clone()), ZnodePath::parent);
+    originals.iter().flat_map(line).collect()
+}
+
+/// Returns the znodes to read for a restore.
+pub fn scope(originals: &[OriginalZnode]) -> Scope {
+    Scope::new(Vec::new(), with_ancestors(originals).into_iter().collect())
+}
+
+/// Returns the changes that put the znodes back; an ancestor that is gone and was not saved is created empty.
+pub fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> {
+    // Entries that saved only an ACL have no data to restore; the ACL phase handles them.
+    let absent = restore
+        .parents
+        .iter()
+        .filter(|it| it.replaced.is_data() && live.find(&it.path).is_none());
+    let with_data: Vec<OriginalZnode> = restore
+        .znodes
+        .iter()
+        .filter(|it| it.replaced.is_data())
+        .cloned()
+        .collect();
+    let originals = with_data.iter().chain(absent);
+    let saved: BTreeMap<&ZnodePath, &SharedBytes> = originals.map(|it| (&it.path, &it.data)).collect();
+
+    let found = |path: &ZnodePath| live.find(path).map(|id| live.content(id));
+    let mut plan = Plan::default();
+    let mut sets = Vec::new();
+    let mut parents = BTreeMap::new();
+    for path in with_ancestors(&with_data) {
+        let data = saved.get(&path).map(|data| SharedBytes::clone(data));
+        match (found(&path), data) {
+            (None, data) => {
+                let parent = path.parent().filter(|parent| !parent.is_root());
+                parents.extend(parent.and_then(|parent| Some((parent.clone(), found(&parent)?.czxid))));
+                let data = data.unwrap_or_default();
+                plan.changes.push(Change::Create { path, data });
+            }
+            // This is an ancestor that still exists.
+            (Some(_), None) => {}
+            (Some(node), Some(_)) if node.is_unread() => return Err(denial::unread(&[path])),
+            (Some(node), Some(data)) if node.data == data && node.data.is_null() == data.is_null() => {
+                plan.unchanged += 1
+            }
+            (Some(node), Some(data)) => sets.push(Change::Set {
+                path,
+                data,
+                old: node.data.clone(),
+                version: node.version,
+                czxid: node.czxid,
+            }),
+        }
+    }
+
+    plan.managed = plan.unchanged + sets.len();
+    plan.parents = parents.into_iter().collect();
+    plan.changes.append(&mut sets);
+    Ok(plan)
+}

@@ -1,0 +1,133 @@
+//! The ACLs of restored znodes, and of the parents that must be opened to create them.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::model::acl::{ADMIN, Acl, CREATE, Identity, READ};
+use crate::model::backup::OriginalZnode;
+use crate::model::{NAMED_MAX, SecretPaths, ZnodePath, listed, printable};
+use crate::operation::{Operation, Receipt, Restore};
+use crate::plan::acls::{AclChange, AclPlan, DeferredAcl, FoundAcl, SetAcl};
+use crate::plan::{Change, Plan};
+
+/// Returns the saved ACLs of the znodes that a restore puts back.
+pub fn saved_acls(restore: &Restore, plan: &Plan) -> BTreeMap<ZnodePath, Acl> {
+    let written: BTreeSet<&ZnodePath> = plan.changes.iter().map(Change::path).collect();
+    let originals = restore.znodes.iter().chain(&restore.parents).filter(|original| {
+        original.replaced.is_data()
+            && written.contains(&original.path)
+            && plan.acls.change_at(&original.path).is_none()
+    });
+    let mut acls: BTreeMap<_, _> = originals
+        .map(|original| (original.path.clone(), original.acl.clone()))
+        .collect();
+    let created: BTreeSet<&ZnodePath> = plan.parts().0.iter().map(Change::path).collect();
+    let closings = plan
+        .acls
+        .closings
+        .iter()
+        .filter(|it| created.contains(&it.call.path));
+    acls.extend(closings.map(|it| (it.call.path.clone(), it.interim.clone())));
+    acls
+}
+
+/// Returns the deleted parents of a restore's znodes whose saved ACLs may not let us create children.
+pub fn closed_parents(operation: &Operation) -> Vec<&OriginalZnode> {
+    let all = operation
+        .restored()
+        .into_iter()
+        .flat_map(|it| it.znodes.iter().chain(&it.parents));
+    let parents: BTreeSet<ZnodePath> = all.clone().filter_map(|it| it.path.parent()).collect();
+    let is_closed =
+        |original: &&OriginalZnode| original.is_deleted && original.acl.granted_to(&[]) & CREATE == 0;
+    all.filter(|it| parents.contains(&it.path))
+        .filter(is_closed)
+        .collect()
+}
+
+/// Adds the ACL changes that temporarily let a restore create children where the ACL gives us no CREATE.
+///
+/// `session` and `own` are our identities, and `found` has the ACLs of the parents.
+pub fn open_parents(
+    operation: &Operation,
+    plan: &mut Plan,
+    session: &[Identity],
+    own: &[Identity],
+    found: &BTreeMap<ZnodePath, FoundAcl>,
+) {
+    let interim = |acl: &Acl| {
+        let anyone = own.is_empty().then(Identity::anyone);
+        let us = own.iter().cloned().chain(anyone).map(|it| (it, CREATE | ADMIN));
+        Acl::of_grants(acl.grants().chain(us))
+    };
+    // An ACL that seems to give us nothing names us in a way that we cannot recognize.
+    let is_closed = |acl: &Acl| acl.granted_to(session) & (READ | CREATE) == READ;
+
+    // A deleted parent is created with the interim ACL, and gets its saved ACL afterwards.
+    for original in closed_parents(operation) {
+        let path = original.path.clone();
+        let acl = original.acl.restorable(!own.is_empty());
+        let version = match found.get(&path) {
+            _ if !is_closed(&acl) || (original.acl.is_masked() && !own.is_empty()) => continue,
+            Some(FoundAcl::Absent) => 0,
+            // An interrupted restore has created it.
+            Some(FoundAcl::Present(live)) if live.acl.is_same_as(&interim(&acl)) => live.version,
+            _ => continue,
+        };
+        let interim = interim(&acl);
+        let acl = Arc::new(acl);
+        let call = SetAcl { path, acl, version };
+        plan.acls.closings.push(DeferredAcl { interim, call });
+    }
+
+    if operation.restored().is_none() {
+        return;
+    }
+
+    // An existing parent has the interim ACL during the restore, and then its own again.
+    for (path, _) in &plan.parents {
+        if let Some(FoundAcl::Present(old)) = found.get(path)
+            && is_closed(&old.acl)
+            && old.acl.granted_to(session) & ADMIN != 0
+            && let Err(place) = plan.acls.changes.binary_search_by(|it| it.path.cmp(path))
+        {
+            let change = AclChange {
+                path: path.clone(),
+                old: old.clone(),
+                new: Arc::clone(&old.acl),
+                interim: Some(Arc::new(interim(&old.acl))),
+            };
+            plan.acls.changes.insert(place, change);
+        }
+    }
+}
+
+/// Drops the restored ACLs that would open decrypted data to more readers.
+pub fn keep_secrets_closed(acls: &mut AclPlan, secret: &SecretPaths, receipt: &mut Receipt) {
+    let opens = |change: &mut AclChange| {
+        let mut added = change.new.beyond(&change.old.acl).0.into_iter();
+        secret.has(&change.path) && added.any(|entry| entry.permissions & (READ | ADMIN) != 0)
+    };
+    for change in acls.changes.extract_if(.., opens) {
+        receipt.warn_once(format!(
+            "the ACL of {} is not restored: more clients could read decrypted data",
+            printable(change.path.as_str())
+        ));
+    }
+}
+
+/// Warns of restored znodes whose ACLs were saved without the hashes of their digests.
+pub fn warn_of_masked_acls(plan: &Plan, acls: &BTreeMap<ZnodePath, Acl>, receipt: &mut Receipt) {
+    let created = plan.parts().0.iter().map(Change::path);
+    let masked = created.filter(|path| acls.get(path).is_some_and(Acl::is_masked));
+    let masked: Vec<_> = masked.map(|path| printable(path.as_str())).collect();
+    let warning = format!(
+        "the `digest` entries in the ACL of {} cannot be restored, since ZooKeeper hid their hashes from \
+             treekeeper; add them again with `setAcl`, which treekeeper's identity may call until then, or anyone if it \
+             has none",
+        listed(&masked, NAMED_MAX)
+    );
+    if !masked.is_empty() {
+        receipt.warn_once(warning);
+    }
+}

@@ -1,0 +1,52 @@
+//! Applying a plan that was saved: exactly its operations, or none of them.
+//!
+//! It takes the same steps as a sync, with the same gates and the same lock; the plan made under the lock is only
+//! compared with the saved plan. Every difference is reported, and there is no replanning.
+
+use crate::model::{LiveTree, printable};
+use crate::operation::evaluate::Deployment;
+use crate::operation::progress::Progress;
+use crate::operation::run::End;
+use crate::operation::types::stale::conflict_words;
+use crate::operation::{Outcome, Stale};
+use crate::plan::Plan;
+use crate::plan::saved::{Remaining, SavedPlan};
+
+/// Ends the operation if the plan that was made now is not the saved one.
+pub fn check(
+    saved: &SavedPlan,
+    deployment: Deployment<'_>,
+    plan: &Plan,
+    live: &LiveTree,
+    progress: &mut Progress<'_>,
+) -> Result<(), End> {
+    let cluster = deployment.cluster;
+
+    // Once batches are applied, our own marker has changed `/hosts` and the state.
+    let is_begun = progress.batches.is_some();
+    let (remaining, mut items) = if is_begun {
+        (Remaining::Rest, Vec::new())
+    } else {
+        (Remaining::Whole, saved.stale_cluster(cluster))
+    };
+    items.extend(saved.stale_tree(plan, live, remaining, &deployment.context.secrets));
+    if let Some((place, cause)) = progress.replans.saved_conflict.take()
+        && !items.iter().any(|items| items.path == printable(place.as_str()))
+    {
+        items.push(conflict_words(&place, &cause));
+    }
+    if items.is_empty() {
+        return Ok(());
+    }
+
+    let is_at_target = cluster
+        .version()
+        .is_ok_and(|version| version.is(&deployment.target.revision))
+        && !cluster.state.is_applying();
+    let is_done = plan.is_empty() && plan.obstacles.is_empty() && is_at_target;
+    Err(End::with(Outcome::Stale(Stale {
+        items,
+        is_done: is_done && !is_begun,
+        is_begun,
+    })))
+}

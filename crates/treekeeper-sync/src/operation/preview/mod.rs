@@ -1,0 +1,48 @@
+//! The end of a plan or a dry run, which takes no lock and writes nothing.
+
+mod server_check;
+
+use super::evaluate::Subject;
+use super::progress::Progress;
+use super::read::Reading;
+use super::run::{End, Run};
+use super::transactions::too_large_failure;
+use super::{Mode, Outcome, gates, planning};
+use crate::plan;
+use crate::plan::saved::PlanBase;
+
+/// Computes the plan, and the number of transactions that it would take.
+pub async fn show(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    subject: &mut Subject<'_>,
+    progress: &mut Progress<'_>,
+) -> Result<Outcome, End> {
+    if let Subject::Edit(_) = subject {
+        gates::check_edit(reading)?;
+    }
+    let checked = planning::plan(run, reading, subject, progress).await?;
+    let plan = &checked.plan;
+
+    let deployment = subject.deployment(reading);
+    if let Some(deployment) = deployment {
+        run.receipt.origins = deployment.origins(plan);
+        run.receipt.needs_repair = deployment.options.mode == Mode::Plan
+            && !plan.is_empty()
+            && deployment.versions.is_already_deployed();
+    }
+    run.receipt.batches = plan::batches(plan, &progress.limits)
+        .map_err(|too_large| End::Failed(too_large_failure(&too_large)))?;
+
+    if let Some(deployment) = deployment {
+        run.receipt.base = Some(PlanBase::new(
+            deployment.target.repository.clone(),
+            &reading.cluster,
+        ));
+        if reading.operation.checks_on_server {
+            run.receipt.server_check =
+                Some(server_check::check(run, reading, subject, &checked, progress).await?);
+        }
+    }
+    Ok(Outcome::Planned)
+}

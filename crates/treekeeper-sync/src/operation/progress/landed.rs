@@ -1,0 +1,165 @@
+//! The parts of earlier plans that an operation has applied before it had to plan again. Its receipt includes them.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use super::Progress;
+use crate::model::ZnodePath;
+use crate::operation::{Commitment, Goal, Receipt};
+use crate::plan;
+use crate::plan::{BatchLimits, Change, Counts, Plan};
+use crate::solr::{NeededReload, SchemaFinding};
+
+/// The applied transactions of the plans that were not completed.
+#[derive(Debug, Default)]
+pub struct Landed {
+    pub transactions: usize,
+    pub counts: Counts,
+    /// The znodes whose ACLs those transactions were to change.
+    pub acls: BTreeSet<ZnodePath>,
+    /// Whether it is still unknown how much of an edit's last commitment was applied.
+    pub is_unanswered: bool,
+    plan: Plan,
+    reloads: Vec<NeededReload>,
+    findings: Vec<SchemaFinding>,
+}
+
+impl Landed {
+    /// Adds the first transactions of a commitment, with the findings about its plan.
+    pub fn add(&mut self, commitment: &Commitment, transactions: usize, receipt: &Receipt) {
+        if transactions == 0 {
+            return;
+        }
+
+        let applied = commitment.transactions().iter().take(transactions);
+        let calls = (0..transactions).flat_map(|index| commitment.acl_calls(index));
+        let with_acl: BTreeSet<&ZnodePath> = calls.map(|call| &call.path).collect();
+        let mut part = Plan::clone(commitment.plan());
+        part.changes.truncate(
+            applied
+                .map(|transaction| transaction.changes.end)
+                .max()
+                .unwrap_or(0),
+        );
+        part.acls.changes.retain(|change| with_acl.contains(&change.path));
+
+        self.transactions += transactions;
+        include(&mut self.plan, part);
+        self.reloads.extend(receipt.reloads.iter().cloned());
+        self.findings.extend(receipt.schema_findings.iter().cloned());
+    }
+
+    /// Adds the earlier parts to the last plan and to the receipt.
+    pub fn complete(self, last: &mut Arc<Plan>, receipt: &mut Receipt, limits: &BatchLimits) {
+        if self.transactions == 0 {
+            return;
+        }
+
+        include(Arc::make_mut(last), self.plan);
+        receipt.batches = plan::batches(last, limits).unwrap_or_default();
+        for reload in self.reloads {
+            if receipt
+                .reloads
+                .iter()
+                .all(|known| known.configset != reload.configset)
+            {
+                receipt.reloads.push(reload);
+            }
+        }
+        for finding in self.findings {
+            if !receipt.schema_findings.contains(&finding) {
+                receipt.schema_findings.push(finding);
+            }
+        }
+    }
+}
+
+impl Progress<'_> {
+    /// Records that only the first `transactions` transactions of a commitment were applied.
+    pub fn record_applied(&mut self, transactions: usize, receipt: &Receipt) {
+        let Some(commitment) = &self.sent else {
+            return;
+        };
+
+        self.landed.add(commitment, transactions, receipt);
+
+        let landed = commitment.transactions().iter().take(transactions);
+        let end = landed
+            .map(|transaction| transaction.changes.end)
+            .max()
+            .unwrap_or(0);
+        let calls = (0..transactions).flat_map(|index| commitment.acl_calls(index));
+        self.landed.acls.extend(calls.map(|call| call.path.clone()));
+
+        // A plan lists its creates, then its sets, then its deletes.
+        let counts = commitment.plan().counts();
+        let create = end.min(counts.create);
+        let set = (end - create).min(counts.set);
+        self.landed.counts.create += create;
+        self.landed.counts.set += set;
+        self.landed.counts.delete += end - create - set;
+
+        // The tails hold the writes to the backup store, such as evictions.
+        let tails = commitment
+            .transactions()
+            .iter()
+            .take(transactions)
+            .flat_map(|it| &it.tail);
+        self.note_stored(&tails.map(|op| op.path().clone()).collect::<Vec<_>>());
+    }
+
+    /// Records that this many transactions were applied; zero keeps the earlier progress.
+    pub fn advance(&mut self, transactions: usize, receipt: &Receipt) {
+        self.record_applied(transactions, receipt);
+        if transactions == 0 {
+            return;
+        }
+        let Some(commitment) = &self.sent else {
+            return;
+        };
+        let all = commitment.transactions().len();
+        self.batches = Some(match self.operation.goal {
+            // The marker and the final transaction are not batches.
+            Goal::Sync => (transactions - 1, all.saturating_sub(2)),
+            Goal::Edit(_) => (transactions, all),
+        });
+    }
+
+    /// Records the transactions of an edit whose reply was lost: the new plan no longer has their changes.
+    pub fn record_unanswered(&mut self, remaining: &Plan, receipt: &Receipt) {
+        if !std::mem::take(&mut self.landed.is_unanswered) {
+            return;
+        }
+        let Some(sent) = &self.sent else {
+            return;
+        };
+
+        let pending: BTreeSet<&ZnodePath> = remaining.changes.iter().map(Change::path).collect();
+        let last_applied = sent.transactions().iter().rposition(|transaction| {
+            sent.plan().changes[transaction.changes.clone()]
+                .iter()
+                .any(|change| !pending.contains(change.path()))
+        });
+        self.record_applied(last_applied.map_or(0, |index| index + 1), receipt);
+    }
+}
+
+/// Adds the changes of `part` that a plan lacks, with the facts that are needed to show and mask them.
+fn include(plan: &mut Plan, part: Plan) {
+    let written = part.changes.iter().map(Change::path);
+    plan.conflicts
+        .extend(written.filter(|path| part.conflicts.contains(path)).cloned());
+    plan.neighbors.extend(part.neighbors);
+
+    // A later plan has counted the znodes that were already written as unchanged.
+    let before = plan.counts();
+    plan.changes.extend(part.changes);
+    Change::sort(&mut plan.changes);
+    let after = plan.counts();
+    plan.unchanged = (plan.unchanged + before.create + before.set).saturating_sub(after.create + after.set);
+
+    plan.acls.created.extend(part.acls.created);
+    plan.acls.changes.extend(part.acls.changes);
+    plan.acls.changes.sort_by(|one, other| one.path.cmp(&other.path));
+    plan.acls.changes.dedup_by(|one, other| one.path == other.path);
+}

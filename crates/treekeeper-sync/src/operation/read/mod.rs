@@ -1,0 +1,202 @@
+//! Step 1: the reading of the cluster's own znodes, and ALL STOP.
+
+pub mod unusable;
+
+use self::unusable::unusable;
+use super::run::{End, Run};
+use super::{AbsentNodes, Depth, Event, Mode, Operation, Receipt, Scope, Timestamp};
+use crate::gate;
+use crate::gate::{Blocker, Policy};
+use crate::model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, ROOTS_PATH};
+use crate::model::{ClusterVersion, DataVersion, Properties, Revision, Text, Value, encode, utc};
+
+/// The cluster as an operation has read it last.
+#[derive(Clone)]
+pub struct Reading<'a> {
+    pub operation: &'a Operation,
+    pub cluster: ClusterReading,
+    /// The operation's policy, with the grants that an interrupted sync of its commit has stored.
+    pub policy: Policy,
+    /// The data version of `/hosts`, if it was None before the operation began.
+    stop_seen: Option<DataVersion>,
+}
+
+/// Reads the cluster for the first time.
+pub async fn read_cluster<'a>(run: &mut Run<'_>, operation: &'a Operation) -> Result<Reading<'a>, End> {
+    let cluster = run.shell.read_cluster(Depth::Versions).await?;
+    if let Some(failure) = unusable(&cluster) {
+        return Err(End::Failed(failure));
+    }
+
+    run.receipt.from = cluster.version().ok();
+    run.receipt.altered_by_hand = altered_by_hand(&cluster);
+    if let odd @ 1.. = cluster.state.state().map_or(0, |state| state.odd_roots) {
+        run.receipt
+            .notes
+            .push(format!("skipped {odd} invalid znode names in {ROOTS_PATH}"));
+    }
+
+    // An automatic rollback may lift only the stop that the failure of the deployed commit caused.
+    let undoes_its_cause = || {
+        cluster
+            .deployed()
+            .is_some_and(|it| cluster.is_stopped_by_failure_of(&it))
+    };
+    let may_lift = operation.options.admission.undoes.is_none() || undoes_its_cause();
+    let mut stop_seen = None;
+    if cluster.version() == Ok(ClusterVersion::Stop) && may_lift {
+        stop_seen = cluster.hosts_node.as_ref().map(|node| node.data_version);
+    }
+
+    let reading = Reading {
+        operation,
+        cluster,
+        policy: operation.options.policy.clone(),
+        stop_seen,
+    };
+    reading.record(run);
+    reading.check_stop(run)?;
+    Ok(reading)
+}
+
+impl Reading<'_> {
+    /// Takes a later reading, and ends the operation if the cluster is unusable or stopped.
+    pub fn update(&mut self, run: &mut Run<'_>, cluster: ClusterReading) -> Result<(), End> {
+        if let Some(failure) = unusable(&cluster) {
+            return Err(End::Failed(failure));
+        }
+        self.cluster = cluster;
+        self.record(run);
+        run.receipt.blockers.clear();
+        self.check_stop(run)
+    }
+
+    /// Takes the last reading, after which nothing is written.
+    pub fn finish_with(&mut self, receipt: &mut Receipt, cluster: ClusterReading) {
+        receipt.generation = cluster.state.state().map(|state| state.generation);
+        self.cluster = cluster;
+    }
+
+    /// Records the reading in the receipt, and in the cache, whose ACLs it may invalidate.
+    fn record(&self, run: &mut Run<'_>) {
+        run.receipt.generation = self.cluster.state.state().map(|state| state.generation);
+        if let Some(cache) = run.cache {
+            cache
+                .acls
+                .follow(&self.cluster.state, &self.operation.context.sync_id);
+        }
+    }
+
+    /// Ends the operation if ALL STOP holds; under `--force` (or in a plan) only reports it.
+    fn check_stop(&self, run: &mut Run<'_>) -> Result<(), End> {
+        let cluster = &self.cluster;
+        let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
+        // A preview also reports a stored stop, which a real sync would have applied to `/hosts` first.
+        let stored = self
+            .operation
+            .options
+            .admission
+            .stored_stop
+            .clone()
+            .map(|note| Blocker::Stopped {
+                note: Some(note),
+                since: None,
+                hosts: Vec::new(),
+            });
+        let blocker = gate::stopped(cluster, &self.policy, self.stop_seen).or(stored);
+
+        if self.operation.options.mode == Mode::Plan {
+            run.receipt.blockers.extend(blocker);
+            return Ok(());
+        }
+        // A stop that `--force` overrides is logged only once; one that ends the operation always is.
+        if is_stopped && (blocker.is_some() || !run.logged.stop) {
+            run.logged.stop = true;
+            run.shell.log(Event::AllStop);
+        }
+        blocker.map_or(Ok(()), |blocker| Err(blocker.into()))
+    }
+
+    /// Restores the grants that an operator gave for this commit before a sync of it was interrupted.
+    ///
+    /// Checked again for each commit that the sync turns to: grants are for one commit only.
+    pub fn grant_again(&mut self, revision: &Revision) {
+        let reading = &self.cluster.state;
+        let interrupted = reading
+            .state()
+            .filter(|state| reading.is_applying() && state.grants.commit.as_ref() == Some(revision));
+        let kept = interrupted.map(|state| state.grants.clone()).unwrap_or_default();
+        self.policy.overrides = self.operation.options.policy.overrides.union(&kept.into());
+    }
+
+    /// Returns whether the cluster's own znodes have changed since the plan to apply was saved.
+    pub fn outdates_saved_plan(&self) -> bool {
+        self.operation
+            .saved
+            .as_ref()
+            .is_some_and(|saved| !saved.stale_cluster(&self.cluster).is_empty())
+    }
+
+    /// Returns how much the gates need to read; the roster is read only if it matters.
+    pub fn hosts_depth(&self) -> Depth {
+        if self.operation.context.hosts.need_fleet() {
+            Depth::Fleet
+        } else {
+            Depth::Hosts
+        }
+    }
+
+    /// Returns the znodes to prefetch. Only operations without the lock prefetch, since an applied plan must be based
+    /// on reads under the lock. The scope is empty if the tree is cached or only a subtree is compared.
+    pub fn prefetch_scope(&self, run: &Run<'_>) -> Scope {
+        let may_prefetch =
+            !self.operation.takes_lock() && run.cache.is_none() && self.operation.options.within.is_none();
+        let state = self.cluster.state.state();
+        let state = state.filter(|state| may_prefetch && !state.ignores);
+        let roots = state.iter().flat_map(|state| state.roots.union(&state.orphans));
+        Scope::of_roots(roots.map(String::as_str))
+    }
+
+    /// Returns the hosts' node and the data of the state node, each if it is absent.
+    pub fn absent_nodes(&self, now: Timestamp) -> AbsentNodes {
+        let hosts = self.cluster.hosts_node.is_none().then(|| {
+            let version = Value::String(Text::from(INITIAL_VERSION));
+            let data = encode(&Properties::from_entries(vec![(Text::from("version"), version)]));
+            (self.cluster.hosts_path.path().clone(), data.unwrap_or_default())
+        });
+        let is_whole = self.cluster.state.is_whole() && self.cluster.history.is_some();
+        let state = (!is_whole).then(|| {
+            let at = utc(now);
+            let mut state = ClusterState::initial(self.policy.lock, &self.operation.context.actor, &at);
+            // Distinguishes this state from one that another client creates after it was removed.
+            state.sync_id = self.operation.context.sync_id.clone();
+            state.hosts = self.cluster.hosts_path.clone();
+            state.to_bytes()
+        });
+        AbsentNodes { hosts, state }
+    }
+
+    /// Returns whether `/hosts` and the state still show that this operation's batches are in progress.
+    pub fn marker_stands(&self) -> bool {
+        let cluster = &self.cluster;
+        let ours = cluster
+            .state
+            .state()
+            .is_some_and(|state| state.sync_id == self.operation.context.sync_id);
+        ours && cluster.state.is_applying() && cluster.version() == Ok(ClusterVersion::Paused)
+    }
+}
+
+/// Returns whether the version in `/hosts` differs from the version that the last sync left there.
+fn altered_by_hand(cluster: &ClusterReading) -> bool {
+    let Some(state) = cluster.state.state() else {
+        return false;
+    };
+    let Some(deployed) = &state.commit else {
+        return false;
+    };
+    match cluster.version() {
+        Ok(ClusterVersion::Stop | ClusterVersion::Paused) | Err(_) => false,
+        Ok(version) => !version.is(deployed) && state.phase == crate::model::cluster::Phase::Clean,
+    }
+}

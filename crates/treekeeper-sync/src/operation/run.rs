@@ -1,0 +1,79 @@
+//! The shell and the output of a running operation, and the ways in which a step can end it.
+
+use super::{Failure, Outcome, Receipt, Shell};
+use crate::gate::Blocker;
+use crate::plan::DiffCache;
+
+/// The input and output that all steps share.
+pub struct Run<'a> {
+    pub shell: &'a mut dyn Shell,
+    /// The comparisons of earlier plans, which a daemon keeps.
+    pub cache: &'a mut Option<DiffCache>,
+    pub receipt: Receipt,
+    pub logged: Logged,
+}
+
+/// Whether each line that is logged only once has been logged.
+#[derive(Default)]
+pub struct Logged {
+    pub stop: bool,
+    pub resync: bool,
+    pub files: bool,
+}
+
+/// An early end of the operation.
+pub enum End {
+    With(Box<Outcome>),
+    /// A failure whose message must also report the batches that were applied.
+    Failed(Failure),
+    /// The same for a request that failed without writing anything.
+    RequestFailed(Failure),
+}
+
+/// The reason why an attempt under the lock has not applied its plan, or does not know.
+pub enum Setback {
+    /// The plan is out of date.
+    Replan,
+    /// A transaction has no reply.
+    ReplyLost,
+    /// The same, and the session cannot find out the outcome.
+    SessionLost,
+    End(End),
+}
+
+impl<'a> Run<'a> {
+    /// Returns a run with an empty receipt.
+    pub fn new(shell: &'a mut dyn Shell, cache: &'a mut Option<DiffCache>) -> Run<'a> {
+        Run {
+            shell,
+            cache,
+            receipt: Receipt::default(),
+            logged: Logged::default(),
+        }
+    }
+}
+
+impl End {
+    /// Returns the end with this outcome.
+    pub fn with(outcome: Outcome) -> End {
+        End::With(Box::new(outcome))
+    }
+}
+
+impl From<Failure> for End {
+    fn from(failure: Failure) -> End {
+        End::RequestFailed(failure)
+    }
+}
+
+impl From<Blocker> for End {
+    fn from(blocker: Blocker) -> End {
+        End::with(Outcome::Refused(vec![blocker]))
+    }
+}
+
+impl<T: Into<End>> From<T> for Setback {
+    fn from(end: T) -> Setback {
+        Setback::End(end.into())
+    }
+}

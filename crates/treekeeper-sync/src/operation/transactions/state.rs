@@ -1,0 +1,209 @@
+//! The data of `/treekeeper/state` that a sync writes with its marker and with its last transaction.
+
+use std::cell::LazyCell;
+use std::collections::BTreeSet;
+
+use crate::model::cluster::{ClusterState, HostsNode, KeptGrants, Phase, Pin};
+use crate::model::protect::Glob;
+use crate::model::{Bump, Intent, RootScope, utc};
+use crate::operation::Timestamp;
+use crate::operation::evaluate::Deployment;
+use crate::operation::fetch::versions::is_pinned_at;
+use crate::plan::Plan;
+
+impl Deployment<'_> {
+    /// Returns the state that the last transaction of a sync writes.
+    pub fn finished_state(
+        &self,
+        read: &ClusterState,
+        plan: &Plan,
+        identities: Option<&[String]>,
+        now: Timestamp,
+    ) -> ClusterState {
+        let revision = self.versions.deployed_revision();
+        let mut state = read.clone();
+
+        // Orphans are former roots that still exist: those that were not pruned, those that spared znodes
+        // keep alive, and those that only overlays define now.
+        let spared = plan.spared.iter().flat_map(|spared| spared.path.prefixes());
+        let pruned = LazyCell::new(|| self.possible_orphans());
+        let spared = spared.filter(|root| pruned.contains(*root)).map(str::to_owned);
+        let kept = plan
+            .orphans
+            .iter()
+            .flat_map(|orphan| orphan.path.prefixes().next_back());
+        let kept = kept.map(str::to_owned);
+        state.orphans = kept.chain(spared).chain(self.kept_by_overlays(read)).collect();
+        state.roots = self.managed_roots(read);
+
+        state.repository = Some(self.target.repository.clone());
+        self.versions.note_source(&mut state);
+        state.generation = state.generation.saturating_add(1);
+        state.phase = Phase::Clean;
+        state.commit = Some(revision.clone());
+        state.from = None;
+        state.to = None;
+        state.interrupted.clear();
+        self.note_ownership(&mut state);
+        state.step = 0;
+        state.steps = 0;
+        state.stop = None;
+        state.lock = self.policy.lock;
+        state.hosts = self.cluster.hosts_path.clone();
+        state.grants = KeptGrants::default();
+        state.protected = self.protected_from_now_on();
+
+        // The same tree keeps its digest in the format that it has, which older releases may still read.
+        let digest = self.versions.digest.as_ref().map(|digest| {
+            let recorded = state.tree_sha256.take().filter(|it| digest.is_recorded_as(it));
+            recorded.unwrap_or_else(|| digest.force().to_owned())
+        });
+        // A commit that only re-encrypts files counts as the same tree.
+        state.tree_sha256 = match self.versions.reencrypts {
+            Some(recorded) if self.versions.stays_at().is_some() => Some(recorded.to_owned()),
+            _ => digest,
+        };
+
+        // Record the ACL identities and the secret znodes, and the target as the newest commit with this
+        // tree.
+        self.note_access(&mut state, identities);
+        state.see(&self.target.revision);
+        self.pin(&mut state, now);
+        self.sign(&mut state, now);
+        // After a lost reply, this entry proves that the sync finished.
+        state.remember(&self.context.sync_id, 0, &revision);
+        state
+    }
+
+    /// Returns the state that the marker writes, from which a later sync can finish an interrupted one.
+    pub fn applying_state(
+        &self,
+        read: &ClusterState,
+        hosts: &HostsNode,
+        steps: usize,
+        identities: Option<&[String]>,
+        now: Timestamp,
+    ) -> ClusterState {
+        let revision = &self.target.revision;
+        let mut state = read.clone();
+        state.generation = state.generation.saturating_add(1);
+
+        // `from` is the version before the batches. An interrupted sync's value is kept, unless a tool that
+        // does not write the state has deployed a commit since.
+        let names_a_commit = || {
+            self.cluster
+                .version()
+                .is_ok_and(|version| version.revision().is_some())
+        };
+        if state.phase == Phase::Clean || names_a_commit() {
+            state.from = hosts.properties.get("version").map(|version| {
+                let mut json = Vec::new();
+                crate::model::write_json(version, &mut json);
+                String::from_utf8_lossy(&json).into_owned()
+            });
+        }
+
+        state.phase = Phase::Applying;
+        state.interrupted = self.interrupted_commits();
+        state
+            .interrupted
+            .retain(|commit| *commit != self.versions.deployed_revision());
+        state.to = Some(self.versions.deployed_revision());
+        state.step = 0;
+        state.steps = steps;
+        state.stop = None;
+        state.lock = self.policy.lock;
+        state.hosts = self.cluster.hosts_path.clone();
+        state.repository = Some(self.target.repository.clone());
+        self.versions.note_source(&mut state);
+
+        // The new commit's roots are managed from now on: a later commit must recognize them as orphans.
+        let newer = self.managed_roots(read);
+        let older = state.roots.difference(&newer).cloned().collect::<Vec<_>>();
+        state.orphans.extend(older);
+        state.orphans.extend(self.kept_by_overlays(read));
+        state.roots = newer;
+
+        // The sync that finishes an interrupted one must not need the operator's flags again.
+        state.grants = self.policy.overrides.kept_for(revision);
+
+        // The new commit's protections apply at once; protections that it removes last until it is completely applied.
+        state.protected.extend(self.protected_from_now_on());
+        state.protected.sort();
+        state.protected.dedup();
+        self.note_access(&mut state, identities);
+        // Pin now: if the rollback were interrupted, a plain sync would bring back the rolled-back commit.
+        self.pin(&mut state, now);
+        self.sign(&mut state, now);
+        state
+    }
+
+    /// Records the identities of `self` and the secret znodes, no later than their data are written.
+    fn note_access(&self, state: &mut ClusterState, identities: Option<&[String]>) {
+        if let Some(identities) = identities {
+            state.identities = identities.to_vec();
+        }
+        state.decrypted = self.secret_paths();
+        state.decrypted.compact();
+    }
+
+    fn note_ownership(&self, state: &mut ClusterState) {
+        state.ignores = self.with_left_ownership(self.desired).ownership.has_ignores();
+        state.left = self.left_from_now_on();
+    }
+
+    /// Returns the managed roots of earlier commits that only overlays define now: they are never trimmed,
+    /// and become orphans when the overlays drop them.
+    fn kept_by_overlays(&self, read: &ClusterState) -> Vec<String> {
+        let desired = self.desired;
+        let kept = desired
+            .roots
+            .iter()
+            .filter(|(_, scope)| **scope != RootScope::Trim);
+        let was_managed = |root: &&str| read.roots.contains(*root) || read.orphans.contains(*root);
+        kept.map(|(root, _)| &**root)
+            .filter(was_managed)
+            .map(str::to_owned)
+            .collect()
+    }
+
+    /// Returns the globs that the commit and the configuration protect.
+    pub fn protected_from_now_on(&self) -> Vec<String> {
+        let globs = self.context.protect.iter().chain(&self.files.protect);
+        let globs: BTreeSet<&Glob> = globs.collect();
+        globs.into_iter().map(|glob| glob.as_str().to_owned()).collect()
+    }
+
+    /// Pins the cluster at the commit that is rolled back to; an existing pin there keeps its author.
+    pub fn pin(&self, state: &mut ClusterState, now: Timestamp) {
+        let revision = &self.target.revision;
+        let is_automatic = self.options.admission.undoes.is_some();
+        if self.policy.intent != Intent::Rollback || is_automatic || is_pinned_at(state, revision) {
+            return;
+        }
+        state.pinned = Some(Pin {
+            commit: revision.clone(),
+            by: self.context.actor.clone(),
+            at: utc(now),
+        });
+    }
+
+    fn sign(&self, state: &mut ClusterState, now: Timestamp) {
+        state.sync_id = self.context.sync_id.clone();
+        state.by = self.context.actor.clone();
+        state.at = utc(now);
+    }
+
+    /// Returns whether the state has changed; the tree digests and the seen commit count only under `bump = "tree"`.
+    pub fn has_state_changed(&self, before: &ClusterState, after: &ClusterState) -> bool {
+        let seen = |state: &ClusterState| {
+            (
+                state.tree_sha256.clone(),
+                state.seen.clone(),
+                state.seen_sha256.clone(),
+            )
+        };
+        let is_reported = seen(before) == seen(after);
+        !after.describes_same_tree(before) || (self.options.bump == Bump::Tree && !is_reported)
+    }
+}

@@ -1,0 +1,289 @@
+//! The log events of a running operation, and its outcome and receipt.
+//!
+//! The wording of [`Event`] is a contract (docs/adopt/migration.md, "Log lines"); the command line adds colours and prefixes.
+
+use std::collections::BTreeMap;
+use std::fmt;
+use std::sync::Arc;
+
+use crate::action::{Step, SyncBody};
+use crate::gate::{Blocker, TargetBranch};
+use crate::model::cluster::ClusterState;
+use crate::model::{ClusterVersion, Revision, RootScope, Zxid, printable};
+use crate::operation::{Backup, CheckOutcome, Failure, LockHeld, Op, Restricted, Stale};
+use crate::plan::saved::PlanBase;
+use crate::plan::{Batch, LastWrite, Origins, Plan};
+use crate::solr::{NeededReload, SchemaFinding};
+use crate::treefile::Diagnostic;
+
+/// A log line, exactly as zc.zkdeployment wrote it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Event {
+    /// The commit to deploy.
+    VcsVersion(Revision),
+    /// The version in `/hosts`.
+    ZkVersion(ClusterVersion),
+    /// The tree will be changed.
+    Resyncing,
+    /// The plan of these files is ready: a line for each.
+    Importing {
+        files: Arc<[String]>,
+        dry_run: bool,
+    },
+    /// A host lags.
+    NotConverged(Blocker),
+    /// Another client holds the lock.
+    LockHeld,
+    AllStop,
+    /// The plan of a rollback, before it is applied or refused.
+    Planned(Arc<Plan>, Vec<Batch>),
+    /// The next write overwrites znodes whose backup has failed.
+    Unsaved(Backup),
+}
+
+impl Event {
+    /// Returns the line's level: `INFO`, `WARNING`, `ERROR` or `CRITICAL`.
+    pub fn level(&self) -> &'static str {
+        match self {
+            Event::VcsVersion(_)
+            | Event::ZkVersion(_)
+            | Event::Resyncing
+            | Event::Importing { .. }
+            | Event::Planned(..) => "INFO",
+            Event::Unsaved(_) => "WARNING",
+            Event::NotConverged(_) | Event::LockHeld => "ERROR",
+            Event::AllStop => "CRITICAL",
+        }
+    }
+}
+
+impl fmt::Display for Event {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        // The events that zc.zkdeployment, treekeeper's predecessor, also logged keep its exact wording.
+        match self {
+            Event::VcsVersion(revision) => write!(formatter, "VCS Version: {revision}"),
+            Event::ZkVersion(version) => write!(formatter, "ZK Version: {version}"),
+            Event::Resyncing => formatter.write_str("Version mismatch detected, resyncing"),
+            Event::Importing { files, dry_run } => {
+                let end = if *dry_run {
+                    " (dry run, no action taken)"
+                } else {
+                    ""
+                };
+                let line = |file: &String| format!("Importing {}{end}", printable(file));
+                formatter.write_str(&files.iter().map(line).collect::<Vec<_>>().join("\n"))
+            }
+            Event::NotConverged(blocker) => {
+                write!(
+                    formatter,
+                    "Version mismatch detected, can't resync since {blocker}"
+                )
+            }
+            Event::LockHeld => {
+                formatter.write_str("Refused to update zookeeper tree, couldn't obtain cluster lock")
+            }
+            Event::Unsaved(backup) => {
+                write!(formatter, "Writing with {}", backup.warning().unwrap_or_default())
+            }
+            Event::AllStop => formatter.write_str("ALL STOP, cluster version is None"),
+            Event::Planned(plan, batches) => {
+                formatter.write_str(&crate::plan::display::summary(plan, batches))
+            }
+        }
+    }
+}
+
+/// How an operation ended.
+#[derive(Clone, Debug, Default)]
+pub enum Outcome {
+    /// The version was equal, so the tree was not read.
+    #[default]
+    InSync,
+    /// A plan was made and nothing was written.
+    Planned,
+    Applied,
+    /// A policy refused; nothing was written.
+    Refused(Vec<Blocker>),
+    /// A saved plan was not applied, or only in part, because it is stale.
+    Stale(Stale),
+    /// Another client holds the lock.
+    LockHeld(LockHeld),
+    /// The tree files are invalid; nothing was written.
+    Invalid(Vec<Diagnostic>),
+    Failed(Failure),
+    /// It is unknown whether the plan was applied.
+    Unknown(Failure),
+}
+
+impl Outcome {
+    /// Returns whether nothing was refused and nothing failed.
+    pub fn is_success(&self) -> bool {
+        matches!(self, Outcome::InSync | Outcome::Planned | Outcome::Applied)
+    }
+}
+
+/// The result of a finished operation, from which reports are made.
+#[derive(Clone, Debug, Default)]
+pub struct Receipt {
+    /// The roots of the commit's tree, once its files were read.
+    pub roots: Arc<BTreeMap<Box<str>, RootScope>>,
+    pub outcome: Outcome,
+    /// The property names that every report of the operation masks.
+    pub secrets: crate::model::secret::SecretNames,
+    /// Whether the operation restored a backup.
+    pub is_restore: bool,
+    pub is_rollback: bool,
+    /// The commit, once it was resolved.
+    pub revision: Option<Revision>,
+    /// The commit's subject, if it was looked up.
+    pub subject: Option<String>,
+    /// The commit's branch, unless the commit was named.
+    pub branch: Option<String>,
+    /// The branch that the cluster has followed before this sync, and its new one, if they differ.
+    pub branch_change: Option<(String, TargetBranch)>,
+    /// The note about commits on a checked-out branch that the cluster does not follow; safe to print.
+    pub unfollowed: Option<String>,
+    /// The commit's tree files, and its mounted files and directories.
+    pub sources: Arc<[String]>,
+    /// The deployed commit, if `/hosts` stays at it because the tree of the commit is the same.
+    pub stays_at: Option<Revision>,
+    /// The generation of the state that was read last, if there is one.
+    pub generation: Option<u64>,
+    /// The version in `/hosts` before the operation.
+    pub from: Option<ClusterVersion>,
+    /// The plan, once it was made.
+    pub plan: Option<Arc<Plan>>,
+    /// The last write of each znode that the plan changes (`Mode::Plan` only).
+    pub last_writes: Vec<Option<LastWrite>>,
+    /// The actual or expected backup of overwritten znodes that cannot be recovered from git.
+    pub backup: Option<Backup>,
+    /// The `on_drift` that the repository asks for, once a plan was made; flags and the machine configuration win.
+    pub repository_on_drift: crate::model::OnDrift,
+    /// The origins of the plan's changes, if they are known.
+    pub origins: Option<Origins>,
+    /// Whether a sync would make none of these changes, since it does not compare the tree at an equal version
+    /// (`Mode::Plan` only).
+    pub needs_repair: bool,
+    /// The blockers that would refuse a sync of the plan (`Mode::Plan` only).
+    pub blockers: Vec<Blocker>,
+    /// The blockers behind those of a refusal, which the sync would meet once they are overridden.
+    pub later_blockers: Vec<Blocker>,
+    /// The operator's options, which hints repeat.
+    pub requested: SyncBody,
+    /// The next steps in the cluster's present conditions; `None` if only the blockers are known.
+    pub next_steps: Option<Vec<Step>>,
+    /// Whether the commit is from another branch than the one that the cluster follows.
+    pub is_of_other_branch: bool,
+    /// The cluster state that the plan is based on, if the plan was made to be shown.
+    pub base: Option<PlanBase>,
+    /// The result of the server-side dry run, if there was one.
+    pub server_check: Option<CheckOutcome>,
+    /// The new znodes that are not open to everybody, grouped by ACL.
+    pub restricted: Vec<Restricted>,
+    /// How the plan is, or was, cut into transactions.
+    pub batches: Vec<Batch>,
+    /// How many transactions were sent, the marker's included.
+    pub transactions: usize,
+    /// How many of how many batches an operation has applied before it ended early.
+    pub applied_part: Option<(usize, usize)>,
+    /// Whether another sync has written since our batches, so that their progress is not known.
+    pub is_superseded: bool,
+    /// Whether another sync had been interrupted between its batches.
+    pub follows_interruption: bool,
+    /// The last transaction's id.
+    pub zxid: Option<Zxid>,
+    /// Whether `/hosts` was set to something other than the last sync left there.
+    pub altered_by_hand: bool,
+    /// Warnings for the user, even if the operation succeeded.
+    pub warnings: Vec<String>,
+    /// Notes, which are less important than warnings.
+    pub notes: Vec<String>,
+    /// The znodes that a comparison's plan leaves to applications.
+    pub owned: crate::plan::owned::OwnedDifferences,
+    /// The reloads that Solr needs for the plan.
+    pub reloads: Vec<NeededReload>,
+    /// The changes of Solr's configsets that can do harm; each is also a blocker or a warning.
+    pub schema_findings: Vec<SchemaFinding>,
+    /// The result of the steps after the write.
+    pub follow_up: FollowUp,
+    /// The writes that record missing hosts. Each is sent separately, since a refused sync writes nothing else.
+    pub missed: Vec<Op>,
+}
+
+/// The result of the steps after an operation.
+#[derive(Clone, Debug, Default)]
+pub struct FollowUp {
+    /// The operation's id, if steps follow it: a sync, a rollback, a heal or a restore, but not a dry run.
+    pub sync_id: Option<String>,
+    /// The Solr collections that were reloaded.
+    pub reloaded: Vec<String>,
+    pub end: FollowUpEnd,
+    /// The rollback that a refusal has caused.
+    pub rollback: Option<Box<Receipt>>,
+}
+
+/// The outcome of the owed steps; every text is safe to print.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum FollowUpEnd {
+    /// Nothing is owed.
+    #[default]
+    Done,
+    Refused(String),
+    /// There is no verdict, and the steps stay owed.
+    Owed(String),
+}
+
+impl Receipt {
+    /// Adds a warning unless an earlier plan of the same operation has added it.
+    pub fn warn_once(&mut self, warning: String) {
+        if !self.warnings.contains(&warning) {
+            self.warnings.push(warning);
+        }
+    }
+
+    /// Returns the notes about unchecked changes of configsets, which even a quiet command prints.
+    pub fn unchecked(&self) -> impl Iterator<Item = String> {
+        self.schema_findings
+            .iter()
+            .filter(|finding| finding.is_note())
+            .map(|finding| finding.message.clone())
+    }
+
+    /// Returns the blockers that have refused a sync, or that would refuse a sync of the plan.
+    pub fn found_blockers(&self) -> &[Blocker] {
+        match &self.outcome {
+            Outcome::Refused(blockers) => blockers,
+            _ => &self.blockers,
+        }
+    }
+
+    /// Adds the notes that the receipt does not have yet.
+    pub fn note_once(&mut self, notes: impl IntoIterator<Item = String>) {
+        for note in notes {
+            if !self.notes.contains(&note) {
+                self.notes.push(note);
+            }
+        }
+    }
+
+    /// Returns the plan that was applied after reading the tree; a commit with the deployed tree is noted without that.
+    pub fn synced_plan(&self) -> Option<&Plan> {
+        if !matches!(self.outcome, Outcome::Applied) {
+            return None;
+        }
+        let plan = self.plan.as_deref()?;
+        (self.stays_at.is_none() || !plan.is_empty()).then_some(plan)
+    }
+
+    /// Returns the roots that can drift although `state` does not list them: those of overlays, or of another syncer's deployment.
+    pub fn unlisted_roots(&self, state: Option<&ClusterState>) -> Vec<String> {
+        let roots = self.roots.keys().map(|root| &**root);
+        if state.is_some_and(|state| state.roots.iter().map(String::as_str).eq(roots.clone())) {
+            return Vec::new();
+        }
+        let is_unlisted = |root: &&str| {
+            self.roots[*root] != RootScope::Trim || state.is_none_or(|state| !state.roots.contains(*root))
+        };
+        roots.filter(is_unlisted).map(str::to_owned).collect()
+    }
+}

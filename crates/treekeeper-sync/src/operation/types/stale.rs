@@ -1,0 +1,59 @@
+//! Why a saved plan is not applied, as data and as a sentence.
+
+use crate::code::Code;
+use crate::model::ZnodePath;
+use crate::model::remedy::{FileRemedy, Inspect, Remedy};
+use crate::operation::OpFault;
+use crate::plan::saved::StaleItem;
+
+/// The reason why a saved plan is not applied: the state that it is based on has changed.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Stale {
+    /// The changes since the plan was saved.
+    pub items: Vec<StaleItem>,
+    /// Whether the cluster already is in the plan's target state.
+    pub is_done: bool,
+    /// Whether some of the plan's batches are applied.
+    pub is_begun: bool,
+}
+
+impl Stale {
+    /// The code for `explain`.
+    pub const CODE: Code = Code::PLAN_STALE;
+
+    /// Returns the error message.
+    pub fn message(&self) -> String {
+        match (self.is_done, self.items.len()) {
+            (true, _) => {
+                "the plan has already been applied: the cluster is at its commit, and the tree \
+                 matches"
+            }
+            (_, 1) => "the plan is stale: the cluster has changed since it was created",
+            _ => {
+                "the plan is stale: the cluster has changed in several places since it was \
+                 created"
+            }
+        }
+        .to_owned()
+    }
+
+    /// Returns the next step.
+    pub fn remedy(&self) -> Remedy {
+        if self.is_done {
+            Inspect::NewestCommit.into()
+        } else if self.is_begun {
+            FileRemedy::ReplanOrFinish.into()
+        } else {
+            FileRemedy::Replan.into()
+        }
+    }
+}
+
+/// Describes a write that conflicted with a saved plan.
+pub fn conflict_words(place: &ZnodePath, cause: &OpFault) -> StaleItem {
+    StaleItem::new(
+        place.as_str(),
+        "no concurrent write while the plan is applied",
+        format!("a concurrent write: {cause}"),
+    )
+}

@@ -17,6 +17,7 @@ pub mod controller;
 pub mod explain;
 pub mod notification;
 pub mod observation;
+pub mod problem;
 pub mod promotion;
 pub mod report;
 pub mod znode_path;

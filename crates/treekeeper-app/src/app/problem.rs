@@ -1,6 +1,6 @@
 //! Re-exports the error type of the use cases, and converts git errors into it.
 
-pub use treekeeper_core::report::problem::{Kind, Problem};
+pub use treekeeper_core::problem::{Kind, Problem};
 
 use crate::engine;
 use crate::git::GitError;

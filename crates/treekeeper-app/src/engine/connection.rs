@@ -10,7 +10,7 @@ use treekeeper_core::model::cluster::{LockStyle, OWN_PATH};
 use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath, Zxid};
 use treekeeper_core::operation::Scope;
 use treekeeper_core::plan::{DiffCache, TreeDigest};
-use treekeeper_core::report::problem::Problem;
+use treekeeper_core::problem::Problem;
 
 use super::live::{CacheClient, CacheRequest, LiveTreeSource};
 use crate::zk::{

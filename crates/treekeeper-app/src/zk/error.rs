@@ -7,7 +7,7 @@ use treekeeper_core::code::Code;
 use treekeeper_core::model::printable;
 use treekeeper_core::model::remedy::{Remedy, Retry};
 use treekeeper_core::operation::{Failure, FailureKind, OpFault};
-use treekeeper_core::report::problem::{Kind, SessionError};
+use treekeeper_core::problem::{Kind, SessionError};
 use treekeeper_zookeeper::sasl::SaslError;
 use treekeeper_zookeeper::{End, Error, ErrorCode};
 

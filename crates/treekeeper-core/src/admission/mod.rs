@@ -22,8 +22,8 @@ use crate::model::remedy::LiftBlocker;
 use crate::model::{ClusterVersion, Intent, Revision};
 use crate::observation::Records;
 use crate::operation::{HeldDrift, Mode};
+use crate::problem::Problem;
 use crate::promotion::{Facts, Member, SyncTarget, Wait};
-use crate::report::problem::Problem;
 
 pub use request::{SyncRequest, Trigger, sync_request};
 pub use rules::ServiceRules;

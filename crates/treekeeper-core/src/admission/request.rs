@@ -9,8 +9,8 @@ use crate::model::backup::OriginalZnode;
 use crate::model::{Intent, OnDrift, Revision};
 use crate::operation::Mode;
 use crate::plan::saved::SavedPlan;
+use crate::problem::Problem;
 use crate::promotion::SyncTarget;
-use crate::report::problem::Problem;
 
 /// The parameters and permissions of one sync.
 #[derive(Clone, Debug, Default)]

@@ -7,8 +7,8 @@ use super::request::{SyncRequest, Trigger};
 use super::rules::ServiceRules;
 use crate::model::{Intent, Revision};
 use crate::operation::Mode;
+use crate::problem::Problem;
 use crate::promotion::{Grant, SyncTarget};
-use crate::report::problem::Problem;
 
 /// How much of the fleet a decision needs.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,8 +6,8 @@ use crate::gate::{Admission, Withheld};
 use crate::model::remedy::LiftBlocker;
 use crate::model::{Intent, printable};
 use crate::operation::Mode;
+use crate::problem::Problem;
 use crate::promotion::{Ledger, VerdictState};
-use crate::report::problem::Problem;
 
 /// Prevents a configuration without stages from deploying to a cluster whose ledger records a stage, or may record one.
 pub(super) fn check_recorded_stage(

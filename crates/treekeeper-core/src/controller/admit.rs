@@ -15,8 +15,8 @@ use crate::admission::{
 };
 use crate::model::{Intent, Observed, Revision};
 use crate::operation::{Depth, Failure, Mode};
+use crate::problem::Problem;
 use crate::promotion::Facts;
-use crate::report::problem::Problem;
 
 /// The result of an admission.
 pub(super) struct Admitted {

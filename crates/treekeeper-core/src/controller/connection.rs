@@ -15,11 +15,11 @@ use crate::model::pauses::PAUSES_PATH;
 use crate::model::{Observed, ZnodePath};
 use crate::operation::{Denial, Depth, Timestamp};
 use crate::plan::Plan;
+use crate::problem::{Problem, SessionError};
 use crate::promotion::LEDGER_PATH;
 use crate::reconciler::LOGOUTS_PATH;
 use crate::reconciler::election::LEADER_PATH;
 use crate::reconciler::requests::{ABORT, REQUESTS_PATH};
-use crate::report::problem::{Problem, SessionError};
 
 /// A ZooKeeper client that can also read the state of the whole cluster. Clones share the session.
 #[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]

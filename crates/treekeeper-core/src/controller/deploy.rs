@@ -14,8 +14,8 @@ use crate::admission::{Clearance, SyncRequest, Trigger, check_reviewed};
 use crate::code::Code;
 use crate::model::{Intent, Revision, history};
 use crate::operation::{Mode, Outcome, Receipt};
+use crate::problem::Problem;
 use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, Wait};
-use crate::report::problem::Problem;
 use crate::report::status::Attempt;
 use crate::report::{Command, remedies};
 

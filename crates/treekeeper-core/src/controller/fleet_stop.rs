@@ -13,8 +13,8 @@ use crate::action::{Action, ActionRequest};
 use crate::admission::StopResult;
 use crate::intervention::{Command, Ending};
 use crate::model::fleet_stop::FleetStop;
+use crate::problem::Problem;
 use crate::report::conclusion::Conclusion;
-use crate::report::problem::Problem;
 
 /// The most clusters that [`poll`] connects to, since all clusters of a large fleet may return at once.
 const LOOKED_AT_MAX: usize = 8;

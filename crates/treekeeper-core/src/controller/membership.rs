@@ -11,8 +11,8 @@ use super::store::status;
 use crate::admission::ServiceRules;
 use crate::model::Revision;
 use crate::observation::ClusterObservation;
+use crate::problem::Problem;
 use crate::promotion::{Facts, StageRecord};
-use crate::report::problem::Problem;
 
 /// How long an action waits for a fetch.
 const FETCH_MAX: Duration = Duration::from_secs(40);

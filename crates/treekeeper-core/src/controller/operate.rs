@@ -7,7 +7,7 @@ use super::steps::Steps;
 use super::store::ledger;
 use crate::exchange::Client;
 use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt};
-use crate::report::problem::Problem;
+use crate::problem::Problem;
 
 /// The treatment of the steps that earlier operations have left owed, by an operation that writes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -13,12 +13,12 @@ use super::store::records;
 use crate::model::{Observed, Revision};
 use crate::observation::Records;
 use crate::operation::Timestamp;
+use crate::problem::Problem;
 use crate::promotion::{
     Backlog, Branch, ClusterDecision, ClusterHealth, Facts, Member, Stage, StageEvents, StageView,
     Unavailable,
 };
 use crate::reconciler::Moment;
-use crate::report::problem::Problem;
 
 use super::changes::{Changes, Topic};
 

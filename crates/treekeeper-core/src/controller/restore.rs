@@ -10,8 +10,8 @@ use super::store::pauses;
 use crate::model::pauses::{Hold, Pause, RESTORED};
 use crate::model::{ZnodePath, utc};
 use crate::operation::{Outcome, Receipt, Restore};
+use crate::problem::Problem;
 use crate::report::Line;
-use crate::report::problem::Problem;
 
 /// How long self-healing skips restored znodes, which leaves time to commit them.
 const PAUSE: Duration = Duration::from_secs(3_600);

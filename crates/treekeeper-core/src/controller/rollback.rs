@@ -12,8 +12,8 @@ use crate::model::history::HistoryRecord;
 use crate::model::remedy::Inspect;
 use crate::model::{Intent, Revision, printable};
 use crate::operation::{Depth, Receipt};
+use crate::problem::Problem;
 use crate::report::counted;
-use crate::report::problem::Problem;
 
 /// A number with more digits is an abbreviated commit id, not a number of steps.
 const STEP_DIGITS_MAX: usize = 2;

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use crate::exchange::agent::first;
 use crate::operation::{Failure, Timestamp};
+use crate::problem::Problem;
 use crate::reconciler::Moment;
-use crate::report::problem::Problem;
 
 /// The total time after a cancellation to wait for a transaction in flight and to learn its outcome.
 pub const CANCEL_GRACE: Duration = Duration::from_secs(10);

@@ -19,10 +19,10 @@ use crate::model::skipped::{ReplicaChanges, SkippedReplicas};
 use crate::model::{OnDrift, Revision, ZnodePath};
 use crate::operation::{Event, Receipt, Restore};
 use crate::plan::DriftFingerprint;
+use crate::problem::Problem;
 use crate::promotion::{Facts, Member};
 use crate::report::conclusion::Conclusion;
 use crate::report::drift::Compared;
-use crate::report::problem::Problem;
 use crate::solr::{CatchUp, ReloadResults};
 
 /// The cancellation token of a service's runtime.

@@ -19,7 +19,7 @@ use jiff::Timestamp;
 pub use causes::{blockers, reasons};
 pub use checks::{acl_rules, capture, collections, diagnostics, exposure, files, findings, hardening, sarif};
 pub use cluster::{activity, blame, drift, history, hosts, lock, owed, reading, snapshot, times, znode};
-pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, problem, summary};
+pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, summary};
 pub use output::line::{Line, Word};
 pub use output::{exit, hint, line, page, reply, shapes, subjects};
 pub use plans::{markdown, masked_plan, plan};

@@ -8,7 +8,7 @@ use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::controller::{self, WatchError, WatchedChanges, Watches};
 use treekeeper_core::model::ZnodePath;
 use treekeeper_core::model::cluster::OWN_PATH;
-use treekeeper_core::report::problem::Problem;
+use treekeeper_core::problem::Problem;
 
 use crate::commit::is_within;
 use crate::process::{Access, Session, SessionError};

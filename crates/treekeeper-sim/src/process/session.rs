@@ -7,7 +7,7 @@ use memkeeper::database::{ErrorCode, Request, Response};
 use treekeeper_core::code::Code;
 use treekeeper_core::exchange::Fault;
 use treekeeper_core::operation::{Failure, FailureKind, OpFault};
-use treekeeper_core::report::problem::{self, Kind};
+use treekeeper_core::problem::{self, Kind};
 
 use super::mishap::Process;
 use super::remembered::Remembered;

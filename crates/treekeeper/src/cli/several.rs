@@ -2,12 +2,12 @@
 
 use clap::Args;
 use treekeeper_core::action::{Action, ActionRequest};
+use treekeeper_core::problem::Kind;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::hint::Scope;
-use treekeeper_core::report::problem::Kind;
 
 use super::action::ActionArgs;
 use super::client::show;

@@ -45,6 +45,7 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
             ("adoption", 0),
             ("promotion", 1),
             ("observation", 2),
+            ("problem", 2),
             ("report", 3),
             ("notification", 4),
             ("znode_path", 4),

@@ -13,6 +13,7 @@ use crate::exchange::{Client, create_own};
 use crate::model::cluster::ClusterReading;
 use crate::model::{ClusterVersion, Revision};
 use crate::operation::{Depth, Failure, Timestamp};
+use crate::problem::Problem;
 use crate::reconciler::HealScope;
 use crate::reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
 use crate::report::Command;
@@ -20,7 +21,6 @@ use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
 use crate::report::drift::Drift;
 use crate::report::exit::Exit;
-use crate::report::problem::Problem;
 
 use super::drift::HealMode;
 use super::poll::{CommitChoice, SyncOrigin};

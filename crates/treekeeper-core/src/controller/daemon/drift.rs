@@ -15,10 +15,10 @@ use crate::model::{OnDrift, ZnodePath};
 use crate::operation::{Depth, Outcome, Receipt};
 use crate::plan::acls::AclChange;
 use crate::plan::{Change, Counts, Plan, SpareReason};
+use crate::problem::Problem;
 use crate::reconciler::{self, Ending, Event, HealScope};
 use crate::report::drift::{Compared, Drift, UnknownDrift};
 use crate::report::ending::ended;
-use crate::report::problem::Problem;
 use crate::report::status::HEAL_WITHHELD;
 
 use super::{Daemon, Notice};

@@ -12,9 +12,9 @@ use crate::controller::source::{Fetched, Source};
 use crate::exchange::agent::first;
 use crate::model::Revision;
 use crate::operation::Timestamp;
+use crate::problem::Problem;
 use crate::promotion::{ClusterDecision, SyncTarget};
 use crate::reconciler::{Event, Role};
-use crate::report::problem::Problem;
 use crate::report::status::{GitFailure, Observations};
 
 use super::{Daemon, Notice};

@@ -13,10 +13,10 @@ use crate::exchange::Replica;
 use crate::model::printable;
 use crate::operation::{Denial, Outcome, Receipt, Right};
 use crate::plan::{Change, DriftFingerprint, Plan};
+use crate::problem::Problem;
 use crate::reconciler::{Event, HealScope, Heals};
 use crate::report::drift::Compared;
 use crate::report::ending;
-use crate::report::problem::Problem;
 
 use super::{Daemon, Notice};
 

@@ -2,11 +2,11 @@
 
 use crate::model::Revision;
 use crate::operation::{Event, Receipt};
+use crate::problem::Problem;
 use crate::promotion::{Verdict, Wait};
 use crate::reconciler::Role;
 use crate::report::audit::AuditEntry;
 use crate::report::drift::Drift;
-use crate::report::problem::Problem;
 
 /// An event for the log.
 #[derive(Debug)]

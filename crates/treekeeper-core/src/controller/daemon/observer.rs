@@ -19,9 +19,9 @@ use crate::controller::store::status;
 use crate::exchange::agent::first;
 use crate::model::{utc, whole_seconds};
 use crate::operation::Timestamp;
+use crate::problem::Problem;
 use crate::reconciler::Work;
 use crate::report::drift::{Drift, UnknownDrift};
-use crate::report::problem::Problem;
 use crate::report::reading::Reading;
 use crate::report::status::{Busy, Observations};
 

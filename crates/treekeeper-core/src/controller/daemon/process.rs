@@ -10,9 +10,9 @@ use crate::controller::service::{Cancel, Service, Session};
 use crate::controller::signal::Signal;
 use crate::model::{Revision, ZnodePath};
 use crate::operation::Receipt;
+use crate::problem::Problem;
 use crate::reconciler::{Ending, Role, Schedule, Work};
 use crate::report::audit::AuditEntry;
-use crate::report::problem::Problem;
 use crate::report::reading::Reading;
 use crate::report::status::Observations;
 

@@ -12,9 +12,9 @@ use crate::model::pauses::Pause;
 use crate::model::{ClusterVersion, utc};
 use crate::observation::ClusterObservation;
 use crate::operation::{Failure, Timestamp};
+use crate::problem::Problem;
 use crate::reconciler::requests::Request;
 use crate::reconciler::{Event, Holds, Moment, Role};
-use crate::report::problem::Problem;
 
 use super::actions::{QueueEntry, aborted};
 use super::{Daemon, Notice};

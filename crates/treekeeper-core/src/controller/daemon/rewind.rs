@@ -23,8 +23,8 @@ use crate::model::pauses::{Hold, Pause, UNTIL_RESUMED};
 use crate::model::rewind::{REWIND_PATH, REWOUND, Rewind};
 use crate::observation::Records;
 use crate::operation::Depth;
+use crate::problem::Problem;
 use crate::report::conclusion::{ActionState, Conclusion};
-use crate::report::problem::Problem;
 
 impl<P: Process> Daemon<P> {
     /// Remembers a state, unless it may be that of a restore; returns whether it was remembered.

@@ -10,8 +10,8 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::Signal;
 use crate::controller::store::ledger;
+use crate::problem::Problem;
 use crate::promotion::{Facts, Ledger, Member, Rejection, StageRecord};
-use crate::report::problem::Problem;
 
 use super::publisher::StatusPublisher;
 

@@ -11,7 +11,7 @@ use crate::controller::service::Service;
 use crate::controller::signal::{Receiver, Signal};
 use crate::controller::steps::Steps;
 use crate::controller::watch::Watch;
-use crate::report::problem::Problem;
+use crate::problem::Problem;
 
 /// The pause after a step that failed.
 const RETRY_PAUSE: Duration = Duration::from_secs(2);

@@ -14,9 +14,9 @@ use crate::exchange::Replica;
 use crate::exchange::agent::first;
 use crate::observation::ClusterObservation;
 use crate::operation::{Mode, Timestamp};
+use crate::problem::Problem;
 use crate::reconciler::{Ending, Event, HealScope, Work};
 use crate::report::drift::Compared;
-use crate::report::problem::Problem;
 use crate::report::reading::Reading;
 use crate::report::status::ClusterStatus;
 

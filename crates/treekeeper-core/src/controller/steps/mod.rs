@@ -19,8 +19,8 @@ use crate::model::cluster::ClusterReading;
 use crate::model::follow_up::{CLAIM_PATH, FollowUpStep, FollowUps, Owed, StepResult};
 use crate::model::history::Kind;
 use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
+use crate::problem::Problem;
 use crate::promotion::Ledger;
-use crate::report::problem::Problem;
 
 pub use results::{commit_of, drop_owed};
 

@@ -8,8 +8,8 @@ use crate::model::follow_up::{Attempt, FailureLog, FollowUpStep, FollowUps, Owed
 use crate::model::history::Kind;
 use crate::model::{DataVersion, Observed, Revision};
 use crate::operation::{FollowUpEnd, Receipt, Timestamp};
+use crate::problem::Problem;
 use crate::promotion::{Ledger, OnFailure, VerdictState};
-use crate::report::problem::Problem;
 
 use super::Steps;
 

@@ -7,7 +7,7 @@ use crate::controller::service::Service;
 use crate::controller::store::follow_ups;
 use crate::model::skipped::{CatchUpFailure, SkippedReplicas};
 use crate::operation::{Depth, Receipt};
-use crate::report::problem::Problem;
+use crate::problem::Problem;
 use crate::solr::CatchUp;
 
 impl<S: Service> Steps<'_, S> {

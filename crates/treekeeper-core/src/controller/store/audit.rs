@@ -9,10 +9,10 @@ use crate::controller::runtime::Runtime;
 use crate::exchange::{append_audit, read_audit};
 use crate::model::cluster::OWN_PATH;
 use crate::model::printable;
+use crate::problem::Problem;
 use crate::reconciler::requests::{ABORT, REQUESTS_PATH, action_name};
 use crate::report::audit::{AuditEntry, AuditReport};
 use crate::report::conclusion::ActionState;
-use crate::report::problem::Problem;
 
 /// How long writing an entry may take.
 const WRITE_MAX: Duration = Duration::from_secs(3);

@@ -7,7 +7,7 @@ use crate::model::cluster::OWN_PATH;
 use crate::model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
 use crate::model::skipped::{SKIPPED_PATH, SkippedReplicas};
 use crate::model::{Observed, RecordFault};
-use crate::report::problem::Problem;
+use crate::problem::Problem;
 
 /// Reads the follow-ups of a cluster, in one request if it has none.
 ///

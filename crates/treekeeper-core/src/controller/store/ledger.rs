@@ -6,8 +6,8 @@ use crate::exchange::update_own;
 use crate::model::cluster::ClusterReading;
 use crate::model::history::{self, Entry, HISTORY_PATH};
 use crate::operation::Depth;
+use crate::problem::Problem;
 use crate::promotion::{LEDGER_PATH, Ledger, VerdictState};
-use crate::report::problem::Problem;
 
 /// Reads a cluster and its ledger, and writes nothing.
 ///

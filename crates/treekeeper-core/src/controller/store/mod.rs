@@ -8,7 +8,7 @@ pub mod records;
 pub mod status;
 
 use crate::exchange::UPDATE_TRIES_MAX;
-use crate::report::problem::Problem;
+use crate::problem::Problem;
 
 /// Returns the error for an update that conflicted with other clients at every attempt.
 fn contended(path: &str) -> Problem {

@@ -4,7 +4,7 @@ use super::records;
 use crate::controller::connection::ClusterClient;
 use crate::exchange::{ReadNode, update_own};
 use crate::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pauses};
-use crate::report::problem::Problem;
+use crate::problem::Problem;
 
 /// Applies `change` to the stored pauses, and returns the previous pauses.
 ///

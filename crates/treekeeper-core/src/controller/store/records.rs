@@ -11,9 +11,9 @@ use crate::model::pauses::PAUSES_PATH;
 use crate::model::rewind::REWIND_PATH;
 use crate::model::{Observed, RecordFault};
 use crate::observation::Records;
+use crate::problem::Problem;
 use crate::promotion::{LEDGER_PATH, Ledger};
 use crate::reconciler::HEALS_PATH;
-use crate::report::problem::Problem;
 
 /// Reads the records in one request.
 ///

@@ -12,8 +12,8 @@ use crate::model::remedy::Inspect;
 use crate::model::{Observed, ZnodePath};
 use crate::observation::{ClusterObservation, Records};
 use crate::operation::Depth;
+use crate::problem::Problem;
 use crate::report::drift::Compared;
-use crate::report::problem::Problem;
 
 /// Observes a cluster as far as ACLs permit.
 ///

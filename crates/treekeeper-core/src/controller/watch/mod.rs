@@ -17,9 +17,9 @@ use super::store::{follow_ups, ledger};
 use crate::admission::ServiceRules;
 use crate::model::ClusterVersion;
 use crate::operation::{Failure, FollowUpEnd, Outcome, Receipt};
+use crate::problem::Problem;
 use crate::promotion::{HostsState, Ledger, RefusalResponse, Verdict, VerdictState, WatchRules, WatchStep};
 use crate::report::drift::{Compared, Drift};
-use crate::report::problem::Problem;
 
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 

@@ -14,10 +14,10 @@ use crate::controller::store::audit;
 use crate::intervention::{self, Ending};
 use crate::model::{Intent, Revision};
 use crate::operation::{Outcome, Receipt};
+use crate::problem::Problem;
 use crate::promotion::{HEALTH_CHECK, OnFailure, Verdict};
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
-use crate::report::problem::Problem;
 use crate::report::{Command, reasons};
 
 use super::undone::Undone;

@@ -8,7 +8,7 @@ use crate::controller::service::{Service, Session};
 use crate::exchange::Client;
 use crate::model::backup::OriginalZnode;
 use crate::model::{Observed, Revision};
-use crate::report::problem::Problem;
+use crate::problem::Problem;
 
 /// The syncs after the target of a rollback.
 #[derive(Default)]

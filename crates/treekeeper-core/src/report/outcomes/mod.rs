@@ -6,5 +6,5 @@ pub mod conclusion;
 pub mod ending;
 pub mod follow_up;
 pub mod interventions;
-pub mod problem;
+mod problem;
 pub mod summary;

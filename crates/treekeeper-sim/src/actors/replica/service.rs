@@ -19,10 +19,10 @@ use treekeeper_core::model::skipped::SkippedReplicas;
 use treekeeper_core::model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_core::operation::{Edit, Event, Failure, Mode, Outcome, Receipt, Restore};
 use treekeeper_core::plan::TreeDigest;
+use treekeeper_core::problem::Problem;
 use treekeeper_core::promotion::{Facts, Member, short_digest};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::drift::Compared;
-use treekeeper_core::report::problem::Problem;
 use treekeeper_core::{report, solr};
 
 use super::super::operator::act;

@@ -89,7 +89,8 @@ impl Problem {
     /// Returns the refusal of a forced action that is older than the stop that it would override.
     pub fn stopped_later() -> Problem {
         Problem::stopped(
-            "ALL STOP was raised after this action was requested, so its force option does not override the stop",
+            "ALL STOP was raised after this action was requested, so its force option does not override \
+             the stop",
         )
         .with_hint("check `treekeeper status`, then repeat the action")
     }
@@ -212,8 +213,8 @@ impl From<&RecordFault> for Problem {
                 format!("delete {LEDGER_PATH}; the cluster then forgets its verdicts and approvals")
             }
             PAUSES_PATH => format!(
-                "delete {PAUSES_PATH}: it contains only pauses, and stops for unreachable clusters; that ends \
-                 every pause, so first commit any hotfix"
+                "delete {PAUSES_PATH}: it contains only pauses, and stops for unreachable clusters; that \
+                 ends every pause, so first commit any hotfix"
             ),
             HEALS_PATH => format!("delete {HEALS_PATH}; self-healing then forgets the contested znodes"),
             REWIND_PATH => format!("delete {REWIND_PATH}; a daemon may then pause syncs as after a restore"),

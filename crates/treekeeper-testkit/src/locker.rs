@@ -134,7 +134,8 @@ pub fn python() -> PathBuf {
         .find(|python| python.is_file())
         .unwrap_or_else(|| {
             panic!(
-                "this test needs Python with kazoo: run `scripts/test-python`, which makes target/venv, or set {VARIABLE}"
+                "this test needs Python with kazoo: run `scripts/test-python`, which makes target/venv, \
+                 or set {VARIABLE}"
             )
         })
 }

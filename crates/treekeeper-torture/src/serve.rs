@@ -106,8 +106,8 @@ pub fn run(binary: &Binary, amount: &Amount) -> Summary {
     if let Some(longest) = takeovers.last() {
         let median = takeovers[takeovers.len() / 2].as_secs_f64();
         summary.details.push(format!(
-            "from the death of a leader to the next commit in the tree: median {median:.1} s, at most {:.1} s, with \
-             sessions of {SESSION_SECONDS} s",
+            "from the death of a leader to the next commit in the tree: median {median:.1} s, at most \
+             {:.1} s, with sessions of {SESSION_SECONDS} s",
             longest.as_secs_f64()
         ));
     }

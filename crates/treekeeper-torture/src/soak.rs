@@ -156,8 +156,9 @@ fn draw(samples: &[Sample]) -> String {
     const HEIGHT: f64 = 260.0;
     let last = samples.last().map_or(1, |sample| sample.seconds.max(1));
     let mut out = format!(
-        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" font-family=\"sans-serif\" \
-         font-size=\"13\">\n<rect width=\"100%\" height=\"100%\" fill=\"#ffffff\"/>\n"
+        "<svg xmlns=\"http://www.w3.org/2000/svg\" viewBox=\"0 0 {WIDTH} {HEIGHT}\" \
+         font-family=\"sans-serif\" font-size=\"13\">\n\
+         <rect width=\"100%\" height=\"100%\" fill=\"#ffffff\"/>\n"
     );
     let memory: Vec<f64> = samples.iter().map(|sample| sample.bytes as f64 / 1e6).collect();
     let files: Vec<f64> = samples.iter().map(|sample| sample.files as f64).collect();

@@ -99,8 +99,15 @@ fn status(database: &Database, connections: usize, traffic: Traffic, clients: &s
     };
     let version = version(database.dialect());
     format!(
-        "{program} version: {version}\n{clients}Latency min/avg/max: 0/0.0/0\nReceived: {received}\nSent: {sent}\n\
-         Connections: {connections}\nOutstanding: 0\nZxid: 0x{zxid:x}\nMode: standalone\nNode count: {nodes}\n"
+        "{program} version: {version}\n\
+         {clients}Latency min/avg/max: 0/0.0/0\n\
+         Received: {received}\n\
+         Sent: {sent}\n\
+         Connections: {connections}\n\
+         Outstanding: 0\n\
+         Zxid: 0x{zxid:x}\n\
+         Mode: standalone\n\
+         Node count: {nodes}\n"
     )
 }
 
@@ -144,7 +151,12 @@ fn connections(shared: &Shared) -> String {
 fn configuration(shared: &Shared) -> String {
     let options = &shared.options;
     format!(
-        "clientPort={}\ntickTime={}\nmaxClientCnxns={}\nminSessionTimeout={}\nmaxSessionTimeout={}\nserverId=0\n",
+        "clientPort={}\n\
+         tickTime={}\n\
+         maxClientCnxns={}\n\
+         minSessionTimeout={}\n\
+         maxSessionTimeout={}\n\
+         serverId=0\n",
         options.listen.port(),
         options.tick.as_millis(),
         options.connections_max,

@@ -61,7 +61,8 @@ pub(super) fn acl_rules(keys: AclKeys) -> Result<Vec<AclRule>, Fault> {
         broad += usize::from(glob.prefix().is_root());
         let limit = || {
             format!(
-                "[[acl.rule]] is limited to {ACL_GLOBS_MAX} globs, of which {BROAD_GLOBS_MAX} may begin with a wildcard"
+                "[[acl.rule]] is limited to {ACL_GLOBS_MAX} globs, of which {BROAD_GLOBS_MAX} may begin \
+                 with a wildcard"
             )
         };
         if globs > ACL_GLOBS_MAX || broad > BROAD_GLOBS_MAX {

@@ -142,8 +142,8 @@ impl SettingsFault {
         // Only an unknown section or key can belong to the machine configuration.
         if self.message.starts_with("unknown field") {
             "check the spelling: the repository file accepts only [[mount]], [[validate]], [[acl.rule]], \
-             [[encrypted]], [[collection]], [ownership], `on_drift` and `delete.protect`; other keys belong in the machine configuration \
-             (~/.config/treekeeper/treekeeper.toml, or --config FILE)"
+             [[encrypted]], [[collection]], [ownership], `on_drift` and `delete.protect`; other keys \
+             belong in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)"
         } else {
             "correct the repository file, and check it with `treekeeper validate`"
         }

@@ -218,7 +218,10 @@ pub enum GitError {
         detail: String,
     },
     /// The configured directory is not in the commit: that never means "delete all".
-    #[error("directory {path} is not in commit {revision}{}", if moved_to.is_empty() { String::new() } else { format!("; tree files or mounts are in {}", escape(&listed(moved_to, 5))) })]
+    #[error(
+        "directory {path} is not in commit {revision}{}",
+        if moved_to.is_empty() { String::new() } else { format!("; tree files or mounts are in {}", escape(&listed(moved_to, 5))) }
+    )]
     DirectoryMissing {
         /// The directories that have tree files or a repository file.
         moved_to: Vec<String>,
@@ -335,7 +338,10 @@ impl GitError {
                 format!("choose another directory with --tree-directory, or move {path} elsewhere")
             }
             GitError::MirrorBusy { path, .. } => {
-                format!("find the process with `fuser {}`", shell_word(&format!("{}.lock", shown(path))))
+                format!(
+                    "find the process with `fuser {}`",
+                    shell_word(&format!("{}.lock", shown(path)))
+                )
             }
             GitError::LimitExceeded {
                 limit: Limit::Idle, ..
@@ -351,7 +357,10 @@ impl GitError {
             }
             GitError::MirrorDamaged { path, .. } => {
                 let path = shown(path);
-                format!("check the disk; the mirror is safe to delete: `rm -r {}`", shell_word(&path))
+                format!(
+                    "check the disk; the mirror is safe to delete: `rm -r {}`",
+                    shell_word(&path)
+                )
             }
             GitError::RepositoryEmpty { .. } => {
                 "commit the files, and push them if this is a remote repository".to_owned()
@@ -359,12 +368,16 @@ impl GitError {
             GitError::NoDefaultBranch {
                 kind: HeadKind::Detached,
                 ..
-            } => {
-                "give `plan` or `sync` the option `--revision HEAD` for the commit that is checked out, or choose a branch with `--branch`"
-                    .to_owned()
+            } => "give `plan` or `sync` the option `--revision HEAD` for the commit that is checked out, \
+                  or choose a branch with `--branch`"
+                .to_owned(),
+            GitError::BranchMissing { branch, .. } => format!(
+                "correct `--branch`; a local clone gets the branch with `git fetch origin {}`",
+                shell_word(&format!("{branch}:{branch}"))
+            ),
+            GitError::NoDefaultBranch { .. } => {
+                "choose the branch that the cluster follows with `--branch`".to_owned()
             }
-            GitError::BranchMissing { branch, .. } => format!("correct `--branch`; a local clone gets the branch with `git fetch origin {}`", shell_word(&format!("{branch}:{branch}"))),
-GitError::NoDefaultBranch { .. } => "choose the branch that the cluster follows with `--branch`".to_owned(),
             GitError::RevisionMissing { .. } => "list the branches and tags: `git ls-remote URL`".to_owned(),
             GitError::RevisionAmbiguous { revision, .. } => {
                 format!("use the full commit id, refs/heads/{revision} or refs/tags/{revision}")
@@ -410,12 +423,13 @@ GitError::NoDefaultBranch { .. } => "choose the branch that the cluster follows 
             }
             GitError::RemoteShallow { url } => format!(
                 "fetch its history with `git -C {} fetch --unshallow`; in CI, set `fetch-depth: 0` \
-                 (actions/checkout) or `GIT_DEPTH: 0` (GitLab)", shell_word(url.trim_start_matches("file://"))
+                 (actions/checkout) or `GIT_DEPTH: 0` (GitLab)",
+                shell_word(url.trim_start_matches("file://"))
             ),
-            GitError::RemotePartial { .. } => {
-                "clone it without a filter; or, if you trust its configuration, set GIT_NO_LAZY_FETCH=0 so that git fetches the missing files"
-                    .to_owned()
-            }
+            GitError::RemotePartial { .. } => "clone it without a filter; or, if you trust its \
+                                               configuration, set GIT_NO_LAZY_FETCH=0 so that git fetches \
+                                               the missing files"
+                .to_owned(),
             GitError::DiskFull { path, .. } => format!(
                 "free some space (`df -h {}`), or move the mirror with --tree-directory",
                 path.parent().map(shown).unwrap_or_default()

@@ -16,8 +16,8 @@ use super::text::escape;
 const ALLOWED: &str = "use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path";
 /// Why a path with one of these characters is refused: the text before an `@` may be a password with a slash in it, and
 /// a query may hold a token. The whole path is an argument of git, which every user can read.
-const NOT_IN_A_PATH: &str = "its path contains @, ? or #, which could hide a password or a token (write %40, %3F or %23 \
-     in a path, and %2F for a slash in a password)";
+const NOT_IN_A_PATH: &str = "its path contains @, ? or #, which could hide a password or a token (write \
+                             %40, %3F or %23 in a path, and %2F for a slash in a password)";
 /// The longest name of a user on common systems; tokens are longer.
 const USER_BYTES_MAX: usize = 32;
 /// The prefixes of the well-known forges' tokens.

@@ -25,8 +25,9 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
             Ok(node) => node,
             Err(why) => {
                 let fix = if why.contains("with 403") {
-                    "grant the user core-admin-read, core-admin-edit, collection-admin-read, collection-admin-edit \
-                     and config-read; with the Solr operator's security.json, give it the roles `k8s` and `admin`"
+                    "grant the user core-admin-read, core-admin-edit, collection-admin-read, \
+                     collection-admin-edit and config-read; with the Solr operator's security.json, give \
+                     it the roles `k8s` and `admin`"
                 } else {
                     "check that the node runs, and `url` and the login in [solr]"
                 };

@@ -47,7 +47,8 @@ pub enum ZkError {
     Sasl(SaslError),
     /// A server's certificate names no host in the way that TLS libraries require.
     #[error(
-        "the certificate of the ZooKeeper server {} needs a subjectAltName; a host name in the CN is not enough",
+        "the certificate of the ZooKeeper server {} needs a subjectAltName; a host name in the CN is not \
+         enough",
         printable(host)
     )]
     NoSubjectAltName { host: String },
@@ -203,7 +204,8 @@ impl ZkError {
                  server lacks"
             }
             ZkError::Sasl(SaslError::Unavailable(_)) => {
-                "check that a KDC from krb5.conf is reachable, then retry; `serve` and `agent` retry automatically"
+                "check that a KDC from krb5.conf is reachable, then retry; `serve` and `agent` retry \
+                 automatically"
             }
             ZkError::AuthFailed | ZkError::Sasl(_) => "check the credentials in [auth]",
             ZkError::AuthRequired => {
@@ -228,7 +230,8 @@ impl ZkError {
             }
             ZkError::NoChroot(path) => {
                 return Some(Remedy::custom(format!(
-                    "create it with `create {path} \"\"` in zkCli.sh or clickhouse-keeper-client, or correct the connection string"
+                    "create it with `create {path} \"\"` in zkCli.sh or clickhouse-keeper-client, or \
+                     correct the connection string"
                 )));
             }
             ZkError::Ambiguous(_) => "run `treekeeper status` when ZooKeeper is reachable again",

@@ -55,8 +55,8 @@ impl Session {
             WARNED.call_once(|| {
                 tracing::warn!(
                     target: NOTE,
-                    "{} is more open than its parent, because ZooKeeper hides the digests in the parent's ACL from \
-                     this client; `acl harden` corrects that",
+                    "{} is more open than its parent, because ZooKeeper hides the digests in the parent's \
+                     ACL from this client; `acl harden` corrects that",
                     printable(path.as_str())
                 );
             });

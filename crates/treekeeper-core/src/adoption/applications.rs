@@ -106,8 +106,8 @@ static APPLICATIONS: [Application; 16] = [
             (WithXml, "remote_servers"), (WithXml, "macros"), (WithXml, "config.d/*"), (WithXml, "users.d/*"),
         ],
         configuration: "",
-        state: "access backups databases discovery keeper_map named_collections s3queue sessions tables task_queue \
-                user_defined workload zero_copy",
+        state: "access backups databases discovery keeper_map named_collections s3queue sessions tables \
+                task_queue user_defined workload zero_copy",
     },
     // A replicated table or database.
     state_only("ClickHouse's runtime state", &[
@@ -141,13 +141,14 @@ static APPLICATIONS: [Application; 16] = [
     state_only("Kafka's runtime state", &[
         (Root, "brokers"), (Anywhere, "brokers/ids brokers/topics"), (Anywhere, "brokers controller"),
         (Anywhere, "brokers controller_epoch"), (Anywhere, "brokers isr_change_notification"),
-    ], "admin brokers cluster config/brokers config/changes config/clients config/ips config/topics config/users \
-        consumers controller controller_epoch delegation_token feature isr_change_notification kafka-acl* \
-        latest_producer_id_block log_dir_event_notification migration"),
+    ], "admin brokers cluster config/brokers config/changes config/clients config/ips config/topics \
+        config/users consumers controller controller_epoch delegation_token feature \
+        isr_change_notification kafka-acl* latest_producer_id_block log_dir_event_notification migration"),
     state_only("HBase's runtime state", &[
         (Top("hbase"), ""), (Anywhere, "hbaseid"), (Anywhere, "meta-region-server"), (Anywhere, "rs splitWAL"),
-    ], "backup-masters balancer draining flush-table-proc hbaseid master master-maintenance meta-region-server namespace \
-        online-snapshot replication rs running splitWAL switch table table-lock tokenauth"),
+    ], "backup-masters balancer draining flush-table-proc hbaseid master master-maintenance \
+        meta-region-server namespace online-snapshot replication rs running splitWAL switch table \
+        table-lock tokenauth"),
     state_only("NiFi's runtime state", &[
         (Anywhere, "leaders/Primary*Node"), (Anywhere, "leaders/Cluster*Coordinator"), (Named("nifi"), "components"),
         (Anywhere, "components/*-*-1000-*-*"),
@@ -160,7 +161,8 @@ static APPLICATIONS: [Application; 16] = [
         (Anywhere, "jobgraphs"), (Anywhere, "execution-plans leader"), (Anywhere, "leaderlatch leader"),
         (Anywhere, "leader/*/connection_info"), (Anywhere, "leader/latch"), (Anywhere, "jobs/*/checkpoint_id_counter"),
         (Anywhere, "checkpoint-counter"),
-    ], "checkpoint-counter checkpoints execution-plans jobgraphs jobs leader leaderlatch running_job_registry"),
+    ], "checkpoint-counter checkpoints execution-plans jobgraphs jobs leader leaderlatch \
+        running_job_registry"),
     state_only("Storm's runtime state", &[
         (Anywhere, "assignments supervisors"), (Anywhere, "storms supervisors"), (Anywhere, "workerbeats"),
         (Anywhere, "nimbuses"),

@@ -183,8 +183,8 @@ fn copy_warning(configset: &ZnodePath, nearest: &Comparison) -> String {
         files => format!("differs from it in {}", listed(files, NAMED_BRIEF_MAX)),
     };
     let warning = format!(
-        "{configset} was copied, because {directory} {why}; edits of {directory} do not reach it until you mount that \
-         and delete the copy"
+        "{configset} was copied, because {directory} {why}; edits of {directory} do not reach it until \
+         you mount that and delete the copy"
     );
     printable(&warning).into_owned()
 }

@@ -144,7 +144,8 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
     // Writing to a String cannot fail.
     let mut text = "# The repository file: which files become which znodes, and the rules for them.\n\
                     # Servers and credentials belong in the machine configuration.\n\n\
-                    # A sync keeps the changes of other clients, and is refused if a commit conflicts with them.\n\
+                    # A sync keeps the changes of other clients, and is refused if a commit conflicts with \
+                    them.\n\
                     on_drift = \"never-overwrite\"\n"
         .to_owned();
 
@@ -241,13 +242,16 @@ fn uptake(root: &AdoptedSubtree) -> &'static str {
             "Solr reads this only at startup: restart it after a change."
         }
         System::Solr => {
-            "Solr takes a change when its collections are reloaded, which [solr] in the machine configuration does."
+            "Solr takes a change when its collections are reloaded, which [solr] in the machine \
+             configuration does."
         }
         System::Patroni => {
-            "Patroni applies a change in its next loop, and only logs a value that it refuses: add a [health] check."
+            "Patroni applies a change in its next loop, and only logs a value that it refuses: add a \
+             [health] check."
         }
         System::ClickHouse => {
-            "ClickHouse reloads a change at once, and only logs a configuration that it refuses: add a [health] check."
+            "ClickHouse reloads a change at once, and only logs a configuration that it refuses: add a \
+             [health] check."
         }
         System::Dubbo => {
             "Dubbo applies rules at once, but reads dubbo.properties only at startup: restart after a change."
@@ -260,14 +264,17 @@ fn uptake(root: &AdoptedSubtree) -> &'static str {
              # Its lists need numbered keys, such as servers/0/url."
         }
         System::Other => {
-            "A sync only writes these znodes: check whether their application watches them, or needs a restart."
+            "A sync only writes these znodes: check whether their application watches them, or needs a \
+             restart."
         }
     }
 }
 
 fn readme(roots: &[AdoptedSubtree], places: &[String]) -> String {
-    let mut text = "# ZooKeeper configuration\n\ntreekeeper syncs these files to ZooKeeper.\n\
-                    `treekeeper.toml` maps them to znodes, and lists the znodes that are left to applications.\n\n"
+    let mut text = "# ZooKeeper configuration\n\n\
+                    treekeeper syncs these files to ZooKeeper.\n\
+                    `treekeeper.toml` maps them to znodes, and lists the znodes that are left to \
+                    applications.\n\n"
         .to_owned();
     for (root, place) in roots.iter().zip(places).filter(|(_, place)| !place.is_empty()) {
         // An indented block shows any name as text.

@@ -139,7 +139,8 @@ impl Roles<'_> {
             if !path.is_reserved() {
                 self.divide_at(id, &mut division);
             } else if path.name() == "hosts" && tree.child(tree.root(), "treekeeper").is_none() {
-                let reason = "reserved; if another program uses it, set `path` in [hosts] of the machine configuration";
+                let reason = "reserved; if another program uses it, set `path` in [hosts] of the machine \
+                              configuration";
                 division.skipped.push(Skipped::new(&path, reason));
             }
         }

@@ -160,8 +160,8 @@ impl Agent {
         self.rules = rules(&self.settings, &self.rules.hosts, &self.directory);
         tracing::info!(target: NOTE, "reloaded the configuration");
         if self.settings != new {
-            tracing::warn!(target: NOTE, "changes to host, role, run_directory, session_timeout and metrics require a \
-                 restart");
+            tracing::warn!(target: NOTE, "changes to host, role, run_directory, session_timeout and \
+                                          metrics require a restart");
         }
     }
 }

@@ -90,11 +90,13 @@ impl Reloader<'_> {
                         self.take(new).map(|()| files = watched)
                     });
                     service_manager::ready();
-                    (result, "Reloaded the configuration.", "The new configuration is invalid; the previous one remains in effect.")
+                    let invalid = "The new configuration is invalid; the previous one remains in effect.";
+                    (result, "Reloaded the configuration.", invalid)
                 }
                 () = files.changed() => {
-                    (self.renew(), "Reloaded the changed tokens, secrets or certificates.", "A changed token, secret or certificate is invalid; its previous value \
-                         remains in effect.")
+                    let invalid = "A changed token, secret or certificate is invalid; its previous value \
+                                   remains in effect.";
+                    (self.renew(), "Reloaded the changed tokens, secrets or certificates.", invalid)
                 }
             };
 

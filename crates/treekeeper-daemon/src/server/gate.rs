@@ -321,7 +321,10 @@ fn permitted(
     {
         Ok(_) if scope == RouteScope::Cluster && !context.is_chosen => {
             let problem = Problem::usage("this daemon has several clusters, and the request names none");
-            Err(answer::problem(&problem.with_hint("pass --cluster NAME, or use the routes below /api/v1/clusters/NAME/ and the pages below /clusters/NAME/")))
+            Err(answer::problem(&problem.with_hint(
+                "pass --cluster NAME, or use the routes below /api/v1/clusters/NAME/ and the pages below \
+                 /clusters/NAME/",
+            )))
         }
         Ok(holder) => Ok(holder),
         Err(denial @ (AccessDenial::Role { .. } | AccessDenial::Stage { .. })) => {

@@ -112,7 +112,8 @@ fn readings() -> Vec<Entry> {
         reading::<Form, Reply<WithText<LockReport>>, _>("/api/v1/lock", "lock-show", api::lock,
             "The holder and the waiters of the cluster lock"),
         reading::<api::Command, Printed, _>("/api/v1/output", "serve-output", api::output,
-            "The output and exit code of a reading command, for --server; its parameters may change in any release"),
+            "The output and exit code of a reading command, for --server; its parameters may change in \
+             any release"),
         reading::<Form, Reply<WithText<WithCommits<HistoryReport>>>, _>("/api/v1/history", "history", api::history,
             "Recent deployments, newest first"),
         reading::<DeploymentParams, Reply<WithText<WithPlan<WithCommits<KnownDeployment>>>>, _>(

@@ -18,8 +18,8 @@ use super::pages::refused::for_people;
 use super::{RequestContext, Server, answer, assets, hook, login, operations, pages, prefix, sign_on};
 
 /// The Content Security Policy: a page may load resources only from this server.
-const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; \
-                      form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
+const POLICY: &str = "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; \
+                      connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'";
 
 /// Returns every route's path, access policy and handler.
 fn table() -> Vec<(&'static str, AccessPolicy, MethodRouter)> {

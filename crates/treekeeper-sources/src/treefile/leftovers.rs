@@ -27,7 +27,8 @@ impl GitFilterOutput {
             return Some(GitFilterOutput {
                 code: Code::GIT_CRYPT,
                 what: "git-crypt's ciphertext",
-                help: "remove its pattern from .gitattributes, and encrypt it with sops or age under an [[encrypted]] rule",
+                help: "remove its pattern from .gitattributes, and encrypt it with sops or age under an \
+                       [[encrypted]] rule",
             });
         }
         is_lfs_pointer(file).then_some(GitFilterOutput {

@@ -141,7 +141,8 @@ pub fn why_no_role(rules: &[Rule], claims: &Claims) -> Option<&'static str> {
     let has_pointer = claim(claims, "_claim_names.groups").is_some() || claims.contains_key("hasgroups");
     if has_pointer && rules.clone().any(|rule| rule.claims.contains_key("groups")) {
         return Some(
-            "the provider left out the groups because there are too many; match an app role in `roles` instead",
+            "the provider left out the groups because there are too many; match an app role in `roles` \
+             instead",
         );
     }
     let is_theirs = |rule: &Rule| {

@@ -130,7 +130,8 @@ impl OverrideKind {
             Self::OnDrift => ("on-drift", ALL, Repeated, ", on drift: {}",
                 "replaces the configured drift policy"),
             Self::AllowReindex => ("allow-reindex", FORWARD, Kept, ", allowing a reindex of {}",
-                "changes the schema in place (then delete all documents, reload the collection, and index again)"),
+                "changes the schema in place (then delete all documents, reload the collection, and index \
+                 again)"),
             Self::TakeOver => ("take-over", SYNC, Repeated, ", taking over {}",
                 "deletes the data that is not in git"),
             Self::Overwrite => ("overwrite", SYNC, Repeated, ", overwriting {}",

@@ -67,7 +67,10 @@ pub enum Blocker {
         ours: Revision,
     },
     /// The tree was deployed from the same repository, but with other settings for reading its files.
-    #[error("earlier syncs of this tree read {}, but this one would read {}", recorded.against(ours).0, recorded.against(ours).1)]
+    #[error(
+        "earlier syncs of this tree read {}, but this one would read {}",
+        recorded.against(ours).0, recorded.against(ours).1
+    )]
     OtherMeaning {
         /// The settings recorded in the state.
         recorded: Meaning,
@@ -94,14 +97,20 @@ pub enum Blocker {
         ours: HostsPath,
     },
     /// The commit defines nothing, although earlier commits did.
-    #[error("the commit has no tree files and no mounts, but earlier commits defined {roots} subtree{}{}", if *roots == 1 { "" } else { "s" }, moved(moved_to))]
+    #[error(
+        "the commit has no tree files and no mounts, but earlier commits defined {roots} subtree{}{}",
+        if *roots == 1 { "" } else { "s" }, moved(moved_to)
+    )]
     NoFiles {
         roots: usize,
         /// The other directories of the commit that have such files.
         moved_to: Vec<String>,
     },
     /// No branch was given, and the repository's default is not the cluster's branch.
-    #[error("this cluster follows branch {}, but the repository's HEAD is branch {}", printable(recorded), printable(&ours.name))]
+    #[error(
+        "this cluster follows branch {}, but the repository's HEAD is branch {}",
+        printable(recorded), printable(&ours.name)
+    )]
     OtherBranch { recorded: String, ours: TargetBranch },
     /// The plan deletes protected znodes.
     #[error(
@@ -141,13 +150,19 @@ pub enum Blocker {
     #[error("{0}")]
     NotTakenOver(TakeoverLosses),
     /// The plan overwrites drift at these znodes, under `on_drift = "refuse"`.
-    #[error("the sync would overwrite drift at {}{}", _0.first().map(|it| printable(it.as_str())).unwrap_or_default(), others(_0.len().saturating_sub(1)))]
+    #[error(
+        "the sync would overwrite drift at {}{}",
+        _0.first().map(|it| printable(it.as_str())).unwrap_or_default(), others(_0.len().saturating_sub(1))
+    )]
     Drift(Vec<ZnodePath>),
     /// The plan undoes writes of other clients, under `on_drift = "never-overwrite"`.
     #[error("{0}")]
     Conflict(Conflicts),
     /// A daemon cannot back up the znodes that the plan overwrites.
-    #[error("the sync would overwrite {znodes} znode{} that cannot be restored from git, and {why}", if *znodes == 1 { "" } else { "s" })]
+    #[error(
+        "the sync would overwrite {znodes} znode{} that cannot be restored from git, and {why}",
+        if *znodes == 1 { "" } else { "s" }
+    )]
     NoBackup { znodes: usize, why: String },
     /// An ACL is refused; `more` further znodes have a fault of the same kind.
     #[error("{fault}{}", likewise(*more))]

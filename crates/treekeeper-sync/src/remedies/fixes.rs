@@ -46,7 +46,8 @@ pub(super) fn fixing(fix: &Fix) -> &'static str {
             "raise the quota: `zkCli.sh listquota PATH` shows it, and `zkCli.sh setquota` sets it"
         }
         Fix::CorrectNewAcl => {
-            "check `acl` in [auth] and [acl.principals]: the server does not recognize one of the schemes or ids"
+            "check `acl` in [auth] and [acl.principals]: the server does not recognize one of the schemes \
+             or ids"
         }
         Fix::CreateZnode => "create it first, or correct the path",
         Fix::ShrinkValue => {
@@ -74,14 +75,17 @@ pub(super) fn fixing(fix: &Fix) -> &'static str {
         }
         Fix::CorrectProtectedGlob => "if a manual edit damaged it, correct the glob there",
         Fix::ConfigureRepository => {
-            "pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither"
+            "pass --url GIT_URL, or set `url` in [git] of the machine configuration \
+             (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan \
+             --worktree` needs neither"
         }
         Fix::NameCommit => "pass a commit: `treekeeper blame PATH --revision REV`",
         Fix::CorrectTreeDirectory => {
             "pass their directory with `--path`; tree files end in `.zk` or `.zkx`, in lower case"
         }
         Fix::ConfigureDecryption => {
-            "nothing was written; check that the file is encrypted for this machine's key, and check [decrypt.NAME] in the machine configuration"
+            "nothing was written; check that the file is encrypted for this machine's key, and check \
+             [decrypt.NAME] in the machine configuration"
         }
         Fix::NameMirrorDirectory => "pass --tree-directory DIR",
         Fix::ReferToSecret => {

@@ -47,7 +47,8 @@ pub async fn check_nodes(solr: &impl Nodes, live: &BTreeSet<String>) -> Result<(
             != *live
         {
             return Err(format!(
-                "{node} sees other live nodes than this ZooKeeper has: it is starting, or belongs to another cluster"
+                "{node} sees other live nodes than this ZooKeeper has: it is starting, or belongs to \
+                 another cluster"
             ));
         }
     }

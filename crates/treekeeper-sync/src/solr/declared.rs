@@ -44,7 +44,8 @@ impl DeclaredCollection {
         for (key, name) in [("name", &self.name), ("configset", &self.configset)] {
             if !is_name(name) {
                 return Err(format!(
-                    "`{key}` of a [[collection]] must be up to {NAME_BYTES_MAX} letters, digits and `._-`, and begin with neither `.` nor `-`"
+                    "`{key}` of a [[collection]] must be up to {NAME_BYTES_MAX} letters, digits and \
+                     `._-`, and begin with neither `.` nor `-`"
                 ));
             }
         }

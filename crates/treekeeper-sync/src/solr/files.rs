@@ -139,8 +139,11 @@ impl<'a> Files<'a> {
                 .difference(&included)
                 .filter_map(|file| self.configset.changes.get(file))
             {
-                warnings.push(format!("the change of {} has no effect, because the live {top} no longer includes it: capture or \
-                     overwrite {top}", lost.path()));
+                warnings.push(format!(
+                    "the change of {} has no effect, because the live {top} no longer includes it: \
+                     capture or overwrite {top}",
+                    lost.path()
+                ));
             }
         }
         warnings
@@ -158,9 +161,14 @@ impl<'a> Files<'a> {
             .into_iter()
             .filter_map(|name| self.configset.changes.get(name));
         let deleted = changes.find(|change| change.data().is_none())?;
-        (self.after(CLASSIC_SCHEMA).is_some() && self.schema_in_use().is_none()).then(|| format!(
-        "without {}, Solr converts {CLASSIC_SCHEMA} again, loses the changes of its Schema API, and may use a \
-                 cached schema until it restarts: capture the managed schema, or use ClassicIndexSchemaFactory", deleted.path()))
+        (self.after(CLASSIC_SCHEMA).is_some() && self.schema_in_use().is_none()).then(|| {
+            format!(
+                "without {}, Solr converts {CLASSIC_SCHEMA} again, loses the changes of its Schema API, \
+                 and may use a cached schema until it restarts: capture the managed schema, or use \
+                 ClassicIndexSchemaFactory",
+                deleted.path()
+            )
+        })
     }
 
     /// Returns a warning for each written schema that Solr does not read, or whose included files alone are written.
@@ -200,7 +208,9 @@ impl<'a> Files<'a> {
             } else {
                 "keep only one managed schema".to_owned()
             };
-            warnings.push(format!("the change of {}/{schema} has no effect, because Solr reads {read} instead: edit {read}, or {cure}",
+            warnings.push(format!(
+                "the change of {}/{schema} has no effect, because Solr reads {read} instead: edit {read}, \
+                 or {cure}",
                 self.configset.path
             ));
         }

@@ -260,7 +260,8 @@ impl Evidence<'_> {
                 "lost a node"
             };
             return Some(format!(
-                "{name} has {has}, so each core needs its own reload: add the node of {core} to `url` in [solr]"
+                "{name} has {has}, so each core needs its own reload: add the node of {core} to `url` in \
+                 [solr]"
             ));
         }
 

@@ -7,8 +7,9 @@ use crate::model::{DesiredTree, LiveTree, NodeData, NodeId, ZnodePath, decode};
 pub const CONFIGURATION: &str = "configs security.json solr.xml";
 
 /// The top-level znodes of a Solr that are runtime state, separated by spaces.
-pub const STATE: &str = "aliases.json autoscaling autoscaling.json clusterprops.json clusterstate.json collections \
-    live_nodes node_roles overseer overseer_elect packages.json packagestore packageStore roles.json";
+pub const STATE: &str = "aliases.json autoscaling autoscaling.json clusterprops.json clusterstate.json \
+                         collections live_nodes node_roles overseer overseer_elect packages.json \
+                         packagestore packageStore roles.json";
 
 /// The file that every configset has at its top.
 pub const CONFIG_FILE: &str = "solrconfig.xml";

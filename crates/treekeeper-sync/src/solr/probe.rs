@@ -136,7 +136,10 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
             );
             return;
         }
-        evidence.warnings.push(format!("{handler} of {collection} responds with {status}, and could not be tried before the write: check it"));
+        evidence.warnings.push(format!(
+            "{handler} of {collection} responds with {status}, and could not be tried before the write: \
+             check it"
+        ));
     }
     for (why, handlers) in skipped {
         let note = format!(

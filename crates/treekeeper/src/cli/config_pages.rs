@@ -8,10 +8,10 @@ use crate::app::config::{KeyEntry, sections};
 /// The width of comments.
 const COLUMNS: usize = 98;
 
-const INTRODUCTION: &str = "The machine configuration of treekeeper, with every key and its default. Flags override \
-     the environment, which overrides this file. An unknown key is an error. `treekeeper config \
-     check` validates the file, and `treekeeper config show` shows where each value comes \
-     from.";
+const INTRODUCTION: &str = "The machine configuration of treekeeper, with every key and its default. \
+                            Flags override the environment, which overrides this file. An unknown key is \
+                            an error. `treekeeper config check` validates the file, and `treekeeper config \
+                            show` shows where each value comes from.";
 const VARIABLES: &str = "Every key can also be set in the environment: for example, TREEKEEPER_GIT_URL sets \
      git.url. Write lists there as in this file, or as comma-separated values.";
 

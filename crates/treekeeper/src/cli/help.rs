@@ -81,10 +81,18 @@ fn with_commands(program: Command, commands: &str) -> Command {
     let header = *program.get_styles().get_header();
     let note = closing_note(&program);
     program
-.help_template(format!("{{about}}\n\n{{usage-heading}} {{usage}}\n\n{commands}{header}Options:{header:#}\n{{options}}{{after-help}}"))
-.after_help(note)
-.mut_args(|option| { let is_global = option.is_global_set(); option.hide(is_global) })
-.mut_subcommands(arranged)
+        .help_template(format!(
+            "{{about}}\n\n\
+             {{usage-heading}} {{usage}}\n\n\
+             {commands}{header}Options:{header:#}\n\
+             {{options}}{{after-help}}"
+        ))
+        .after_help(note)
+        .mut_args(|option| {
+            let is_global = option.is_global_set();
+            option.hide(is_global)
+        })
+        .mut_subcommands(arranged)
 }
 
 /// Lists commands with their descriptions.

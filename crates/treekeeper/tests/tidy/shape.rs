@@ -71,6 +71,37 @@ fn long_files(sources: &[Source], may_be_longer: &[(&str, &str)]) -> Vec<String>
 }
 
 #[test]
+fn no_string_literal_keeps_rustfmt_from_formatting() {
+    report(&overlong_literals(&production_sources()));
+}
+
+/// rustfmt silently skips the whole expression around a literal that it cannot fit into a line.
+fn overlong_literals(sources: &[Source]) -> Vec<String> {
+    const COLUMNS_MAX: usize = 110;
+    // A shorter literal fits on a line of its own.
+    const LONG_BYTES_MIN: usize = 75;
+
+    let mut faults = Vec::new();
+    for source in sources {
+        for (number, line) in (1..).zip(source.production().lines()) {
+            let unescaped = line.replace("\\\"", "..");
+            let has_long_literal = unescaped
+                .split('"')
+                .skip(1)
+                .step_by(2)
+                .any(|text| text.len() >= LONG_BYTES_MIN);
+            if has_long_literal && line.chars().count() > COLUMNS_MAX {
+                faults.push(format!(
+                    "{}:{number}: break the literal with a backslash",
+                    source.path
+                ));
+            }
+        }
+    }
+    faults
+}
+
+#[test]
 fn production_code_never_unwraps() {
     report(&unwrapping(&production_sources()));
 }
@@ -147,6 +178,8 @@ fn each_fault_is_seen() {
     );
     assert!(impure(&core("use std::fmt;\n// Instant\n")).is_empty());
     assert_eq!(without_a_head(&core("use std::fmt;\n")).len(), 1);
+    let literal = |bytes| overlong_literals(&core(&format!("f(\"{}\")\n", "x".repeat(bytes)))).len();
+    assert_eq!([literal(100), literal(110)], [0, 1]);
     assert!(without_a_head(&core("//! A head.\n")).is_empty());
     assert_eq!(long_files(&core(&"x\n".repeat(1_001)), &[]).len(), 1);
     assert!(long_files(&core(&"x\n".repeat(1_000)), &[]).is_empty());

@@ -39,7 +39,9 @@ pub fn sentence(message: &str, key: &str) -> String {
     if message.starts_with("unknown field") {
         // The key may be valid in another section.
         return match elsewhere(name) {
-            None if name == "validate" => "`validate` belongs in the repository file (treekeeper.toml in git), not in the machine configuration".to_owned(),
+            None if name == "validate" => "`validate` belongs in the repository file (treekeeper.toml in \
+                                           git), not in the machine configuration"
+                .to_owned(),
             Some(place) => format!("`{name}` belongs {place}"),
             None => format!("unknown key `{name}`; expected {others}"),
         };

@@ -17,11 +17,11 @@ use crate::app::problem::Problem;
 use crate::progress::NOTE;
 
 /// The hint for an invalid `tls` in `[auth]`.
-const TLS_HINT: &str = "`tls = {}` uses the system's certificate authorities, and `tls = { ca = \"FILE\" }` uses \
-     those in a file";
+const TLS_HINT: &str = "`tls = {}` uses the system's certificate authorities, and `tls = { ca = \"FILE\" \
+                        }` uses those in a file";
 /// The hint for an invalid `acl` in `[auth]`.
-pub const ACL_HINT: &str = "acl must be \"inherit\", \"open\", \"creator\", or a list such as [\"world:anyone:r\", \
-     \"auth::cdrwa\"]";
+pub const ACL_HINT: &str = "acl must be \"inherit\", \"open\", \"creator\", or a list such as \
+                            [\"world:anyone:r\", \"auth::cdrwa\"]";
 
 impl SecretPlace {
     /// Reads the secret: one line, without its line ending. `key` is the key that refers to the secret, such as `digest
@@ -63,7 +63,8 @@ fn warn_of_readers(path: &Path) {
     if std::fs::metadata(path).is_ok_and(|file| is_exposed(file.mode(), file.uid(), user)) {
         let path = path.to_string_lossy();
         let path = printable(&path);
-        tracing::warn!(target: NOTE, "{path} contains a secret and is readable by other users: run `chmod 600 {path}`");
+        tracing::warn!(target: NOTE, "{path} contains a secret and is readable by other users: run `chmod \
+                                      600 {path}`");
     }
 }
 

@@ -102,7 +102,8 @@ pub fn rewound(text: String) -> Finding {
     Finding::warning(
         "history",
         text,
-        "repeat any lost rollback, stop or pause; `treekeeper diff` shows the differences, and how to repair them",
+        "repeat any lost rollback, stop or pause; `treekeeper diff` shows the differences, and how to \
+         repair them",
     )
 }
 
@@ -174,7 +175,8 @@ pub fn open_acls(reach: &PermissionCheck, has_credentials: bool) -> Finding {
         return Finding::ok("open ACLs", "none");
     }
     let fix = if has_credentials {
-        "`treekeeper acl harden` closes treekeeper's own znodes, and [[acl.rule]] the managed ones; `treekeeper acl audit` lists every open znode"
+        "`treekeeper acl harden` closes treekeeper's own znodes, and [[acl.rule]] the managed ones; \
+         `treekeeper acl audit` lists every open znode"
     } else {
         "if other clients are not trusted, give treekeeper credentials in [auth], then set ACLs"
     };

@@ -50,7 +50,8 @@ pub(super) async fn findings(
         Finding::fail(
             SUBJECT,
             format!("not as [acl.hardening] says: {}", report.unhardened()),
-            "`treekeeper acl harden` shows the differences, and `treekeeper acl harden --apply` corrects them",
+            "`treekeeper acl harden` shows the differences, and `treekeeper acl harden --apply` corrects \
+             them",
         )
     };
     let advice = |text: &String| {
@@ -71,7 +72,8 @@ pub(super) fn not_a_syncer() -> Finding {
     Finding::warning(
         "access",
         "this identity is not a syncer of this hardened cluster: it cannot sync, or check the hardening",
-        "none for an agent or a reader; otherwise add it to `syncers` in [acl.hardening], and let a syncer apply that",
+        "none for an agent or a reader; otherwise add it to `syncers` in [acl.hardening], and let a \
+         syncer apply that",
     )
 }
 

@@ -43,7 +43,8 @@ pub fn server(address: &str, answer: &ServerAnswer, tls: bool, product: Product)
         ServerAnswer::Facts(facts) => facts,
         ServerAnswer::Silent => {
             let fix = if product == Product::Keeper {
-                "allow srvr in keeper_server.four_letter_word_allow_list; the version cannot be queried over TLS"
+                "allow srvr in keeper_server.four_letter_word_allow_list; the version cannot be queried \
+                 over TLS"
             } else if tls {
                 "the version cannot be queried over TLS: run `zkServer.sh version` on the server"
             } else {
@@ -229,10 +230,12 @@ pub fn large_requests(bytes: usize, taken: Result<bool, ZkError>, product: Produ
             format!("the server drops requests of {bytes} bytes, the size of the largest transaction"),
             match product {
                 Product::ZooKeeper => {
-                    "set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on every server"
+                    "set `jute_maxbuffer` in [limits] to the servers' jute.maxbuffer, or raise that on \
+                     every server"
                 }
                 Product::Keeper => {
-                    "raise max_request_size in coordination_settings, or lower `transaction_bytes` in [limits]"
+                    "raise max_request_size in coordination_settings, or lower `transaction_bytes` in \
+                     [limits]"
                 }
             },
         ),

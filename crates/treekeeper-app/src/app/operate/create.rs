@@ -214,9 +214,18 @@ async fn problem(
     configset: &ZnodePath,
 ) -> Problem {
     match fault {
-CreateFault::Refused(cause) => Problem::error(format!("Solr did not create {name}: {}", configsets.masked(configset, &cause).await)),
-CreateFault::OldIndex => Problem::error(format!("Solr did not create {name}: another core is already defined there, so an old index is on the disk; \
-             repeating this command can destroy it")).with_hint("first copy the directories of its cores out of each node's Solr home"),
-CreateFault::Unknown(why) => Problem::unknown(format!("it is unknown whether Solr creates {name}: {why}")).with_hint("check `treekeeper collections` and Solr's log before you try again"),
-}
+        CreateFault::Refused(cause) => Problem::error(format!(
+            "Solr did not create {name}: {}",
+            configsets.masked(configset, &cause).await
+        )),
+        CreateFault::OldIndex => Problem::error(format!(
+            "Solr did not create {name}: another core is already defined there, so an old index is on the \
+             disk; repeating this command can destroy it"
+        ))
+        .with_hint("first copy the directories of its cores out of each node's Solr home"),
+        CreateFault::Unknown(why) => {
+            Problem::unknown(format!("it is unknown whether Solr creates {name}: {why}"))
+                .with_hint("check `treekeeper collections` and Solr's log before you try again")
+        }
+    }
 }

@@ -241,8 +241,8 @@ impl<'a> Hardener<'a> {
         };
         let lockout = (!online.is_empty() && compared.differing.iter().any(is_narrowed)).then(|| {
             format!(
-                "{LOCKOUT} ({}) loses access unless its identity is among the agents; it then counts as missing, and \
-                 cannot report a failed deploy",
+                "{LOCKOUT} ({}) loses access unless its identity is among the agents; it then counts as \
+                 missing, and cannot report a failed deploy",
                 listed(&online, NAMED_DETAILED_MAX)
             )
         });
@@ -261,8 +261,8 @@ pub fn failure(report: &HardeningReport) -> Option<Problem> {
         Problem::error(format!("cannot change the ACL of {}", report.unhardened()))
             .with_code(Code::ACL_LOCKOUT)
             .with_hint(
-                "for an ephemeral znode, restart the agent or daemon that owns it; otherwise run this as an identity \
-                 that has `a` there",
+                "for an ephemeral znode, restart the agent or daemon that owns it; otherwise run this as \
+                 an identity that has `a` there",
             )
     })
 }

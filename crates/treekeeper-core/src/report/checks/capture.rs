@@ -121,7 +121,9 @@ impl CaptureReport {
     pub fn text(&self) -> String {
         if self.captured.is_empty() && self.skipped.is_empty() {
             if !self.create_only.is_empty() || !self.ignored.is_empty() {
-                return "Nothing to capture, apart from the znodes that [ownership] leaves to applications.\n".to_owned();
+                return "Nothing to capture, apart from the znodes that [ownership] leaves to \
+                        applications.\n"
+                    .to_owned();
             }
             return format!(
                 "Nothing to capture: the live tree matches {:.12}.\n",

@@ -236,8 +236,9 @@ pub fn root_advice(root: Option<&Acl>, syncers: &[Identity], absent: &[&str]) ->
         .collect();
 
     let open = (root.anonymous_permissions() & (DELETE | ADMIN) != 0).then(|| {
-        "the ACL of / lets anyone delete a top-level znode without children, such as a lock or /hosts, and create it \
-         again with another ACL; keep `d` and `a` there for the syncers and the applications that need them"
+        "the ACL of / lets anyone delete a top-level znode without children, such as a lock or /hosts, \
+         and create it again with another ACL; keep `d` and `a` there for the syncers and the applications \
+         that need them"
             .to_owned()
     });
     let closed = (!lacking.is_empty()).then(|| {
@@ -250,7 +251,10 @@ pub fn root_advice(root: Option<&Acl>, syncers: &[Identity], absent: &[&str]) ->
     let can_create = open.is_none() && root.anonymous_permissions() & CREATE != 0 && !absent.is_empty();
     let squatted = can_create.then(|| {
         let absent = printable(&absent.join(" and ")).into_owned();
-        format!("the ACL of / lets anyone create {absent}, and so hold up deploys; give `c` there only to the applications that need it")
+        format!(
+            "the ACL of / lets anyone create {absent}, and so hold up deploys; give `c` there only to the \
+             applications that need it"
+        )
     });
     open.into_iter().chain(squatted).chain(closed).collect()
 }

@@ -148,7 +148,8 @@ impl AuditEntry {
 
     /// Marks an action that left the queue without a recorded outcome.
     pub fn lost(self) -> AuditEntry {
-        let text = "the action has no recorded outcome: its process was killed, runs 0.2.0, or cannot write the audit log";
+        let text = "the action has no recorded outcome: its process was killed, runs 0.2.0, or cannot \
+                    write the audit log";
         let lines = vec![
             Line::Problem {
                 word: Word::Error,

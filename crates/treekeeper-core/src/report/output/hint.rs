@@ -8,12 +8,13 @@ use serde::{Deserialize, Serialize};
 use crate::model::{CommandLine, Phrase};
 
 /// The commands that a daemon can run.
-const REMOTE: &str = "activity approve audit blame diff fleet history hosts lock monitor pause plan promote reject restore \
-                      resume retry rollback status stop sync unpin";
+const REMOTE: &str = "activity approve audit blame diff fleet history hosts lock monitor pause plan \
+                      promote reject restore resume retry rollback status stop sync unpin";
 /// The other commands that work on one cluster.
 const LOCAL: &str = "acl agent apply capture doctor export get import init ln ls resolve set tree";
 /// The commands that read the repository.
-const READS_GIT: &str = "apply approve blame capture diff doctor fleet history plan promote reject retry rollback serve status sync";
+const READS_GIT: &str = "apply approve blame capture diff doctor fleet history plan promote reject retry \
+                         rollback serve status sync";
 /// The commands that act on all clusters.
 const FLEET_ACTIONS: &str = "approve fleet promote reject retry";
 /// The options that keep a command from running in a daemon.

@@ -111,12 +111,12 @@ impl FleetActionReport {
                     "no cluster stores the stop for {names}: repeat the command"
                 ))),
                 count if is(ActionKind::Stop) => Some(Line::Text(format!(
-                    "The stop is stored in {}: a daemon applies it to {names} before any sync, if it can then reach a cluster that stores it.",
+                    "The stop is stored in {}: a daemon applies it to {names} before any sync, if it can \
+                     then reach a cluster that stores it.",
                     counted(count, "other cluster")
                 ))),
-                _ if is(ActionKind::Rollback) => may_have_run.then(|| {
-                    Line::hint("to repeat it, name the commit: a number would go back further")
-                }),
+                _ if is(ActionKind::Rollback) => may_have_run
+                    .then(|| Line::hint("to repeat it, name the commit: a number would go back further")),
                 _ => Some(Line::hint("repeat the command when the cause is resolved")),
             });
         }

@@ -377,8 +377,9 @@ fn defined(found: &DefinedReport) -> Files {
             _ if found.owner.is_some() => found.owner.as_ref().map(owned).unwrap_or_default(),
             LiveWord::Same => "The live znode matches the deployed commit.".to_owned(),
             LiveWord::Differs if !text.is_empty() && text.iter().all(|row| row.is_same) => {
-                "The live znode differs from the deployed commit, in a masked secret, in whitespace, or after the \
-                 first 5,000 lines.".to_owned()
+                "The live znode differs from the deployed commit, in a masked secret, in whitespace, or \
+                 after the first 5,000 lines."
+                    .to_owned()
             }
             LiveWord::NotCompared => "The file is encrypted, and was not compared.".to_owned(),
             LiveWord::Differs => "The live znode differs from the deployed commit.".to_owned(),
@@ -399,7 +400,11 @@ fn defined(found: &DefinedReport) -> Files {
                 deployed.at.clone(),
             )
         }),
-        rows: if text.is_empty() { rows.collect() } else { Vec::new() },
+        rows: if text.is_empty() {
+            rows.collect()
+        } else {
+            Vec::new()
+        },
         text,
     }
 }

@@ -234,7 +234,8 @@ pub enum MountFault {
     #[error("{0:?} in `profiles` is not a single profile name")]
     Profile(String),
     #[error(
-        "`separator` and `profiles` apply only to layout `leaves`, and `ignore`, `subdirectory` and `directory_files` only to `files`"
+        "`separator` and `profiles` apply only to layout `leaves`, and `ignore`, `subdirectory` and \
+         `directory_files` only to `files`"
     )]
     OfOtherLayout,
     #[error("`ignore` has {0} patterns; the limit is {IGNORE_MAX}")]

@@ -69,7 +69,8 @@ fn matches(leaf: &Leaf, profiles: Option<&[String]>) -> Result<bool, Fault> {
             code: Code::NO_PROFILES,
             message: "the document names a profile, and the mount has no `profiles`".to_owned(),
             at: leaf.at.clone(),
-            help: "add the active profiles to the [[mount]], such as `profiles = [\"prod\"]`, or `profiles = []` for none",
+            help: "add the active profiles to the [[mount]], such as `profiles = [\"prod\"]`, or \
+                   `profiles = []` for none",
         });
     };
     // Spring expands `${name}` at run time and Maven expands `@name@` in a build, so the value is unknown.

@@ -109,7 +109,8 @@ fn warning<'a>(declared: &DeclaredMount, paths: impl Iterator<Item = &'a str>) -
         secondary: None,
         help: Some(if strays.iter().all(|path| is_directory_file(path)) {
             format!(
-                "set `directory_files = true` in the [[mount]] to create only the directory, or `ignore = [{}]`",
+                "set `directory_files = true` in the [[mount]] to create only the directory, or `ignore = \
+                 [{}]`",
                 patterns.join(", ")
             )
         } else {

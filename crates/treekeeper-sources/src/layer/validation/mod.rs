@@ -126,7 +126,8 @@ impl Rule {
         } else {
             Some((
                 "matches no znode",
-                "`paths` are znode paths, not file paths; * matches within one name, and ** matches several levels",
+                "`paths` are znode paths, not file paths; * matches within one name, and ** matches \
+                 several levels",
             ))
         }
     }

@@ -23,10 +23,11 @@ const TOP: &str = "commit:///top/";
 const FILES_MAX: usize = 200;
 
 /// The keywords of all drafts that can make a value fail.
-const ASSERTIONS: &str = "$dynamicRef $recursiveRef $ref additionalItems additionalProperties allOf anyOf const contains \
-                          dependencies dependentRequired dependentSchemas enum exclusiveMaximum exclusiveMinimum format \
-                          if items maxItems maxLength maxProperties maximum minItems minLength minProperties minimum \
-                          multipleOf not oneOf pattern patternProperties prefixItems properties propertyNames required \
+const ASSERTIONS: &str = "$dynamicRef $recursiveRef $ref additionalItems additionalProperties allOf anyOf \
+                          const contains dependencies dependentRequired dependentSchemas enum \
+                          exclusiveMaximum exclusiveMinimum format if items maxItems maxLength \
+                          maxProperties maximum minItems minLength minProperties minimum multipleOf not \
+                          oneOf pattern patternProperties prefixItems properties propertyNames required \
                           type unevaluatedItems unevaluatedProperties uniqueItems";
 const TYPES: [&str; 7] = [
     "array", "boolean", "integer", "null", "number", "object", "string",
@@ -81,7 +82,11 @@ pub(super) fn compile(
                     message: format!("the schema {} accepts every value", printable(&parts[0].path)),
                     primary: named.clone(),
                     secondary: None,
-                    help: Some("unknown keywords are ignored: check the spelling of `type`, `properties` and `required`".to_owned()),
+                    help: Some(
+                        "unknown keywords are ignored: check the spelling of `type`, `properties` and \
+                         `required`"
+                            .to_owned(),
+                    ),
                 });
                 files.extend(parts.into_iter().map(|it| (it.path, it.source.bytes.clone())));
                 return Ok((validator, warning));

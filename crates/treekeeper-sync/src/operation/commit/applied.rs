@@ -67,9 +67,10 @@ fn warn_of_changed_acls(plan: &Plan, read: &[FoundAcl], receipt: &mut Receipt) {
     let differing: Vec<_> = differing.map(|((path, _), _)| printable(path.as_str())).collect();
     if !differing.is_empty() {
         receipt.warnings.push(format!(
-                "the ACL of {} differs from the one that was written: the server or another client has changed it",
-                listed(&differing, NAMED_MAX)
-            ));
+            "the ACL of {} differs from the one that was written: the server or another client has \
+             changed it",
+            listed(&differing, NAMED_MAX)
+        ));
     }
 }
 

@@ -103,7 +103,8 @@ impl Deployment<'_> {
         })?;
 
         let message = format!(
-            "the file of {path} is encrypted with {program} but matches no [[encrypted]] rule, so its ciphertext would replace the decrypted data of {replaced}"
+            "the file of {path} is encrypted with {program} but matches no [[encrypted]] rule, so its \
+             ciphertext would replace the decrypted data of {replaced}"
         );
         let failure = Failure::new(printable(&message)).with_code(Code::REPLACES_DECRYPTED);
         Some(

@@ -104,7 +104,8 @@ impl Deployment<'_> {
 
         let warning = match (guard, &held.unknown) {
             (Some(guard), _) if self.earlier_trees().is_empty() => format!(
-                "{guard} does not apply, since this commit cannot be compared with the deployed {deployed:.12}: any drift is overwritten"
+                "{guard} does not apply, since this commit cannot be compared with the deployed \
+                 {deployed:.12}: any drift is overwritten"
             ),
             (_, Some(why)) => {
                 format!("self-healing counts as paused everywhere, so only the commit's changes apply: {why}")

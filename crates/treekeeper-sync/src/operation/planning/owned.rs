@@ -47,7 +47,8 @@ impl Deployment<'_> {
             let found = live.content(live.find(&path)?);
             owned::differs(&compared, compared.tree.find(&path)?, &found.data).then(|| {
                 format!(
-                    "the edit of {} is not applied, because the znode exists and matches {} in `ownership.create_only`",
+                    "the edit of {} is not applied, because the znode exists and matches {} in \
+                     `ownership.create_only`",
                     printable(path.as_str()),
                     printable(&rule.written)
                 )

@@ -123,8 +123,8 @@ pub fn warn_of_masked_acls(plan: &Plan, acls: &BTreeMap<ZnodePath, Acl>, receipt
     let masked: Vec<_> = masked.map(|path| printable(path.as_str())).collect();
     let warning = format!(
         "the `digest` entries in the ACL of {} cannot be restored, since ZooKeeper hid their hashes from \
-             treekeeper; add them again with `setAcl`, which treekeeper's identity may call until then, or anyone if it \
-             has none",
+         treekeeper; add them again with `setAcl`, which treekeeper's identity may call until then, or \
+         anyone if it has none",
         listed(&masked, NAMED_MAX)
     );
     if !masked.is_empty() {

@@ -40,7 +40,8 @@ impl Deployment<'_> {
                 let defined = json_object(&desired.tree.content(id).data).unwrap_or_default();
                 for key in rule.keys.iter().filter(|key| defined.get(key).is_some()) {
                     let warning = format!(
-                        "the key {key} of {} is not synced, because [ownership.json] leaves it to the application",
+                        "the key {key} of {} is not synced, because [ownership.json] leaves it to the \
+                         application",
                         desired.tree.path(id)
                     );
                     receipt.warn_once(printable(&warning).into_owned());

@@ -19,14 +19,24 @@ pub enum AclFault {
     )]
     OutOfScope(String),
     /// A rule gives anyone more access outside the scope; holds the new permissions.
-    #[error("an [[acl.rule]] would give anyone the permissions `{}` on {}, which is outside `scope` in [acl]", letters(*_1), printable(_0.as_str()))]
+    #[error("an [[acl.rule]] would give anyone the permissions `{}` on {}, which is outside `scope` in \
+             [acl]", letters(*_1), printable(_0.as_str()))]
     Widens(ZnodePath, i32),
     /// An ACL would lock treekeeper out; holds the missing permissions.
-    #[error("the ACL would lock treekeeper out of {}: it would lack the permissions `{}`", printable(_0.as_str()), letters(*_1))]
+    #[error(
+        "the ACL would lock treekeeper out of {}: it would lack the permissions `{}`",
+        printable(_0.as_str()), letters(*_1)
+    )]
     LocksOut(ZnodePath, i32),
-    #[error("the ACL of {} cannot be changed: treekeeper lacks the permission `a` there", printable(_0.as_str()))]
+    #[error(
+        "the ACL of {} cannot be changed: treekeeper lacks the permission `a` there",
+        printable(_0.as_str())
+    )]
     NotAdmin(ZnodePath),
-    #[error("the sync would remove {} from `self`, which earlier syncs have granted access", printable(&_0.join(", ")))]
+    #[error(
+        "the sync would remove {} from `self`, which earlier syncs have granted access",
+        printable(&_0.join(", "))
+    )]
     DropsIdentities(Vec<String>),
     /// Anyone could read decrypted data; holds the name of the `[decrypt.NAME]` section, if known.
     #[error("anyone could read the decrypted data in {}", printable(_0.as_str()))]
@@ -36,7 +46,8 @@ pub enum AclFault {
     #[error("decrypted data is not written to {}, because its ACL {}", printable(_0.as_str()), excess(_1))]
     ExceedsRule(ZnodePath, Vec<String>),
     /// A client that cannot read a znode can delete it, and treekeeper cannot prevent that during the write.
-    #[error("decrypted data is not written to {}, because another client could replace that znode meanwhile", printable(_0.as_str()))]
+    #[error("decrypted data is not written to {}, because another client could replace that znode \
+             meanwhile", printable(_0.as_str()))]
     Replaceable(ZnodePath),
 }
 

@@ -318,7 +318,8 @@ fn gone(operation: &SavedOperation, live: &LiveTree) -> StaleItem {
         (true, _) => StaleItem::new(
             &operation.path,
             "data to be changed",
-            "no change: healing is paused here, or this release or configuration reads the commit differently",
+            "no change: healing is paused here, or this release or configuration reads the commit \
+             differently",
         ),
         (false, _) => stale(operation, live),
     }

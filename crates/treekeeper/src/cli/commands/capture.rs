@@ -218,7 +218,8 @@ fn newer_commit(service: &ClusterService, deployed: &Compared) -> Option<Compare
 fn warn_of_missing_commit(top: &std::path::Path, commit: &str) {
     if !git::has_commit(top, commit) {
         say::lines(&[Line::Warning(format!(
-            "this clone lacks the deployed commit {commit:.12}: pull, or check that it is the right repository"
+            "this clone lacks the deployed commit {commit:.12}: pull, or check that it is the right \
+             repository"
         ))]);
     }
 }

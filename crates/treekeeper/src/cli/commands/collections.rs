@@ -148,7 +148,8 @@ fn create(
         say::say(&format!("+ {}", wanted.description()));
     }
     say::say(
-        "note: a collection that ZooKeeper has lost may still have an index on the disk, which creating it can destroy",
+        "note: a collection that ZooKeeper has lost may still have an index on the disk, which creating \
+         it can destroy",
     );
     say::warnings(&warnings);
     report.warnings.extend(warnings);

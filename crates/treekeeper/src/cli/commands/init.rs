@@ -142,7 +142,8 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
     // `tops` names the top-level znodes, and `/treekeeper` holds treekeeper's own state.
     if found.tops.iter().any(|name| name == "treekeeper") {
         say::warning(
-            "treekeeper has been used on this cluster; if another repository manages it, the first sync needs --adopt",
+            "treekeeper has been used on this cluster; if another repository manages it, the first sync \
+             needs --adopt",
         );
     }
     if global.json {
@@ -414,9 +415,16 @@ impl InitReply {
             return Vec::new();
         };
         vec![
-            format!("1. Delete its line from [ownership] in treekeeper.toml, and export it, as in: {}", first.command),
-            "2. If it is a secret, replace the file by one encrypted with age or sops, name that in `from` of its mount, and add an [[encrypted]] rule (docs/secure/secrets.md).".to_owned(),
-            "3. If it is not, commit the file as it is. `init` adopts a znode if `not_secret` of [secrets] in the machine configuration lists its path.".to_owned(),
+            format!(
+                "1. Delete its line from [ownership] in treekeeper.toml, and export it, as in: {}",
+                first.command
+            ),
+            "2. If it is a secret, replace the file by one encrypted with age or sops, name that in \
+             `from` of its mount, and add an [[encrypted]] rule (docs/secure/secrets.md)."
+                .to_owned(),
+            "3. If it is not, commit the file as it is. `init` adopts a znode if `not_secret` of \
+             [secrets] in the machine configuration lists its path."
+                .to_owned(),
         ]
     }
 
@@ -466,7 +474,8 @@ impl InitReply {
                 self.secret_advice().iter().map(alone).collect(),
             ),
             (
-                "To reload Solr's collections after a sync, add this to the machine configuration, with your URL:",
+                "To reload Solr's collections after a sync, add this to the machine configuration, with \
+                 your URL:",
                 solr.map(|line| alone(&line.to_owned())).collect(),
             ),
             (

@@ -8,11 +8,12 @@ use super::settings::SecretNames;
 const LOGINS: [&str; 4] = ["auth", "digest", "identity", "login"];
 
 /// The values of `auth` that choose a mechanism.
-const MECHANISMS: &str = "all anonymous any auto aws basic bearer cas cert certificate cookie custom default delegate \
-                          deny digest disable enable external form gssapi header iam internal jwt kerberos key ldap \
-                          local login mandatory mtls need negotiate noauth nosasl ntlm oauth oauth2 oidc open openid \
-                          optional pam password plain private proxy public request require required saml sasl scram \
-                          session simple spnego ssl sso tls token trust want x509";
+const MECHANISMS: &str = "all anonymous any auto aws basic bearer cas cert certificate cookie custom \
+                          default delegate deny digest disable enable external form gssapi header iam \
+                          internal jwt kerberos key ldap local login mandatory mtls need negotiate noauth \
+                          nosasl ntlm oauth oauth2 oidc open openid optional pam password plain private \
+                          proxy public request require required saml sasl scram session simple spnego ssl \
+                          sso tls token trust want x509";
 
 /// With one of these words in its name, a key identifies something and grants nothing.
 const PUBLIC_KEYS: [&str; 9] = [

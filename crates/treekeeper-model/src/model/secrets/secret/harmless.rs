@@ -16,25 +16,25 @@ const RANDOM_BYTES_MIN: usize = 16;
 pub(super) const PUBLIC_LABELS: [&str; 3] = ["CERTIFICATE", "PUBLIC KEY", "RSA PUBLIC KEY"];
 const SWITCHES: &str = "disabled enabled false no none null off on true yes ~";
 /// With one of these words in its name, 0 and 1 are a switch.
-const VERBS: &str = "allow check disable disabled display enable enabled has hide is log require required show \
-                     skip use verify";
+const VERBS: &str = "allow check disable disabled display enable enabled has hide is log require required \
+                     show skip use verify";
 /// With one of these words in its name, as with [`MEASURES`], a number is a quantity.
 const QUANTITIES: &str =
     "capacity expire history leeway maxage port refresh skew strength time version window";
 /// A name that ends in one of these words denotes a location.
-const LOCATIONS: &str = "address dir endpoint endpoints file host issuer keystore location locations page path \
-                         paths store uri uris url urls";
+const LOCATIONS: &str = "address dir endpoint endpoints file host issuer keystore location locations page \
+                         path paths store uri uris url urls";
 /// A name that ends in one of these words describes a secret, and does not hold one.
-const DESCRIPTIONS: &str = "algorithm algorithms alias attribute audience audiences charset claim claims class \
-                            column delimiter encoder encoding encryption factory field fields filter format \
-                            formats head header headers issuer method methods mode name names param parameter \
-                            policy prefix property protocol provider realm rules scheme scope scopes separator \
-                            strategy style type types version";
+const DESCRIPTIONS: &str = "algorithm algorithms alias attribute audience audiences charset claim claims \
+                            class column delimiter encoder encoding encryption factory field fields filter \
+                            format formats head header headers issuer method methods mode name names param \
+                            parameter policy prefix property protocol provider realm rules scheme scope \
+                            scopes separator strategy style type types version";
 /// These take a number in the names of formats and algorithms: `PKCS12`, `HS256`.
 const STANDARDS: &str = " aes argon base ec ed es hmacsha hs http md oauth p pbkdf pkcs ps rs rsa s saml sha \
                          sm tlsv utf v x";
-const FILE_EXTENSIONS: &str = "cer conf crt der jceks jks json key keystore keytab p12 pem pfx properties pub \
-                               txt xml yaml yml";
+const FILE_EXTENSIONS: &str = "cer conf crt der jceks jks json key keystore keytab p12 pem pfx properties \
+                               pub txt xml yaml yml";
 const DIRECTORIES: [&str; 7] = ["/etc/", "/mnt/", "/opt/", "/run/", "/srv/", "/usr/", "/var/"];
 
 fn is_in(words: &str, word: &str) -> bool {

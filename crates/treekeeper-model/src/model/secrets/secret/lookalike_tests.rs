@@ -129,7 +129,9 @@ fn the_name_and_the_value_are_judged_together() {
 #[test]
 fn a_place_of_secrets_may_hold_ordinary_settings() {
     assert!(!has("/config/app/credentials/type", "PEM") && has("/config/app/credentials/main", "sunshine"));
-    let block = "token:\n  header: Authorization # as usual\n  timeout: 30\n  password: # none yet\n  log: false\nport: 1\n";
+    let block = "token:\n  header: Authorization # as usual\n  timeout: 30\n  password: # none yet\n  \
+                 log: false\n\
+                 port: 1\n";
     assert!(!has("/app/token-service.yaml", block));
     assert!(has(
         "/app/token-service.yaml",

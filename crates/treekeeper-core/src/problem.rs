@@ -4,16 +4,9 @@ use std::error::Error;
 use std::fmt;
 
 use crate::code::Code;
-use crate::model::cluster::ROLLOUT_PATH;
-use crate::model::follow_up::{FAILURES_PATH, OWED_PREFIX};
-use crate::model::pauses::PAUSES_PATH;
+use crate::model::Phrase;
 use crate::model::remedy::Remedy;
-use crate::model::rewind::REWIND_PATH;
-use crate::model::skipped::SKIPPED_PATH;
-use crate::model::{Phrase, RecordFault};
 use crate::operation::Failure;
-use crate::promotion::LEDGER_PATH;
-use crate::reconciler::HEALS_PATH;
 
 /// The kind of a problem, which determines a command's exit code or a response's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -84,20 +77,6 @@ impl Problem {
     /// Returns a refusal by ALL STOP.
     pub fn stopped(message: impl Into<String>) -> Problem {
         Problem::new(Kind::Stopped, message).with_code(Code::STOPPED)
-    }
-
-    /// Returns the refusal of a forced action that is older than the stop that it would override.
-    pub fn stopped_later() -> Problem {
-        Problem::stopped(
-            "ALL STOP was raised after this action was requested, so its force option does not override \
-             the stop",
-        )
-        .with_hint("check `treekeeper status`, then repeat the action")
-    }
-
-    /// Returns the usage error of a repair that is asked to keep drift.
-    pub fn repair_must_overwrite() -> Problem {
-        Problem::usage("--repair overwrites drift, so --on-drift can only be `overwrite`")
     }
 
     /// Returns an unknown outcome.
@@ -196,43 +175,5 @@ impl From<Failure> for Problem {
             kind: Kind::Error,
             failure,
         }
-    }
-}
-
-impl From<&RecordFault> for Problem {
-    /// Describes a record that cannot be read, with a hint on how to recover and what that loses.
-    fn from(fault: &RecordFault) -> Problem {
-        if fault.is_denied() {
-            return Problem::new(Kind::Denied, fault.to_string())
-                .with_code(Code::DENIED)
-                .with_hint("grant read permission to treekeeper's identity");
-        }
-
-        let hint = match fault.path().as_str() {
-            LEDGER_PATH => {
-                format!("delete {LEDGER_PATH}; the cluster then forgets its verdicts and approvals")
-            }
-            PAUSES_PATH => format!(
-                "delete {PAUSES_PATH}: it contains only pauses, and stops for unreachable clusters; that \
-                 ends every pause, so first commit any hotfix"
-            ),
-            HEALS_PATH => format!("delete {HEALS_PATH}; self-healing then forgets the contested znodes"),
-            REWIND_PATH => format!("delete {REWIND_PATH}; a daemon may then pause syncs as after a restore"),
-            ROLLOUT_PATH => format!(
-                "delete {ROLLOUT_PATH}; hosts then deploy the current version without waiting for canaries"
-            ),
-            SKIPPED_PATH => {
-                format!("delete {SKIPPED_PATH}, and reload the collections once all replicas are active")
-            }
-            FAILURES_PATH => format!("delete {FAILURES_PATH}; the cluster then forgets its failed reloads"),
-            path if path.starts_with(OWED_PREFIX) => {
-                "use the release that wrote it, or sync with `--drop-reload`".to_owned()
-            }
-            // Any other record is taken to be the znode of a host.
-            _ => "restart the agent of that host, or delete the znode".to_owned(),
-        };
-        Problem::error(fault.to_string())
-            .with_code(Code::SERVER_REFUSED)
-            .with_hint(hint)
     }
 }

@@ -1,4 +1,4 @@
-//! Runs every command of the manual. README.md and the page on Solr need a real Solr, and are in the slow suite.
+//! Runs every command of the manual. The examples with Solr need a real Solr, and are in the slow suite.
 
 // A broken story must end the test, in helpers as well.
 #![allow(clippy::unwrap_used)]
@@ -6,10 +6,10 @@
 use std::fs;
 use std::path::Path;
 
-use crate::support::pages::{Shell, play, play_section};
+use crate::support::pages::{PRACTICE_ADDRESSES, Shell, play, play_section, set_up_from};
 
 const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
-/// The sections that start from the cluster of "Export tree files".
+/// The sections that start from the practice repository.
 const GUIDES: [(&str, &str); 10] = [
     ("deploy/guards.md", "Limit deletions"),
     ("deploy/guards.md", "Protect znodes"),
@@ -18,7 +18,7 @@ const GUIDES: [(&str, &str); 10] = [
     ("deploy/serve.md", "Run the daemon"),
     ("deploy/agents.md", "Deploy to a canary first"),
     ("incidents/start.md", "A host has failed"),
-    ("incidents/repair.md", "Repair drift"),
+    ("incidents/start.md", "A health check has failed"),
     ("incidents/rollback.md", "Roll back a cluster"),
     ("incidents/stuck-lock.md", "Release the lock"),
 ];
@@ -27,27 +27,83 @@ const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/deploy/agen
 const CI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/deploy/pull-requests.md");
 const ADOPTING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/adopt/init.md");
 
+/// Returns a shell with an empty home directory.
+fn newcomer() -> Shell {
+    let mut shell = Shell::new();
+    shell.home = shell.fixture.repository.place("empty-home");
+    shell.directory.clone_from(&shell.home);
+    fs::create_dir(&shell.home).unwrap();
+    shell
+}
+
+/// Returns a shell in the practice repository, with the test's server in place of `dev-server`.
+fn practice() -> Shell {
+    let mut shell = newcomer();
+    let directory = shell.home.join(".config/treekeeper");
+    let settings = format!(
+        "zookeeper = '{}'\n[git]\nurl = \"{}/trees\"\n",
+        shell.fixture.connect(),
+        shell.home.display()
+    );
+    fs::create_dir_all(&directory).unwrap();
+    fs::write(directory.join("treekeeper.toml"), settings).unwrap();
+
+    set_up_from(
+        &format!("{MANUAL}/tutorial.md"),
+        "Create the repository",
+        &mut shell,
+    );
+    set_up_from(
+        &format!("{MANUAL}/tutorial-stages.md"),
+        "The practice repository",
+        &mut shell,
+    );
+    shell
+}
+
+#[test]
+fn the_guides_with_one_example_run_from_top_to_bottom() {
+    for page in ["deploy/health.md", "deploy/drift.md", "incidents/repair.md"] {
+        play(&format!("{MANUAL}/{page}"), &mut practice(), 5);
+    }
+}
+
+#[test]
+fn the_readme_and_the_migration_page_show_the_real_log() {
+    play_section(README, "Example", &mut Shell::new());
+    play(&format!("{MANUAL}/adopt/migration.md"), &mut Shell::new(), 4);
+}
+
 #[test]
 fn every_command_of_the_guides_and_runbooks_does_what_the_page_says() {
     for (page, heading) in GUIDES {
-        let mut shell = Shell::new();
-        play_section(ADOPTING, "Export tree files", &mut shell);
+        let mut shell = practice();
         play_section(&format!("{MANUAL}/{page}"), heading, &mut shell);
     }
 }
 
 #[test]
-fn every_command_of_the_tutorial_does_what_the_page_says() {
-    let mut shell = Shell::new();
-    shell.home = shell.fixture.repository.place("empty-home");
-    shell.directory.clone_from(&shell.home);
-    std::fs::create_dir(&shell.home).unwrap();
-    let free = std::net::TcpListener::bind("127.0.0.1:0")
-        .unwrap()
-        .local_addr()
-        .unwrap();
-    shell.names.push(("127.0.0.1:2182", free.to_string()));
+fn every_command_of_the_tutorials_does_what_the_pages_say() {
+    let mut shell = newcomer();
+    let listeners = PRACTICE_ADDRESSES.map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
+    for (shown, free) in PRACTICE_ADDRESSES.into_iter().zip(listeners) {
+        shell.names.push((shown, free.local_addr().unwrap().to_string()));
+    }
     play(&format!("{MANUAL}/tutorial.md"), &mut shell, 6);
+
+    let second = format!("{MANUAL}/tutorial-stages.md");
+    for heading in [
+        "The practice repository",
+        "Set up two stages",
+        "Push a bad commit",
+        "Push the fix",
+        "Stop everything",
+    ] {
+        play_section(&second, heading, &mut shell);
+    }
+    play(&format!("{MANUAL}/deploy/clusters.md"), &mut shell, 6);
+    play_section(&second, "Clean up", &mut shell);
+    play_section(&second, "Start over", &mut shell);
 }
 
 #[test]
@@ -57,12 +113,11 @@ fn every_command_of_the_page_on_ci_does_what_the_page_says() {
 }
 
 /// The commands of README.md that build or install, and what runs the same.
-const ELSEWHERE: [(&str, &str); 6] = [
+const ELSEWHERE: [(&str, &str); 5] = [
     (
         "make demo",
         "crates/treekeeper/tests/integration/command_line/program/demo.rs",
     ),
-    ("cargo test", "scripts/test"),
     ("make test", "scripts/test"),
     (
         "cargo install --path crates/treekeeper --locked",
@@ -87,6 +142,7 @@ fn the_readme_has_no_command_that_nothing_runs() {
         .filter_map(|rest| rest.split("```").next());
     let commands: Vec<&str> = blocks
         .flat_map(str::lines)
+        .flat_map(|line| line.split(" && "))
         .map(|line| line.split("  #").next().unwrap_or(line).trim())
         .collect();
     assert_eq!(commands, ELSEWHERE.map(|(command, _)| command));
@@ -106,27 +162,7 @@ fn every_command_of_the_page_on_agents_does_what_the_page_says() {
 fn every_command_of_the_page_on_adoption_does_what_the_page_says() {
     let mut shell = Shell::new();
     play_section(ADOPTING, "Export one subtree", &mut shell);
-    play_section(
-        &format!("{MANUAL}/incidents/repair.md"),
-        "Restore overwritten data",
-        &mut shell,
-    );
-}
-
-#[test]
-fn the_incident_page_recovers_from_a_failed_check_in_two_stages() {
-    let mut shell = Shell::new();
-    let dev = Shell::new();
-    let prod = Shell::new();
-    shell
-        .names
-        .push(("zk-dev:2181", dev.fixture.connect().to_owned()));
-    shell
-        .names
-        .push(("zk-prod:2181", prod.fixture.connect().to_owned()));
-    let page = format!("{MANUAL}/incidents/start.md");
-    play_section(&page, "Rehearse a failed check", &mut shell);
-    play_section(&page, "A health check has failed", &mut shell);
+    play_section(ADOPTING, "Export tree files", &mut Shell::new());
 }
 
 #[test]

@@ -18,13 +18,13 @@ use treekeeper_testkit::waiting::wait;
 use crate::parts::program;
 use crate::solr_cloud::{SOLR_9, SOLR_10, SolrNode};
 use crate::support::other_client::OtherClient;
-use crate::support::pages::{Shell, play};
+use crate::support::pages::{Shell, play, play_section};
 use crate::support::server::Server;
 use crate::support::treekeeper::{Output, Treekeeper};
 
 const ROOT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../..");
 
-fn play_beside_solr(version: &'static str, page: &str, commands_min: usize) {
+fn play_beside_solr(version: &'static str, play: impl FnOnce(&mut Shell)) {
     let mut shell = Shell::new();
     shell.is_other_version = version != SOLR_10;
     shell.names.push((SOLR_10, version.to_owned()));
@@ -38,19 +38,23 @@ fn play_beside_solr(version: &'static str, page: &str, commands_min: usize) {
     shell
         .names
         .push(("http://localhost:8983", solr.url().replace("/solr", "")));
-    play(&format!("{ROOT}/{page}"), &mut shell, commands_min);
+    play(&mut shell);
     assert_eq!(solr.hits("couch"), Some(1));
 }
 
 #[test]
 fn every_command_of_the_readme_does_what_it_says() {
-    play_beside_solr(SOLR_10, "README.md", 10);
+    play_beside_solr(SOLR_10, |shell| {
+        play_section(&format!("{ROOT}/README.md"), "Example: Solr configsets", shell)
+    });
 }
 
 #[test]
 fn every_command_of_the_page_on_solr_does_what_the_page_says() {
     for version in [SOLR_9, SOLR_10] {
-        play_beside_solr(version, "docs/adopt/solr.md", 25);
+        play_beside_solr(version, |shell| {
+            play(&format!("{ROOT}/docs/adopt/solr.md"), shell, 25)
+        });
     }
 }
 

@@ -34,6 +34,10 @@ pub fn documents() -> Vec<(String, String)> {
         }
     }
     for name in [
+        "docs/reference/drift.md",
+        "docs/reference/health.md",
+        "docs/reference/promotion.md",
+        "docs/reference/solr.md",
         "docs/reference/servers.md",
         "docs/reference/tree-format.md",
         "docs/reference/upgrading.md",

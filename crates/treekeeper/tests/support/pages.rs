@@ -1,7 +1,7 @@
 //! Runs every command of a page of the manual, in order, and compares its output with the page.
 //!
 //! A `console` block holds commands after `$ ` (continued after `> `), their output, and `[exit code N]` if that is not 0.
-//! The output omits `INFO` lines.
+//! The output omits `INFO` lines, unless the page shows one.
 //! Two kinds of comments are hidden from readers: `<!-- zookeeper: ... -->` is an action of another client (see
 //! `meanwhile`), and `<!-- setup: ... -->` is a shell command that must succeed, in which `await COMMAND` repeats a
 //! command until it does. `TREEKEEPER_WRITE_DOCS=1` writes the output into the page, to be reviewed before the commit.
@@ -24,6 +24,14 @@ const ZOOKEEPER: &str = "zk1:2181/prod";
 const URL: &str = "git@git.example.com:ops/trees.git";
 const ACTOR: &str = "ada@ops-1";
 const CANDIDATE: &str = "0123456789abcdef0123456789abcdef-lock--0000000015";
+
+/// The addresses that the tutorials listen on.
+pub const PRACTICE_ADDRESSES: [&str; 4] = [
+    "127.0.0.1:2182",
+    "127.0.0.1:2183",
+    "127.0.0.1:2184",
+    "127.0.0.1:7070",
+];
 
 /// Defines the shell function that waits for a command to succeed.
 const AWAIT: &str = r#"await() { timeout 60 sh -c 'until "$@"; do sleep 0.1; done' sh "$@"; }"#;
@@ -101,6 +109,8 @@ pub struct Shell {
     pub is_other_version: bool,
     /// The shell's working directory after the last command of the page.
     pub directory: PathBuf,
+    /// The `export` and `unset` commands so far.
+    variables: String,
 }
 
 impl Shell {
@@ -139,6 +149,7 @@ impl Shell {
             home,
             names: Vec::new(),
             is_other_version: false,
+            variables: String::new(),
             fixture,
         }
     }
@@ -185,8 +196,12 @@ impl Shell {
         let path = std::env::var("PATH").unwrap_or_default();
         let bin = self.fixture.repository.place("bin");
         let left = self.home.join("left-in");
+        if command.starts_with("export ") || command.starts_with("unset ") {
+            self.variables += &format!("{command}\n");
+        }
         let script = format!(
-            "{{ {command}\n}} 2>&1; code=$?; pwd > '{}'; exit $code",
+            "{}{{ {command}\n}} 2>&1; code=$?; pwd > '{}'; exit $code",
+            self.variables,
             left.display()
         );
         let output = Command::new("sh")
@@ -233,7 +248,7 @@ impl Shell {
 impl Drop for Shell {
     /// Ends the daemons that a broken page has left running.
     fn drop(&mut self) {
-        for file in ["serve.pid", "agents.pid", "dev-server.pid"] {
+        for file in ["serve.pid", "agents.pid", "dev-server.pid", "stages.pid"] {
             let ids = fs::read_to_string(self.home.join(file)).unwrap_or_default();
             for id in ids.lines() {
                 let _ = treekeeper_testkit::runner::kill().arg(id).status();
@@ -287,7 +302,7 @@ fn replaced_word(word: &str) -> String {
         } else {
             "1a2b3c4d".to_owned()
         }
-    } else if core.starts_with("127.0.0.1:") {
+    } else if core.starts_with("127.0.0.1:") && !PRACTICE_ADDRESSES.contains(&core) {
         "192.0.2.7:40312".to_owned()
     } else if core.starts_with("http://127.0.0.1:") {
         "http://127.0.0.1:7070".to_owned()
@@ -329,11 +344,25 @@ pub fn play(path: &str, shell: &mut Shell, commands_min: usize) {
 
 /// Runs every command below a second-level heading.
 pub fn play_section(path: &str, heading: &str, shell: &mut Shell) {
+    play_text(path, &section(path, heading), shell, 0);
+}
+
+/// Runs the commands of a section only for their effect, on a cluster with which they print other numbers.
+pub fn set_up_from(path: &str, heading: &str, shell: &mut Shell) {
+    for chunk in chunks(&section(path, heading)) {
+        if let Chunk::Command { lines, exit_code, .. } = chunk {
+            let (printed, code) = shell.run(&lines.join("\n"));
+            assert_eq!(code, exit_code, "{lines:?}\n{printed}");
+        }
+    }
+}
+
+fn section(path: &str, heading: &str) -> String {
     let page = read_page(path);
     let start = page.find(&format!("\n## {heading}\n")).expect(heading);
     let rest = &page[start + 1..];
     let end = rest.find("\n## ").unwrap_or(rest.len());
-    play_text(path, &rest[..end], shell, 0);
+    rest[..end].to_owned()
 }
 
 /// Guards the pages, since several tests can rewrite sections of the same one.
@@ -366,7 +395,11 @@ fn play_text(path: &str, text: &str, shell: &mut Shell, commands_min: usize) {
             } => {
                 commands += 1;
                 let (now, code) = shell.run(&lines.join("\n"));
-                let now = without_info(&now);
+                let now = if printed.contains("INFO ") {
+                    now
+                } else {
+                    without_info(&now)
+                };
                 let command = format!("$ {}", lines.join("\n> "));
                 if code != exit_code {
                     different.push(format!(

@@ -116,7 +116,7 @@ fn a_changed_section_replaces_the_pods() {
 
 #[test]
 fn the_values_of_the_manual_are_valid() {
-    let pages = ["contrib/helm/treekeeper/README.md", "docs/adopt/solr.md"];
+    let pages = ["contrib/helm/treekeeper/README.md", "docs/adopt/solr-operator.md"];
     let all: Vec<String> = pages.into_iter().flat_map(examples).collect();
     assert_eq!(all.len(), 7);
     for values in all {

@@ -18,6 +18,8 @@ License: MIT OR Apache-2.0
 # The units reload with /bin/kill, which is in util-linux.
 Requires: ca-certificates, git-core >= 2.31, krb5-libs, openssh-clients, util-linux
 Requires(pre): shadow-utils
+# Since 4.19, RPM makes a package require the owners of its files.
+Provides: user(treekeeper), group(treekeeper)
 
 %description
 treekeeper keeps a ZooKeeper tree in sync with files in a git repository.

@@ -291,7 +291,18 @@ impl Driver<'_> {
         }
 
         if let (Outcome::Applied, Some(branch)) = (&receipt.outcome, receipt.branch.clone()) {
-            let _ = git.run(move |source| source.follow(&branch)).await;
+            let commit = receipt.revision.clone();
+            let following = git.run(move |source| {
+                source.follow(&branch)?;
+                let mirror = source.mirror()?;
+                Ok(commit.and_then(|commit| mirror.known_subject(&commit)))
+            });
+            // A daemon, which has a cache, logs no subjects.
+            if let Ok(subject) = following.await
+                && self.connection.diff_cache.is_none()
+            {
+                receipt.subject = subject;
+            }
         } else if needs_annotation(receipt) {
             let mut copy = Box::new(receipt.clone());
             let annotating = git.run(move |source| {

@@ -53,11 +53,15 @@ impl Mirror {
             .note_tip(self.options.branch.as_deref().unwrap_or_default(), tip);
     }
 
-    /// Returns the tip of the branch if it is the one of the last poll, and otherwise fetches. It records no tip.
+    /// Returns the tip of the default branch if it is the one of the last poll, and otherwise fetches. It records no tip.
     ///
     /// # Errors
     /// See [`Mirror::fetch`].
     pub fn poll(&mut self) -> Result<Option<Revision>, GitError> {
+        // A configured branch needs only the fetch; the remote's default branch takes a second connection.
+        if self.options.branch.is_some() {
+            return self.fetch().map(|()| None);
+        }
         match self.remote_tip()? {
             Some(tip) if self.place.was_tip(&tip) => Ok(Some(tip)),
             _ => self.fetch().map(|()| None),
@@ -174,17 +178,38 @@ impl Mirror {
 
     /// Returns whether a few commits with one parent each lead from `descendant` to `ancestor`: then they have the same
     /// root, and the whole history need not be walked.
-    fn is_next(&self, ancestor: &Revision, descendant: &Revision) -> bool {
+    /// It also keeps the subject of `descendant`.
+    fn is_next(&mut self, ancestor: &Revision, descendant: &Revision) -> bool {
         let range = format!("{ancestor}..{descendant}");
         let output = self.git(
-            ["rev-list", "--parents", "--max-count=64", &range, "--"],
+            [
+                "rev-list",
+                "--parents",
+                "--format=>%s",
+                "--encoding=UTF-8",
+                "--max-count=64",
+                &range,
+                "--",
+            ],
             Input::Empty,
         );
-        let output = String::from_utf8(output.unwrap_or_default()).unwrap_or_default();
-        let last = output.lines().try_fold(descendant.as_str(), |commit, line| {
-            line.strip_prefix(commit)?.strip_prefix(' ')
-        });
+        let output = String::from_utf8_lossy(&output.unwrap_or_default()).into_owned();
+        let subject = output.lines().find_map(|line| line.strip_prefix('>'));
+        self.subject = subject.map(|subject| (descendant.clone(), subject.to_owned()));
+
+        let last = output
+            .lines()
+            .filter_map(|line| line.strip_prefix("commit "))
+            .try_fold(descendant.as_str(), |commit, line| {
+                line.strip_prefix(commit)?.strip_prefix(' ')
+            });
         last == Some(ancestor.as_str())
+    }
+
+    /// Returns the subject of a commit, if [`Mirror::survey`] has seen it; safe to print.
+    pub fn known_subject(&self, commit: &Revision) -> Option<String> {
+        let (known, subject) = self.subject.as_ref()?;
+        (known == commit).then(|| super::escape(subject))
     }
 
     fn root(&self, revision: &Revision) -> Result<Revision, GitError> {

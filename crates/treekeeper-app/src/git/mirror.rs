@@ -47,6 +47,8 @@ pub struct Mirror {
     pub(super) polled: Option<Remote>,
     /// The entries of a commit's directory, cached to avoid asking git twice.
     pub(super) entries: Option<(Revision, Vec<Entry>)>,
+    /// The subject of a commit, for the same reason.
+    pub(super) subject: Option<(Revision, String)>,
     /// Whether the mirror was already recreated because of damage: that is done once.
     renewed: bool,
     /// Whether the ssh command has been chosen.
@@ -94,6 +96,7 @@ impl Mirror {
             fetched: None,
             polled: None,
             entries: None,
+            subject: None,
             renewed: false,
             ssh_configured: false,
         };
@@ -424,23 +427,12 @@ impl Mirror {
 
     /// Keeps the fetched refs. Whether their objects are complete is checked when they are read.
     fn configure(&mut self, head: Option<Head>) -> Result<(), GitError> {
-        let output = self.git(
-            [
-                "for-each-ref",
-                "--format=%(objectname) %(refname)",
-                "refs/heads/",
-                "refs/tags/",
-                refs::REMOTE_HEAD,
-            ],
-            Input::Empty,
-        )?;
+        let refs = Refs::read(self.place.mirror())
+            .map_err(|error| self.damaged(format!("cannot read the refs: {error}")))?;
         if let Some(Head::Branch(branch)) = &head {
             self.place.note(DEFAULT_BRANCH, branch);
         }
-        self.fetched = Some(Fetched {
-            refs: Refs::parse(&output),
-            head,
-        });
+        self.fetched = Some(Fetched { refs, head });
         self.entries = None;
         Ok(())
     }

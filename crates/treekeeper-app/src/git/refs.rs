@@ -4,6 +4,8 @@
 //! from here.
 
 use std::collections::BTreeMap;
+use std::path::Path;
+use std::{fs, io};
 
 use super::error::{GitError, HeadKind};
 use super::text::{escape, escape_bytes};
@@ -38,8 +40,37 @@ pub(crate) enum Target {
 pub(crate) struct Refs(BTreeMap<String, String>);
 
 impl Refs {
-    /// Parses the output of `for-each-ref --format=%(objectname) %(refname)`, skipping names that aren't
-    /// UTF-8.
+    /// Reads the refs of a mirror, which always stores them as files (gitrepository-layout(5)).
+    pub(crate) fn read(mirror: &Path) -> io::Result<Refs> {
+        let mut refs = match fs::read(mirror.join("packed-refs")) {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => Refs::default(),
+            packed => Refs::parse(&packed?),
+        };
+
+        // A loose ref replaces a packed one.
+        let mut directories = vec!["refs".to_owned()];
+        while let Some(directory) = directories.pop() {
+            for entry in fs::read_dir(mirror.join(&directory))? {
+                let entry = entry?;
+                let Ok(name) = entry.file_name().into_string() else {
+                    continue;
+                };
+                let name = format!("{directory}/{name}");
+                if entry.file_type()?.is_dir() {
+                    directories.push(name);
+                } else if !name.ends_with(".lock") {
+                    refs.0
+                        .insert(name, fs::read_to_string(entry.path())?.trim_end().to_owned());
+                }
+            }
+        }
+        refs.0.retain(|name, id| {
+            is_digits(id) && (name.starts_with(BRANCHES) || name.starts_with(TAGS) || name == REMOTE_HEAD)
+        });
+        Ok(refs)
+    }
+
+    /// Parses lines of an id and a name, skipping names that are not UTF-8.
     pub(crate) fn parse(output: &[u8]) -> Refs {
         let lines = output
             .split(|byte| *byte == b'\n')
@@ -279,5 +310,24 @@ mod tests {
         );
         assert_eq!(read("ID\trefs/heads/HEAD\n"), (Head::Unborn, Some(40)));
         assert_eq!(read(""), (Head::Unborn, None));
+    }
+
+    #[test]
+    fn a_loose_ref_replaces_a_packed_one() {
+        let mirror = tempfile::tempdir().unwrap();
+        fs::create_dir_all(mirror.path().join("refs/heads/a")).unwrap();
+        for (name, text) in [
+            (
+                "packed-refs",
+                "# pack-refs with: peeled\n1111 refs/heads/a/b\n2222 refs/heads/c\n^5555\n",
+            ),
+            ("refs/heads/a/b", "3333\n"),
+            ("refs/heads/c.lock", "4444\n"),
+        ] {
+            fs::write(mirror.path().join(name), text).unwrap();
+        }
+        let refs = Refs::read(mirror.path()).unwrap();
+        assert_eq!(refs.branches(), ["a/b", "c"]);
+        assert_eq!(refs.branch("a/b"), Some("3333"));
     }
 }

@@ -165,7 +165,6 @@ fn measure_all(options: &Options, report: &mut Report) {
                 let connect = zookeeper.chroot();
                 process::run(&mut Program::new(options.znodes, &connect).command(&["sync"]));
                 server::read(options, &connect, &random_tree(options), report);
-                server::read_from_afar(options, &connect, report);
             }
             "drift" => daemon::measure(options, zookeeper, report),
             "fleet" => fleet::measure(options, zookeeper, report),

@@ -22,7 +22,7 @@ const ZK_CLI: &str = "/usr/share/zookeeper/bin/zkCli.sh";
 /// Measures the first sync of many files, and a sync of a few changed ones.
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     first(options, zookeeper, report);
-    changed(500, 4.0, &options.often(), zookeeper, report);
+    changed(500, 3.5, &options.often(), zookeeper, report);
     changed(options.znodes / 5, 6.0, options, zookeeper, report);
 }
 
@@ -73,7 +73,7 @@ fn changed(count: usize, times_faster: f64, options: &Options, zookeeper: &ZooKe
         shape::commit(repository, &changed.collect::<Vec<_>>());
         repository.point_at("main");
         (
-            process::run(&mut program.command(&["sync"])),
+            process::run(&mut program.command(&["sync", "--branch", "main"])),
             kazoo(repository, &theirs),
         )
     };

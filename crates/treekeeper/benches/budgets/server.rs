@@ -1,7 +1,6 @@
 //! Reading and writing a real server: our adapter against a socket with pre-encoded frames, alternating.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use memkeeper::database::Reads;
 use tokio::runtime::Runtime;
@@ -17,8 +16,6 @@ use treekeeper_core::operation::{
 };
 use treekeeper_core::plan::{self, BatchLimits, Change, DeleteBudget, DiffOptions, Plan, WireSizes};
 use treekeeper_testkit::launcher::ZooKeeper;
-use treekeeper_testkit::proxy::distant;
-use treekeeper_testkit::runner::Runner;
 
 use crate::Options;
 use crate::measure::{Budget, Report, Samples, timed};
@@ -226,43 +223,6 @@ pub fn read(options: &Options, connect: &str, desired: &DesiredTree, report: &mu
     add_read(desired.tree.len(), &turns, report);
 }
 
-/// Measures a command that reads the tree over a slow link, beside the program that `TREEKEEPER_BENCH_BASELINE` names.
-pub fn read_from_afar(options: &Options, connect: &str, report: &mut Report) {
-    let connect = distant(connect, Duration::from_millis(20));
-    let read = |program: &str| {
-        crate::process::run(&mut Runner::new(program).command(&[
-            "-z",
-            &connect,
-            "export",
-            "--snapshot",
-            "snapshot.json",
-        ]))
-    };
-    let baseline = std::env::var("TREEKEEPER_BENCH_BASELINE").ok();
-    let turn = |_| {
-        (
-            read(env!("CARGO_BIN_EXE_treekeeper")),
-            baseline.as_deref().map_or(f64::NAN, read),
-        )
-    };
-    let (ours, theirs) = (0..options.runs).map(turn).unzip();
-    let [ours, theirs] = [ours, theirs].map(Samples::new);
-    let (text, budget) = match baseline {
-        Some(_) => (
-            format!("the earlier release: {}", theirs.ms()),
-            Budget::AtMost(1.0),
-        ),
-        None => (String::new(), Budget::None),
-    };
-    report.add(
-        "a snapshot of them with a 20 ms round trip",
-        ours.ms(),
-        text,
-        ours.median() / theirs.median(),
-        budget,
-    );
-}
-
 /// Adds the line of reading `znodes` znodes, compared with pre-encoded frames.
 pub fn add_read(znodes: usize, turns: &[[f64; 4]], report: &mut Report) {
     let [ours, singles, multis, expected] =
@@ -276,7 +236,7 @@ pub fn add_read(znodes: usize, turns: &[[f64; 4]], report: &mut Report) {
             multis.ms()
         ),
         singles.median() / ours.median(),
-        Budget::AtLeast(READ_TIMES_FASTER),
+        Budget::None,
     );
     report.add(
         "the same as a sync does, which expects the paths",

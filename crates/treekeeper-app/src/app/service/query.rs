@@ -375,7 +375,9 @@ impl ClusterService {
     }
 
     pub(super) async fn add_subject(&self, receipt: &mut Receipt) {
-        if let Some(commit) = &receipt.revision {
+        if receipt.subject.is_none()
+            && let Some(commit) = &receipt.revision
+        {
             receipt.subject = self
                 .subjects(vec![commit.to_string()])
                 .await

@@ -179,7 +179,6 @@ fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
     DEBUG comparing /a with the files, to write only the differences
     INFO Importing a.zk
     DEBUG sending 1 change in one atomic transaction
-    DEBUG these variables are not passed to git, because they could change what it reads or reveal secrets: TREEKEEPER_GIT_URL TREEKEEPER_ZOOKEEPER; to pass one, add it to `git.environment`
     ~ /a
     Synced to <second short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);

@@ -22,7 +22,7 @@ fn fixture() -> Fixture {
 fn somebody(fixture: &Fixture) -> Treekeeper {
     let log = log(fixture);
     let script = format!(
-        "for word; do case $word in ls-remote|fetch|for-each-ref|rev-list|merge-base|ls-tree|cat-file) \
+        "for word; do case $word in ls-remote|fetch|for-each-ref|rev-list|merge-base|ls-tree|cat-file|log) \
          echo $word >>'{log}'; break;; esac; done"
     );
     let path = fixture.repository.path_with_git(&script);
@@ -49,8 +49,8 @@ fn a_sync_of_nothing_asks_the_remote_once() {
     let fixture = fixture();
     let git = |arguments: &[&str]| git_of(&fixture, &fixture.treekeeper, arguments);
     assert_snapshot!(git(&["sync"]), @"ls-remote");
-    assert_snapshot!(git(&["sync", "--branch", "main"]), @"ls-remote");
-    assert_snapshot!(git(&["plan"]), @"cat-file ls-remote ls-tree");
+    assert_snapshot!(git(&["sync", "--branch", "main"]), @"fetch");
+    assert_snapshot!(git(&["plan"]), @"cat-file log ls-remote ls-tree");
 }
 
 #[test]
@@ -60,11 +60,11 @@ fn a_new_commit_is_fetched_and_only_its_own_history_is_walked() {
     let git = |arguments: &[&str]| git_of(&fixture, &fixture.treekeeper, arguments);
     assert_snapshot!(
         git(&["plan"]),
-        @"cat-file fetch for-each-ref ls-remote ls-tree rev-list"
+        @"cat-file fetch log ls-remote ls-tree rev-list"
     );
     assert_snapshot!(
         git(&["sync"]),
-        @"cat-file fetch for-each-ref ls-remote ls-tree rev-list"
+        @"cat-file fetch ls-remote ls-tree rev-list"
     );
     assert_eq!(fixture.session().text("/a"), r#"{"n":2}"#);
 }
@@ -76,18 +76,38 @@ fn who_lacks_the_deployed_commit_fetches_it() {
     // Its root is known all the same: it is in the state.
     assert_snapshot!(
         git_of(&fixture, &other, &["plan"]),
-        @"cat-file fetch for-each-ref ls-remote ls-remote ls-tree"
+        @"cat-file fetch log ls-remote ls-remote ls-tree"
     );
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     fixture.treekeeper.run(&["sync"]).expect(0);
     // The tip is deployed, but by another machine.
     assert_snapshot!(
         git_of(&fixture, &other, &["plan"]),
-        @"cat-file fetch for-each-ref ls-remote ls-tree"
+        @"cat-file fetch log ls-remote ls-tree"
     );
     assert_snapshot!(git_of(&fixture, &other, &["sync"]), @"ls-remote");
     assert_snapshot!(fixture.both(&other.run(&["plan"]).expect(0)), @r#"
     Nothing to change: 1 znode is in sync.
     Plan for commit <second short> "Edit" (branch main):
     "#);
+}
+
+#[test]
+fn a_change_of_a_mounted_file_on_a_configured_branch_takes_six_commands() {
+    let fixture = fixture();
+    let sync = |text| {
+        fixture.commit(
+            text,
+            &[
+                (
+                    "treekeeper.toml",
+                    "[[mount]]\nat = '/m'\nfrom = 'm'\nlayout = 'files'",
+                ),
+                ("m/a", text),
+            ],
+        );
+        git_of(&fixture, &fixture.treekeeper, &["sync", "--branch", "main"])
+    };
+    sync("old");
+    assert_eq!(sync("new"), "cat-file cat-file fetch ls-tree ls-tree rev-list");
 }

@@ -66,6 +66,22 @@ pub fn keys() -> impl Iterator<Item = &'static KeyEntry> {
     sections().iter().flat_map(|section| &section.keys)
 }
 
+/// Returns the key that an environment variable sets.
+pub fn key_of(variable: &str) -> Option<&'static str> {
+    // Deriving the catalogue is half the work of a short command, so the usual keys are tried first.
+    let all = std::iter::once_with(keys)
+        .flatten()
+        .map(|entry| entry.key.as_str());
+    ["zookeeper", "git.url"]
+        .into_iter()
+        .chain(all)
+        .find(|key| variable_of(key) == variable)
+}
+
+fn variable_of(key: &str) -> String {
+    format!("{PREFIX}{}", key.replace('.', "_").to_uppercase())
+}
+
 /// Returns the JSON Schema of the file, for editors.
 pub fn schema() -> Value {
     // Editors of TOML know draft 7 best, and TOML has no null.
@@ -123,7 +139,7 @@ fn entry(key: String, schema: &Value) -> KeyEntry {
         .clone()
         .or_else(|| toml::Value::deserialize(&schema["examples"][0]).ok());
     KeyEntry {
-        variable: format!("{PREFIX}{}", key.replace('.', "_").to_uppercase()),
+        variable: variable_of(&key),
         key,
         about: paragraph(schema, 0).unwrap_or_default(),
         value: value.map(|value| value.to_string()).unwrap_or_default(),

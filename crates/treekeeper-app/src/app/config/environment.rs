@@ -2,9 +2,11 @@
 //!
 //! An empty variable counts as not set. Variables override the files.
 
+use std::collections::BTreeSet;
+
 use toml::{Table, Value};
 
-use super::catalogue::{KeyEntry, PREFIX, keys};
+use super::catalogue::{KeyEntry, PREFIX, key_of, keys};
 use super::keys::Config;
 use super::{Layer, Source, fault};
 use crate::app::problem::Problem;
@@ -30,10 +32,7 @@ pub fn set(key: &KeyEntry) -> Option<(String, String)> {
     [Some(key.variable.clone()), original]
         .into_iter()
         .flatten()
-        .find_map(|name| {
-            let text = std::env::var(&name).ok().filter(|text| !text.is_empty())?;
-            Some((name, text))
-        })
+        .find_map(|name| Some((name.clone(), text_of(&name)?)))
 }
 
 /// Returns the variables that set a key.
@@ -44,13 +43,22 @@ pub fn all_set() -> Vec<String> {
 
 /// Returns the variables that look like ours but set no key, such as a misspelt one.
 pub fn unknown() -> Vec<String> {
-    let is_known = |name: &str| OTHERS.contains(&name) || keys().any(|key| key.variable == name);
+    own_variables()
+        .into_iter()
+        .filter(|name| key_of(name).is_none())
+        .collect()
+}
+
+/// Returns the sorted names of the variables that are meant to set a key.
+fn own_variables() -> BTreeSet<String> {
     let names = std::env::vars_os().filter_map(|(name, _)| name.into_string().ok());
-    let mut unknown: Vec<String> = names
-        .filter(|name| name.starts_with(PREFIX) && !is_known(name))
-        .collect();
-    unknown.sort();
-    unknown
+    names
+        .filter(|name| name.starts_with(PREFIX) && !OTHERS.contains(&name.as_str()))
+        .collect()
+}
+
+fn text_of(variable: &str) -> Option<String> {
+    std::env::var(variable).ok().filter(|text| !text.is_empty())
 }
 
 /// Returns the keys that the environment sets, as a configuration layer.
@@ -59,13 +67,16 @@ pub fn unknown() -> Vec<String> {
 /// Fails if a value is invalid for its key.
 pub fn layer() -> Result<Layer, Problem> {
     let mut table = Table::new();
-    for key in keys() {
-        let Some((name, text)) = set(key) else {
+    if let Some(text) = text_of(ZOOKEEPER_OF_THE_ORIGINAL) {
+        insert(&mut table, "zookeeper", Value::String(text));
+    }
+    for name in own_variables() {
+        let (Some(key), Some(text)) = (key_of(&name), text_of(&name)) else {
             continue;
         };
-        let value = value(&key.key, &text)
+        let value = value(key, &text)
             .map_err(|wrong| Problem::configuration(format!("{name} in the environment: {wrong}")))?;
-        insert(&mut table, &key.key, value);
+        insert(&mut table, key, value);
     }
     Ok(Layer {
         source: Source::Environment,

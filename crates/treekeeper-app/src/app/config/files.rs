@@ -249,9 +249,9 @@ fn lay_over(lower: &mut toml::Table, upper: toml::Table, section: &str) {
     for (name, value) in upper {
         let key = format!("{section}{name}");
         // A value can be a table too, such as a reference to a secret. Such a table is replaced, not merged.
-        let is_value = keys().any(|known| known.key == key);
+        let is_value = || keys().any(|known| known.key == key);
         match (lower.get_mut(&name), value) {
-            (Some(toml::Value::Table(below)), toml::Value::Table(above)) if !is_value => {
+            (Some(toml::Value::Table(below)), toml::Value::Table(above)) if !is_value() => {
                 lay_over(below, above, &format!("{key}."));
             }
             (_, value) => {

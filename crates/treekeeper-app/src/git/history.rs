@@ -75,7 +75,9 @@ impl Mirror {
     /// A git that can't be run.
     pub fn ahead(&self, deployed: &Revision) -> Result<Option<BranchLead>, GitError> {
         let branch = self.options.branch.as_deref().unwrap_or_default();
-        let Some((tip, asked)) = self.place.last_tip(branch) else {
+        // The last command may have named the default branch with an option.
+        let by_name = || self.place.last_tip(&self.followed_branch()?);
+        let Some((tip, asked)) = self.place.last_tip(branch).or_else(by_name) else {
             return Ok(None);
         };
         let count = self.count_between(deployed, &tip)?;

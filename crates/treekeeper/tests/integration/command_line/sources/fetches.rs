@@ -111,3 +111,10 @@ fn a_change_of_a_mounted_file_on_a_configured_branch_takes_six_commands() {
     sync("old");
     assert_eq!(sync("new"), "cat-file cat-file fetch ls-tree ls-tree rev-list");
 }
+
+#[test]
+fn status_knows_the_fetch_of_a_sync_that_named_the_default_branch() {
+    let fixture = fixture();
+    fixture.run("sync --branch main").expect(0);
+    assert!(fixture.printed(&["status"]).contains("main, up to date"));
+}

@@ -36,17 +36,6 @@ pub async fn commit(
             .map_err(|error| error.to_string()),
     };
 
-    /// Returns a scheme in the ACLs of a plan that the server would accept, but not store.
-    fn dropped_scheme(session: &Session, plan: &Plan) -> Option<&'static str> {
-        if !session.is_keeper() {
-            return None;
-        }
-        let changed = plan.acls.changes.iter().map(|change| &change.new);
-        let entries = plan.acls.created.values().chain(changed).flat_map(|acl| &acl.0);
-        ["ip", "sasl", "x509"]
-            .into_iter()
-            .find(|scheme| entries.clone().any(|entry| entry.scheme == *scheme))
-    }
     let acls = match acls {
         Ok(acls) => acls,
         Err(error) => {
@@ -106,6 +95,18 @@ pub async fn commit(
         };
         session.progress().advance(pipeline.record_reply(reply));
     }
+}
+
+/// Returns a scheme in the ACLs of a plan that the server would accept, but not store.
+fn dropped_scheme(session: &Session, plan: &Plan) -> Option<&'static str> {
+    if !session.is_keeper() {
+        return None;
+    }
+    let changed = plan.acls.changes.iter().map(|change| &change.new);
+    let entries = plan.acls.created.values().chain(changed).flat_map(|acl| &acl.0);
+    ["ip", "sasl", "x509"]
+        .into_iter()
+        .find(|scheme| entries.clone().any(|entry| entry.scheme == *scheme))
 }
 
 /// Runs the server check: whether the server would accept every transaction. `hosts` and `state` are the data

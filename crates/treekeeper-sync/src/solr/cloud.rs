@@ -180,10 +180,14 @@ impl Collection {
 
     /// Counts the active replicas of each shard that is in use.
     pub fn active_by_shard(&self) -> Vec<usize> {
+        self.count_active(|_| true)
+    }
+
+    fn count_active(&self, is_counted: impl Fn(&Replica) -> bool) -> Vec<usize> {
         let active: BTreeSet<&String> = self
             .replicas
             .iter()
-            .filter(|it| it.is_active() && it.state.is_some())
+            .filter(|it| it.is_active() && it.state.is_some() && is_counted(it))
             .map(|it| &it.name)
             .collect();
         self.shards
@@ -194,19 +198,7 @@ impl Collection {
 
     /// Returns whether each shard has an active replica that can take updates.
     pub fn serves_every_shard(&self) -> bool {
-        let can_lead =
-            |replica: &&Replica| replica.is_active() && replica.state.is_some() && !replica.is_pull;
-        let leaders: BTreeSet<&String> = self
-            .replicas
-            .iter()
-            .filter(can_lead)
-            .map(|replica| &replica.name)
-            .collect();
-        !self.shards.is_empty()
-            && self
-                .shards
-                .iter()
-                .all(|names| names.iter().any(|name| leaders.contains(name)))
+        !self.shards.is_empty() && !self.count_active(|replica| !replica.is_pull).contains(&0)
     }
 
     /// Says why a read-only collection is left out; safe to print.

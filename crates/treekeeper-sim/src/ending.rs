@@ -8,7 +8,6 @@ use treekeeper_core::model::remedy::Retry;
 use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::operation::{Failure, Outcome, Receipt};
 use treekeeper_core::plan::{self, DisplayOptions, Secrets};
-use treekeeper_core::report::plan::{PlanView, write_json};
 use treekeeper_core::report::remedies::{Command, sentence, sentences};
 
 use crate::checker::{Cause, Ending};
@@ -74,21 +73,6 @@ pub fn describe(receipt: &Receipt, text: &mut String) -> Ending {
         text.push_str(&out);
     }
     ending
-}
-
-/// Returns a receipt as `--json` prints it.
-pub fn json(receipt: &Receipt) -> String {
-    let view = PlanView {
-        secrets: Secrets::Masked(&receipt.secrets),
-        value_width: None,
-        is_drift: false,
-        snapshot: None,
-        directory: None,
-        items_max: None,
-    };
-    let mut json = String::new();
-    let _ = write_json(&mut json, receipt, &view);
-    json
 }
 
 /// Returns the cause of a failure, if the checker has a rule for it.

@@ -3,25 +3,14 @@
 use treekeeper_core::gate::Blocker;
 use treekeeper_core::model::printable;
 use treekeeper_core::operation::ApprovalRequest;
-use treekeeper_core::plan::Secrets;
-use treekeeper_core::report::plan::{PlanView, write_json};
+use treekeeper_core::report::plan::masked_json;
 
 use crate::program::{Output, Program, ProgramError};
 
 /// Passes the plan, as `plan --json` prints it, to each command, and stops at the first failure.
 pub(super) async fn approve(approval: &ApprovalRequest) -> Option<Blocker> {
     let names = &approval.receipt.secrets;
-    let view = PlanView {
-        secrets: Secrets::Masked(names),
-        value_width: None,
-        is_drift: false,
-        snapshot: None,
-        directory: None,
-        items_max: None,
-    };
-    let mut json = String::new();
-    // Writing to a String cannot fail.
-    let _ = write_json(&mut json, &approval.receipt, &view);
+    let json = masked_json(&approval.receipt);
 
     for hook in &approval.hooks {
         let program = Program {

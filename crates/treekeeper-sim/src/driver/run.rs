@@ -22,6 +22,7 @@ use treekeeper_core::operation::{
     CommitAnswer, Commitment, Depth, Event, Failure, LockAnswer, Operation, Outcome, Receipt, Timestamp,
 };
 use treekeeper_core::operation::{Scope, Store, Survey};
+use treekeeper_core::report::plan::masked_json;
 use treekeeper_core::solr::{Znodes, baseline, read_indexes};
 
 use crate::checker::{self, Ended, Ending};
@@ -145,7 +146,7 @@ pub async fn run_on(
         text: text.clone(),
     };
     world.trace(|| format!("operation {} ends {ending:?}: {}", number.0, text.trim_end()));
-    world.record(|| format!("{text}{}", ending::json(&receipt)));
+    world.record(|| format!("{text}{}", masked_json(&receipt)));
     ending::count(&world, ending, &receipt);
     world.with_checker(|checker| checker.reported(number, &reported));
     let driven = Driven {

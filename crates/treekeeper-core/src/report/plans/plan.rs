@@ -121,3 +121,19 @@ pub fn write_json(out: &mut impl Write, receipt: &Receipt, view: &PlanView<'_>) 
     }
     out.write_str("}\n")
 }
+
+/// Returns a receipt as `--json` prints it.
+pub fn masked_json(receipt: &Receipt) -> String {
+    let view = PlanView {
+        secrets: Secrets::Masked(&receipt.secrets),
+        value_width: None,
+        is_drift: false,
+        snapshot: None,
+        directory: None,
+        items_max: None,
+    };
+    let mut json = String::new();
+    // Writing to a String cannot fail.
+    let _ = write_json(&mut json, receipt, &view);
+    json
+}

@@ -126,6 +126,14 @@ impl ClusterObservation {
 }
 
 impl Records {
+    /// Returns whether there is a pause or a rejected commit, or an unreadable record that could have one.
+    pub fn may_restrict(&self, now: Timestamp) -> bool {
+        let (Ok(pauses), Ok(ledger)) = (self.pauses.known(), self.ledger.known()) else {
+            return true;
+        };
+        pauses.lasting(now).next().is_some() || ledger.as_deref().is_some_and(Ledger::has_rejections)
+    }
+
     /// Returns the records of a cluster that has none of these znodes.
     pub fn absent() -> Records {
         Records {

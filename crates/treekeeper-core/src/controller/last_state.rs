@@ -3,8 +3,7 @@
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
-use crate::model::cluster::OUTCOMES_MAX;
-use crate::model::cluster::{ClusterReading, Pin, StopNote};
+use crate::model::cluster::{ClusterReading, OUTCOMES_MAX, Pin, StopNote};
 use crate::model::{ClusterVersion, Revision};
 use crate::observation::Records;
 
@@ -27,11 +26,13 @@ pub struct LastState {
     pub sync_ids: Vec<String>,
     /// [`Records::change_zxids`].
     pub change_zxids: [Option<i64>; 2],
+    /// Whether a pause or a rejected commit kept the daemon from syncing or healing freely.
+    pub is_restricted: bool,
 }
 
 impl LastState {
     /// Returns the state of a later reading. Unreadable znodes change nothing.
-    pub fn updated(&self, cluster: &ClusterReading, records: &Records) -> LastState {
+    pub fn updated(&self, cluster: &ClusterReading, records: &Records, now: Timestamp) -> LastState {
         let state = cluster.state.state();
         if state.is_none() && !cluster.state.is_absent() {
             return self.clone();
@@ -46,6 +47,7 @@ impl LastState {
                 .map(|outcome| outcome.sync_id.clone())
                 .collect(),
             change_zxids: records.change_zxids,
+            is_restricted: records.may_restrict(now),
             commit: cluster.current(),
             pin: cluster.pin().cloned(),
             is_stopped: cluster.version() == Ok(ClusterVersion::Stop),
@@ -65,9 +67,9 @@ impl LastState {
         if seen.is_stopped && !self.is_stopped && self.hosts_data_version <= seen.hosts_data_version {
             return true;
         }
-        // A cluster without a sync is a new one at the same address, unless that would end a pin.
-        if self.generation == 0 {
-            return seen.pin.is_some();
+        // A cluster without a sync is a new one at the same address, unless that would lift a restriction.
+        if self.generation == 0 && seen.pin.is_none() && !seen.is_restricted {
+            return false;
         }
 
         let lacks_record = self

@@ -309,6 +309,11 @@ impl Ledger {
         self.verdict(self.current.as_ref()?)
     }
 
+    /// Returns whether any commit has failed, or was rolled back or rejected.
+    pub fn has_rejections(&self) -> bool {
+        !self.rejections.is_empty() || self.verdicts.iter().any(Verdict::is_rejected)
+    }
+
     /// Returns the verdict to show to operators: the verdict of the newest commit, even if that was rolled back.
     pub fn latest(&self) -> Option<&Verdict> {
         let current = self

@@ -42,9 +42,9 @@ impl<P: Process> Daemon<P> {
         if let (Some(observed), Some(own)) = (published.reading(), self.known.reading())
             && !Arc::ptr_eq(&observed.observation, &own.observation)
         {
-            let state = self
-                .last_state
-                .updated(observed.reading(), &observed.observation.records);
+            let state =
+                self.last_state
+                    .updated(observed.reading(), &observed.observation.records, self.time());
             if state.is_stopped {
                 self.advance_last_state(state);
             }
@@ -97,7 +97,7 @@ impl<P: Process> Daemon<P> {
     async fn read_state(&self, session: &SessionOf<P>) -> Result<(LastState, Records), Problem> {
         let (cluster, records) = join(session.read_cluster(Depth::Permitted), records::read(session)).await;
         let records = records?;
-        Ok((self.last_state.updated(&cluster?, &records), records))
+        Ok((self.last_state.updated(&cluster?, &records, self.time()), records))
     }
 
     fn set_last_state(&mut self, state: LastState) {

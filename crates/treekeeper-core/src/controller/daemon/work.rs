@@ -306,7 +306,7 @@ impl<P: Process> Daemon<P> {
         // heal tries again and reports the error, while operators' actions still run.
         let state = self
             .last_state
-            .updated(&observation.cluster, &observation.records);
+            .updated(&observation.cluster, &observation.records, self.time());
         if !self.advance_last_state(state)
             && Box::pin(self.respond_to_restore(connection, cancel))
                 .await

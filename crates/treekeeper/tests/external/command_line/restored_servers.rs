@@ -35,6 +35,19 @@ impl BackedUp {
         }
     }
 
+    /// Returns a cluster whose copy was made before its first sync.
+    fn before_the_first_sync() -> BackedUp {
+        let server = ZooKeeper::start();
+        let fixture = Fixture::builder().on(&server.chroot()).files(APP_FILES).build();
+        let copy = server.back_up();
+        fixture.run("sync").expect(0);
+        BackedUp {
+            fixture,
+            server,
+            copy,
+        }
+    }
+
     fn restore(&mut self) {
         self.server.kill();
         self.server.restore(&self.copy);
@@ -170,17 +183,60 @@ fn a_restore_is_noticed_after_a_timer_has_caught_up() {
 
 #[test]
 fn a_copy_from_before_the_first_sync_does_not_lift_a_stop() {
-    let server = ZooKeeper::start();
-    let fixture = Fixture::builder().on(&server.chroot()).files(APP_FILES).build();
-    let mut cluster = BackedUp {
-        copy: server.back_up(),
-        fixture,
-        server,
-    };
-    cluster.run(&["sync", "stop"]);
+    let mut cluster = BackedUp::before_the_first_sync();
+    cluster.run(&["stop"]);
     cluster.visit("only");
 
     cluster.restore();
     cluster.visit("only");
     assert_eq!(cluster.holds(), ["stop", "sync", "heal"]);
+}
+
+#[test]
+fn a_copy_from_before_the_first_sync_does_not_end_a_pause() {
+    let mut cluster = BackedUp::before_the_first_sync();
+    cluster.run(&["pause --sync --until 1h"]);
+    let held_back = cluster.fixture.push(2);
+    cluster.visit("only");
+
+    // The second restore loses only the response to the first.
+    for _ in 0..2 {
+        cluster.restore();
+        cluster.visit("only");
+        assert_eq!(cluster.holds(), ["sync", "heal"]);
+    }
+
+    cluster.run(&["resume --sync"]);
+    let _daemon = cluster.replica("only");
+    cluster.fixture.wait_for_commit(&held_back);
+    assert_eq!(cluster.holds(), ["heal"]);
+}
+
+#[test]
+fn a_copy_from_before_the_first_sync_does_not_deploy_a_failed_commit() {
+    let mut cluster = BackedUp::before_the_first_sync();
+    cluster
+        .fixture
+        .configure("[health]\nrun = ['false']\nevery = '1s'\nfailures = 1");
+    cluster.fixture.push(2);
+    cluster.fixture.run("sync --wait").expect(9);
+    cluster.visit("only");
+    assert!(cluster.holds().is_empty());
+
+    cluster.restore();
+    cluster.visit("only");
+    assert_eq!(cluster.holds(), ["sync", "heal"]);
+}
+
+#[test]
+fn an_empty_server_is_a_new_cluster_if_nothing_was_held_back() {
+    let mut cluster = BackedUp::before_the_first_sync();
+    cluster.run(&["pause --sync --until 1h", "resume --sync"]);
+    cluster.visit("only");
+
+    cluster.restore();
+    let commit = cluster.fixture.push(2);
+    let _daemon = cluster.replica("only");
+    cluster.fixture.wait_for_commit(&commit);
+    assert!(cluster.holds().is_empty());
 }

@@ -4,8 +4,9 @@ use std::time::{Duration, Instant};
 
 /// The longest wait for a condition; a test that needs longer has failed.
 pub const WAIT_MAX: Duration = Duration::from_secs(90);
-/// The polling interval of a condition.
-const LOOK: Duration = Duration::from_millis(10);
+/// The bounds of the polling interval. It grows during a wait, since many conditions start a process.
+const INTERVAL_MIN: Duration = Duration::from_millis(10);
+const INTERVAL_MAX: Duration = Duration::from_millis(100);
 
 /// Waits until `done`; fails the test after [`WAIT_MAX`].
 pub fn wait(what: &str, mut done: impl FnMut() -> bool) {
@@ -16,7 +17,7 @@ pub fn wait(what: &str, mut done: impl FnMut() -> bool) {
             "waited {} s for {what} in vain",
             WAIT_MAX.as_secs()
         );
-        std::thread::sleep(LOOK);
+        std::thread::sleep((begin.elapsed() / 10).clamp(INTERVAL_MIN, INTERVAL_MAX));
     }
 }
 

@@ -409,7 +409,8 @@ fn a_cluster_that_was_hardened_by_hand_stays_closed_and_works() {
     fixture.keeper().set("/a", b"by hand");
     let second = commit_numbered(&fixture, 2);
     fixture.transcript("sync", 0);
-    let ((_web_1, _first), (_web_2, _second)) = (agent(&fixture, "web-1"), agent(&fixture, "web-2"));
+    let ((_web_1, first_agent), (_web_2, second_agent)) =
+        (agent(&fixture, "web-1"), agent(&fixture, "web-2"));
     converge(&fixture, &second, &["web-1", "web-2"]);
     fixture.transcript("hosts drain web-2", 0);
     // Agents cannot see the digests, so their entries are readable, and the directories of their locks are open.
@@ -430,7 +431,10 @@ fn a_cluster_that_was_hardened_by_hand_stays_closed_and_works() {
     assert!(doctor(&fixture).contains("/treekeeper is closed, but anyone can read or change"));
 
     configure(&fixture, &["web-1", "web-2"], "");
-    drop((_first, _second));
+    for agent in [first_agent, second_agent] {
+        agent.signal("-TERM");
+        agent.finish();
+    }
     until("the hosts to leave", || {
         fixture.keeper().children("/hosts").is_empty()
     });

@@ -22,7 +22,7 @@ fn a_failure_survives_a_restart_without_its_cluster() {
     wait("the copy", || {
         fixture.json("prod-2", "/treekeeper/promotion")["rejections"][0]["commit"] == bad
     });
-    fixture.stop_daemon();
+    fixture.kill_daemon();
     fixture.clusters.get_mut("prod-1").expect("a cluster").connect = "127.0.0.1:1".to_owned();
     fixture.configure_clusters(&format!("limits.connect_timeout = '2s'\n{ONE_BY_ONE}"));
     let refused = fixture.run("sync --cluster prod-2").expect(3).stderr;
@@ -38,7 +38,7 @@ fn a_cluster_without_a_verdict_keeps_its_turn_across_a_restart_without_it() {
     );
     fixture.commit_value("bad-prod");
     wait("the deployment", || live_value(&fixture, "prod-1") == "bad-prod");
-    fixture.stop_daemon();
+    fixture.kill_daemon();
     fixture.clusters.get_mut("prod-1").expect("a cluster").connect = "127.0.0.1:1".to_owned();
     fixture.configure_clusters(&format!(
         "limits.connect_timeout = '2s'\n{ONE_BY_ONE}timeout = '1s'\n"

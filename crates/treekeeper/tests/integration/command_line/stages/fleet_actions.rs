@@ -125,6 +125,8 @@ fn a_cluster_that_was_down_is_stopped_before_its_next_sync() {
         fixture.run("resume --cluster prod-2").expect(0);
         if has_daemon {
             wait("the daemon's sync", || fixture.version_of("prod-2") == second);
+            // The retries of a stopped cluster would keep the daemon busy for half a minute.
+            fixture.run("resume --cluster prod-1").expect(0);
             fixture.wait_until_idle();
         }
         fixture.run("sync --cluster prod-2").expect(0);

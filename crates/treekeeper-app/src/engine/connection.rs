@@ -136,10 +136,7 @@ impl Connection {
     ) -> Result<Option<LiveTree>, ZkError> {
         let session = &self.session;
         let method = self.options.read_method;
-        let expected = ExpectedChildren::default();
-        if let Some(desired) = desired {
-            expected.complete(&desired.tree);
-        }
+        let expected = ExpectedChildren::of(desired);
 
         match &mut self.live {
             LiveTreeSource::Cached(cache) => cache.observe(session, scope, method, &expected).await,

@@ -79,13 +79,16 @@ pub(super) async fn read_collection(
 ///
 /// # Errors
 /// A lost session, the request deadline.
-pub async fn read_for_plan(session: &Session, reads: Reads) -> Result<Znodes, ZkError> {
+pub async fn read_for_plan(
+    session: &Session,
+    reads: Reads,
+    expected: &ExpectedChildren,
+) -> Result<Znodes, ZkError> {
     let Reads {
         roots,
         mut configsets,
         parents,
     } = reads;
-    let expected = ExpectedChildren::default();
 
     // Keep only the configsets with a `solrconfig.xml` or a collection: other applications also use the name `configs`.
     let scope = Scope::new(
@@ -97,7 +100,7 @@ pub async fn read_for_plan(session: &Session, reads: Reads) -> Result<Znodes, Zk
         Tree::new(LiveNode::unread()),
         &scope,
         ReadMethod::Batched,
-        &expected,
+        expected,
     )
     .await?;
     let collections = read_collections(session, &Vec::from_iter(roots.clone())).await?;
@@ -111,7 +114,7 @@ pub async fn read_for_plan(session: &Session, reads: Reads) -> Result<Znodes, Zk
     });
 
     let scope = Scope::new(configsets, Vec::new());
-    let tree = observe_more(session, collections, &scope, ReadMethod::Batched, &expected).await?;
+    let tree = observe_more(session, collections, &scope, ReadMethod::Batched, expected).await?;
 
     // Where a child was ever deleted, a znode that the plan creates may have existed before.
     let mut with_deletions = BTreeSet::new();

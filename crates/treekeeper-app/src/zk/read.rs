@@ -8,7 +8,7 @@ use futures_util::stream::{FuturesOrdered, StreamExt};
 use treekeeper_core::exchange::{
     Batch, Expected, Found, ReadAnswer, ReadKind, ReadLimits, ReadMethod, TreeReader,
 };
-use treekeeper_core::model::{DesiredNode, LiveNode, LiveTree, SharedBytes, Tree, ZnodePath};
+use treekeeper_core::model::{DesiredNode, DesiredTree, LiveNode, LiveTree, SharedBytes, Tree, ZnodePath};
 use treekeeper_core::operation::{OpFault, Scope};
 use treekeeper_core::plan::JUTE_MAXBUFFER;
 use treekeeper_zookeeper::{Client, Error, ErrorCode, MultiRead, Read, Reading};
@@ -21,6 +21,12 @@ use super::{Session, ZkError};
 pub struct ExpectedChildren(Mutex<Expected>);
 
 impl ExpectedChildren {
+    /// Returns the expectation of a commit's tree, if there is one.
+    pub fn of(desired: Option<&DesiredTree>) -> ExpectedChildren {
+        let expected = desired.map(|desired| Expected::of(&desired.tree));
+        ExpectedChildren(Mutex::new(expected.unwrap_or_default()))
+    }
+
     /// Expects exactly this tree from now on.
     pub fn complete(&self, tree: &Tree<DesiredNode>) {
         *self.lock() = Expected::of(tree);

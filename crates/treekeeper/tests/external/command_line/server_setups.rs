@@ -304,3 +304,32 @@ fn a_machine_without_the_raised_limit_reads_deployed_commits() {
     commit("third");
     assert!(fixture.run("sync").stderr.contains("jute_maxbuffer"));
 }
+
+/// Unknown paths also cost a stat each, but the number of stats depends on the round-trip time.
+#[test]
+fn a_sync_does_not_list_the_directories_of_a_known_configset() {
+    const GET_CHILDREN_OPCODE: i32 = 8;
+    let fixture = Fixture::builder().proxy().build();
+    let names: Vec<String> = (0..200)
+        .map(|number| format!("configs/shop/{number}/words.txt"))
+        .collect();
+    let sync = |text| {
+        let mut files = vec![
+            (
+                "treekeeper.toml",
+                "[[mount]]\nat = '/configs'\nfrom = 'configs'\nlayout = 'files'\n",
+            ),
+            ("configs/shop/solrconfig.xml", "<config/>"),
+            ("configs/shop/synonyms.txt", text),
+        ];
+        files.extend(names.iter().map(|name| (name.as_str(), "word")));
+        fixture.commit(text, &files);
+        fixture.run("sync").expect(0);
+    };
+    sync("first");
+    let before = fixture.proxy().frames(GET_CHILDREN_OPCODE);
+
+    sync("second");
+    let listings = fixture.proxy().frames(GET_CHILDREN_OPCODE) - before;
+    assert!(listings < names.len(), "{listings} listings");
+}

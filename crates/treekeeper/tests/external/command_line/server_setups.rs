@@ -9,6 +9,7 @@ use std::time::{Duration, SystemTime};
 use insta::assert_snapshot;
 use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::waiting;
+use treekeeper_testkit::wire::GET_CHILDREN;
 use treekeeper_zookeeper::{Error, Identity};
 
 use crate::support::commands::machine::{host, machine};
@@ -308,7 +309,6 @@ fn a_machine_without_the_raised_limit_reads_deployed_commits() {
 /// Unknown paths also cost a stat each, but the number of stats depends on the round-trip time.
 #[test]
 fn a_sync_does_not_list_the_directories_of_a_known_configset() {
-    const GET_CHILDREN_OPCODE: i32 = 8;
     let fixture = Fixture::builder().proxy().build();
     let names: Vec<String> = (0..200)
         .map(|number| format!("configs/shop/{number}/words.txt"))
@@ -327,9 +327,9 @@ fn a_sync_does_not_list_the_directories_of_a_known_configset() {
         fixture.run("sync").expect(0);
     };
     sync("first");
-    let before = fixture.proxy().frames(GET_CHILDREN_OPCODE);
+    let before = fixture.proxy().frames(GET_CHILDREN);
 
     sync("second");
-    let listings = fixture.proxy().frames(GET_CHILDREN_OPCODE) - before;
+    let listings = fixture.proxy().frames(GET_CHILDREN) - before;
     assert!(listings < names.len(), "{listings} listings");
 }

@@ -354,9 +354,7 @@ impl Driver<'_> {
         .ignoring(&scope.ignored);
         let session = &self.connection.session;
         let method = self.connection.options.read_method;
-        let read = zk::observe_more(session, tree, &missing, method, &self.expected_children).await;
-        self.expected_children.clear();
-        read
+        zk::observe_more(session, tree, &missing, method, &self.expected_children).await
     }
 
     fn solr(&mut self) -> Result<&Solr, Failure> {

@@ -32,11 +32,6 @@ impl ExpectedChildren {
         *self.lock() = Expected::of(tree);
     }
 
-    /// Removes all expectations.
-    pub fn clear(&self) {
-        *self.lock() = Expected::default();
-    }
-
     fn lock(&self) -> MutexGuard<'_, Expected> {
         // No thread panics while holding the lock.
         self.0.lock().unwrap_or_else(PoisonError::into_inner)

@@ -237,8 +237,7 @@ impl Shell for Driver<'_> {
     fn read_collections(&mut self, reads: Reads) -> Pending<'_, Znodes> {
         let step = Step::new("reading Solr's collections, since the plan changes a configset");
         self.perform(step, async move |driver| {
-            let expected = zk::ExpectedChildren::of(driver.desired.as_ref());
-            Ok(read_for_plan(&driver.connection.session, reads, &expected).await?)
+            Ok(read_for_plan(&driver.connection.session, reads, &driver.expected_children).await?)
         })
     }
 

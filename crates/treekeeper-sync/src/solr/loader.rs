@@ -156,6 +156,10 @@ impl<'a> Loader<'a> {
 
     fn expand(&mut self, file: &str, text: &str, declared: &Entities<'_>, expanded: &mut Expanded) {
         let mut from = entities::content_start(text);
+        if declared.is_empty() {
+            return expanded.push(file, from, &text[from..]);
+        }
+
         for (range, name) in entities::references(text) {
             let Some(target) = declared.get(name) else {
                 continue;

@@ -142,7 +142,7 @@ pub fn drift(conflicts: &[ZnodePath]) -> Vec<Step> {
         StepKind::Decide,
         "to keep the live values, capture them in a clone and commit",
     )
-    .which("replaces newer edits there (redo them in a second commit)");
+    .which("discards your undeployed edits of those znodes");
     vec![look, keep.by(StepAction::Capture(named.to_vec()))]
 }
 

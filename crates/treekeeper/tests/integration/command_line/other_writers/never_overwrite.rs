@@ -86,7 +86,7 @@ fn deletions_on_either_side_conflict() {
           - n = 7
       /app/ours, deleted in ZooKeeper; git has:
           + n = 2
-    hint: to keep the live values, capture them in a clone and commit, which replaces newer edits there (redo them in a second commit): `treekeeper capture --take-live /app/both /app/ours`
+    hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes: `treekeeper capture --take-live /app/both /app/ours`
     hint: or deploy <second short>, which overwrites the live values (with a backup): `treekeeper sync --revision <second short> --overwrite /app/both --overwrite /app/ours`
     ");
 }

@@ -110,7 +110,8 @@ fn the_whole_story() {
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
        note: 1 znode would be backed up first, because the data is not in git
        note: the cluster is already at ce9c027d9c94, so these changes are drift, which a plain sync leaves
-       hint: to keep the live values, capture them in a clone and commit, which replaces newer edits there (redo them in a second commit): `treekeeper capture --take-live`
+       hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes:
+           `treekeeper capture --take-live`
        hint: or revert the tree to ce9c027d9c94, which overwrites all drift (with a backup): `treekeeper sync --revision ce9c027d9c94 --repair`
        $ treekeeper sync --repair
        ...

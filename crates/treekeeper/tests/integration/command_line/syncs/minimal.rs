@@ -320,7 +320,7 @@ fn drift_stays_until_it_is_repaired() {
     Plan for commit <first short> "Edit" (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
     note: the cluster is already at <first short>, so these changes are drift, which a plain sync leaves
-    hint: to keep the live values, capture them in a clone and commit, which replaces newer edits there (redo them in a second commit): `treekeeper capture --take-live`
+    hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes: `treekeeper capture --take-live`
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--repair"]), @r#"

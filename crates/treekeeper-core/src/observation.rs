@@ -36,8 +36,10 @@ pub struct Records {
     pub pauses: Observed<Pauses>,
     pub heals: Observed<StoredHeals>,
     pub rewind: Observed<Option<Rewind>>,
-    /// The last change of the ledger and of the pauses, each if it is readable. Only a restore lowers these zxids.
+    /// The last write of the ledger and of the pauses, each if it is readable; 0 for an absent one.
     pub change_zxids: [Option<i64>; 2],
+    /// A number that rises when a record is deleted, but not when one is created.
+    pub deletions: i64,
 }
 
 impl ClusterObservation {
@@ -65,6 +67,7 @@ impl ClusterObservation {
             heals,
             rewind,
             change_zxids: _,
+            deletions: _,
         } = &self.records;
         let mut faults = Vec::from_iter(ledger.fault());
         faults.extend(self.follow_ups.faults());
@@ -142,6 +145,7 @@ impl Records {
             heals: Observed::Known(StoredHeals::default()),
             rewind: Observed::Known(None),
             change_zxids: [None; 2],
+            deletions: 0,
         }
     }
 

@@ -198,6 +198,7 @@ fn stat_of(stat: &memkeeper::database::Stat) -> Stat {
     Stat {
         acl_version: stat.aversion,
         version: stat.version,
+        child_version: stat.cversion,
         czxid: stat.czxid,
         mzxid: stat.mzxid,
         pzxid: stat.pzxid,

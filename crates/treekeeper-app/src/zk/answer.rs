@@ -26,6 +26,7 @@ pub(super) fn stat_of(stat: &treekeeper_zookeeper::Stat) -> Stat {
     Stat {
         version: stat.version,
         acl_version: stat.aversion,
+        child_version: stat.cversion,
         czxid: stat.czxid,
         mzxid: stat.mzxid,
         pzxid: stat.pzxid,

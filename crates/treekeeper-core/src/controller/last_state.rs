@@ -26,6 +26,8 @@ pub struct LastState {
     pub sync_ids: Vec<String>,
     /// [`Records::change_zxids`].
     pub change_zxids: [Option<i64>; 2],
+    /// [`Records::deletions`].
+    pub deletions: i64,
     /// Whether a pause or a rejected commit kept the daemon from syncing or healing freely.
     pub is_restricted: bool,
 }
@@ -47,6 +49,7 @@ impl LastState {
                 .map(|outcome| outcome.sync_id.clone())
                 .collect(),
             change_zxids: records.change_zxids,
+            deletions: records.deletions,
             is_restricted: records.may_restrict(now),
             commit: cluster.current(),
             pin: cluster.pin().cloned(),
@@ -72,11 +75,12 @@ impl LastState {
             return false;
         }
 
+        let is_deleted = |zxid: i64| zxid == 0 && self.deletions > seen.deletions;
         let lacks_record = self
             .change_zxids
             .iter()
             .zip(&seen.change_zxids)
-            .any(|(now, before)| now.is_some() && now < before);
+            .any(|(now, before)| now < before && now.is_some_and(|zxid| !is_deleted(zxid)));
         // Syncs from a timer may have raised the generation again.
         let lacks_sync = self.generation.saturating_sub(seen.generation) < OUTCOMES_MAX as u64
             && seen.sync_ids.last().is_some_and(|id| !self.sync_ids.contains(id));

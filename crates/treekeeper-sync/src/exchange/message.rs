@@ -129,6 +129,8 @@ pub enum Delivery {
 pub struct Stat {
     pub version: i32,
     pub acl_version: i32,
+    /// How many children were created or deleted; ClickHouse Keeper also counts writes to them.
+    pub child_version: i32,
     /// The transaction that created it.
     pub czxid: i64,
     /// The transaction that last set its data.

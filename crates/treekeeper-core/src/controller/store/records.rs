@@ -36,6 +36,12 @@ pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
             ledger.known().ok().and(ledger_zxid),
             pauses.known().ok().and(pauses_zxid),
         ],
+        deletions: match &parent {
+            Found::Data(_, stat) => {
+                i64::from(stat.child_version).saturating_sub_unsigned(stat.children as u64)
+            }
+            _ => 0,
+        },
         ledger,
         pauses,
         heals: decode(HEALS_PATH, heals),
@@ -63,11 +69,11 @@ fn decode<T: DeserializeOwned + Default>(path: &str, found: Found) -> Observed<T
     }
 }
 
-/// Returns the last transaction that wrote a record, or that can have deleted it.
+/// Returns the last transaction that wrote a record, or 0 if it is absent and its parent can tell of a deletion.
 fn change_zxid(record: &Found, parent: &Found) -> Option<i64> {
     match (record, parent) {
         (Found::Data(_, stat), _) => Some(stat.mzxid),
-        (Found::Absent, Found::Data(_, parent)) => Some(parent.pzxid),
+        (Found::Absent, Found::Data(..) | Found::Absent) => Some(0),
         _ => None,
     }
 }

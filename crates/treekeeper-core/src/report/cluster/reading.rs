@@ -250,14 +250,15 @@ impl Reading {
             lines.extend(state_lines(cluster, state, subjects));
         }
 
-        if cluster.is_state_gone {
-            lines.push("state     /treekeeper/state is missing; the next sync recreates it".to_owned());
-        }
         let is_roots_gone = cluster.state.state().is_some() && !cluster.state.is_whole();
-        for (is_gone, name) in [(is_roots_gone, "roots"), (cluster.is_history_gone, "history")] {
+        for (is_gone, name) in [
+            (cluster.is_state_gone, "state"),
+            (is_roots_gone, "roots"),
+            (cluster.is_history_gone, "history"),
+        ] {
             if is_gone {
                 lines.push(format!(
-                    "{name:<10}/treekeeper/{name} is missing; the next sync recreates it"
+                    "record    /treekeeper/{name} is missing; the next sync recreates it"
                 ));
             }
         }

@@ -40,11 +40,14 @@ pub fn steps(conditions: &[Condition]) -> Vec<Step> {
         conditions
     };
 
-    let mut steps = distinct(
-        relevant
-            .iter()
-            .flat_map(|condition| situation.steps_of(condition)),
-    );
+    // After a restore, any step that syncs may deploy a commit that had failed. Only a live failure is more urgent.
+    let review = situation
+        .review_after_restore()
+        .filter(|_| situation.failed.is_none() && !situation.has(Kind::Unreachable));
+    let others = relevant
+        .iter()
+        .flat_map(|condition| situation.steps_of(condition));
+    let mut steps = distinct(review.into_iter().chain(others));
     steps.sort_by_key(|step| step.kind == StepKind::Override);
     steps
 }
@@ -158,7 +161,11 @@ pub fn end_of(pause: &Pause) -> Step {
         Hold::Heal { path, .. } => ("end the pause of self-healing", Hold::Heal { path, until }),
         Hold::Sync { .. } | Hold::Hosts => ("end the pause of automatic syncs", Hold::Sync { until }),
     };
-    Step::new(Decide, text).running(Action::Pause(PauseBody(ended)))
+    let step = Step::new(Decide, text).running(Action::Pause(PauseBody(ended)));
+    if pause.is_of_a_rewind() && matches!(pause.hold, Hold::Sync { .. }) {
+        return step.which("deploys the newest commit, even if it failed before the restore");
+    }
+    step
 }
 
 impl Situation<'_> {
@@ -205,7 +212,12 @@ impl Situation<'_> {
                 .into_iter()
                 .chain(lifting(condition))
                 .collect(),
-            Is::HostsPaused | Is::SyncsPaused(_) | Is::HealingPaused(_) => Vec::from_iter(lifting(condition)),
+            Is::SyncsPaused(_) => self
+                .review_after_restore()
+                .into_iter()
+                .chain(lifting(condition))
+                .collect(),
+            Is::HostsPaused | Is::HealingPaused(_) => Vec::from_iter(lifting(condition)),
             Is::OffPin(commit) => vec![
                 Step::inspect("preview the lost rollback to", self.preview(commit.as_str(), [])).of(commit),
             ],
@@ -248,7 +260,9 @@ impl Situation<'_> {
                     Deployer::Sync
                 },
             )],
-            Is::Undeployed | Is::VersionChanged | Is::Released(_) if self.next_commit().is_some() => {
+            Is::Undeployed | Is::VersionChanged | Is::Released(_)
+                if self.next_commit().is_some() || self.review_after_restore().is_some() =>
+            {
                 Vec::new()
             }
             Is::Undeployed | Is::VersionChanged | Is::Released(_) => {
@@ -319,6 +333,17 @@ impl Situation<'_> {
                 Subject::Plan,
             )
             .of(failed)
+        })
+    }
+
+    /// Returns the review of the next sync, while a restore of ZooKeeper keeps automatic syncs paused.
+    fn review_after_restore(&self) -> Option<Step> {
+        let is_of_restore = |condition: &Condition| matches!(condition, Condition::SyncsPaused(pause) if pause.is_of_a_rewind());
+        self.conditions.iter().any(is_of_restore).then(|| {
+            Step::inspect(
+                "check the next sync, and first revert any commit that had failed or was held back",
+                Subject::Plan,
+            )
         })
     }
 
@@ -561,6 +586,9 @@ impl Situation<'_> {
 
     /// Returns the sync of a commit that no known gate refuses.
     fn deployment(&self, next: &NextCommit) -> Option<Step> {
+        if let Some(review) = self.review_after_restore() {
+            return Some(review);
+        }
         let is_held = [Kind::Stopped, Kind::StopDue, Kind::Pinned, Kind::GitDown]
             .into_iter()
             .any(|kind| self.has(kind));

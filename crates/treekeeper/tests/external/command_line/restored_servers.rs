@@ -169,6 +169,61 @@ fn a_restore_that_lost_only_a_pause_is_noticed() {
 }
 
 #[test]
+fn the_znodes_of_a_new_replica_do_not_hide_a_lost_pause() {
+    let mut cluster = BackedUp::new();
+    cluster.run(&["pause --sync --until 1h"]);
+    cluster.visit("only");
+
+    cluster.restore();
+    // Every session takes transaction ids, so the znodes of a new replica become newer than the lost pause.
+    cluster.run(&["history"; 5]);
+    cluster.visit("new");
+    cluster.visit("only");
+    assert_eq!(cluster.holds(), ["sync", "heal"]);
+}
+
+#[test]
+fn a_pause_of_a_cluster_that_was_never_synced_survives_a_restore() {
+    let mut cluster = BackedUp::before_the_first_sync();
+    cluster.restore();
+    cluster.run(&["pause --sync --until 1h"]);
+    cluster.visit("only");
+
+    cluster.restore();
+    cluster.visit("only");
+    assert_eq!(cluster.holds(), ["sync", "heal"]);
+}
+
+#[test]
+fn deleting_the_pauses_is_no_restore() {
+    let cluster = BackedUp::new();
+    cluster.run(&["pause --sync --until 1h"]);
+    cluster.visit("only");
+
+    cluster.fixture.session().delete("/treekeeper/pauses");
+    cluster.visit("only");
+    assert!(cluster.holds().is_empty());
+}
+
+#[test]
+fn after_a_restore_the_plan_comes_before_any_deployment() {
+    let mut cluster = BackedUp::new();
+    cluster.run(&["pause --sync --until 1h"]);
+    cluster.fixture.push(2);
+    cluster.visit("only");
+
+    cluster.restore();
+    cluster.visit("only");
+    let status = cluster.fixture.printed(&["status"]);
+    let steps = Vec::from_iter(status.lines().filter(|line| line.starts_with("next")));
+    insta::assert_snapshot!(steps.join("\n"), @"
+    next      check the next sync, and first revert any commit that had failed or was held back: `treekeeper plan`
+    next      end the pause of automatic syncs, which deploys the newest commit, even if it failed before the restore: `treekeeper resume --sync`
+    next      end the pause of self-healing: `treekeeper resume --heal`
+    ");
+}
+
+#[test]
 fn a_restore_is_noticed_after_a_timer_has_caught_up() {
     let mut cluster = BackedUp::new();
     cluster.fixture.push(2);

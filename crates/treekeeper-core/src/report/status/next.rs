@@ -40,10 +40,13 @@ pub fn steps(conditions: &[Condition]) -> Vec<Step> {
         conditions
     };
 
-    // After a restore, any step that syncs may deploy a commit that had failed. Only a live failure is more urgent.
-    let review = situation
-        .review_after_restore()
-        .filter(|_| situation.failed.is_none() && !situation.has(Kind::Unreachable));
+    // After a restore, any step that syncs may deploy a commit that had failed, so the review comes first.
+    let has_urgent_step = situation.failed.is_some() || situation.has(Kind::Unreachable);
+    let review = if has_urgent_step {
+        None
+    } else {
+        situation.review_after_restore()
+    };
     let others = relevant
         .iter()
         .flat_map(|condition| situation.steps_of(condition));

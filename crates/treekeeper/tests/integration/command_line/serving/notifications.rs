@@ -8,7 +8,7 @@ use base64::engine::general_purpose::STANDARD;
 use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 
-use super::receiver::{Received, Receiver, Reply};
+use super::receiver::{Received, Receiver, Reply, wait_for_empty_outbox};
 use super::webhooks::mac;
 use crate::command_line::program::json::check;
 use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
@@ -24,15 +24,28 @@ fn post(treekeeper: &Treekeeper, name: &str, url: &str) -> String {
     format!("[[notify]]\nname = {name:?}\nurl = \"{url}/canary\"\nsecret = {{ file = {secret:?} }}\n")
 }
 
-/// Returns the ids of requests, without their random ends.
+/// Returns the events of requests, and checks their ids. The number in an id counts the daemon's observations, of
+/// which a slow sync has more.
 fn events(received: &[Received]) -> Vec<String> {
     let event = |request: &Received| {
-        let (event, random) = request.header("webhook-id").rsplit_once('-').expect("an id");
+        let (number, rest) = request.header("webhook-id").split_once('-').expect("a number");
+        let (event, random) = rest.rsplit_once('-').expect("a random end");
         assert_eq!(request.json()["id"], request.header("webhook-id"));
+        assert_eq!(request.json()["event"], event);
         assert_eq!(random.len(), 32);
-        event.to_owned()
+        (number.parse::<u64>().expect("a number"), event.to_owned())
     };
-    received.iter().map(event).collect()
+    let (numbers, events): (Vec<_>, _) = received.iter().map(event).unzip();
+    assert!(numbers.is_sorted(), "{numbers:?}");
+    events
+}
+
+fn wait_for_event(server: &Receiver, event: &str) {
+    server.wait_until(event, |request| request.json()["event"] == event);
+}
+
+fn wait_for_commit(server: &Receiver, commit: &str) {
+    server.wait_until(commit, |request| request.json()["commit"] == commit);
 }
 
 #[test]
@@ -52,13 +65,15 @@ fn a_command_a_server_and_a_chat_are_notified() {
         )
     }).build();
     let (mut daemon, address) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
-    server.wait_for(1);
+    wait_for_event(&server, "synced");
     fixture
         .treekeeper
         .run(&["stop", "--reason", "a <test>"])
         .expect(0);
-    let received = server.wait_for(2);
-    assert_eq!(events(&received), ["1-synced", "2-stopped"]);
+    wait_for_event(&server, "stopped");
+    wait_for_empty_outbox(&fixture);
+    let received = server.received();
+    assert_eq!(events(&received), ["synced", "stopped"]);
     for request in &received {
         check("notification", &request.text, "a request");
         let signed = format!(
@@ -71,7 +86,7 @@ fn a_command_a_server_and_a_chat_are_notified() {
         assert_eq!(request.header("webhook-signature"), format!("v1,{signature}"));
     }
     assert_eq!(received[0].json()["cluster"], "production");
-    let chat = chat.wait_for(1);
+    let chat = chat.received();
     assert_eq!(chat.len(), 1);
     let text = chat[0].json()["text"].as_str().unwrap_or_default().to_owned();
     assert!(
@@ -80,7 +95,7 @@ fn a_command_a_server_and_a_chat_are_notified() {
     );
     let log = fixture.treekeeper.home().join("notified");
     let logged = || fs::read_to_string(&log).unwrap_or_default();
-    wait("the command", || logged().lines().count() == 2);
+    assert_eq!(logged().lines().count(), 2);
     assert_eq!(logged().lines().next(), Some(received[0].text.as_str()));
     let delivered = "treekeeper_notifications_total{sink=\"server\",outcome=\"delivered\"} 2";
     wait("the metric", || get(&address, "/metrics").1.contains(delivered));
@@ -104,11 +119,15 @@ fn a_notification_is_sent_until_it_is_answered() {
         .configuration_with(|treekeeper| post(treekeeper, "server", &server.url))
         .build();
     let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
-    assert_eq!(events(&server.wait_for(4)), ["1-synced"; 4]);
+    wait_for_event(&server, "synced");
+    wait_for_empty_outbox(&fixture);
+    assert_eq!(events(&server.received()), ["synced"; 4]);
     let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
-    let received = server.wait_for(5);
+    wait_for_commit(&server, &commit);
+    wait_for_empty_outbox(&fixture);
+    let received = server.received();
     assert_eq!(received[0].text, received[3].text);
-    assert_eq!(events(&received[4..]), ["2-synced"]);
+    assert_eq!(events(&received[4..]), ["synced"]);
     assert_eq!(received[4].json()["commit"], commit);
 }
 
@@ -141,7 +160,8 @@ fn who_refuses_or_hangs_holds_up_nobody() {
     daemon.line_with("Reloaded the changed");
     let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     fixture.wait_for_commit(&commit);
-    assert_eq!(events(&well.wait_for(2)), ["1-synced", "2-synced"]);
+    wait_for_commit(&well, &commit);
+    assert_eq!(events(&well.received()), ["synced"; 2]);
     assert_eq!((gone.received().len(), hanging.received().len()), (1, 1));
 }
 
@@ -157,13 +177,10 @@ fn who_comes_next_sends_what_waits() {
     server.wait_for(1);
     daemon.signal("-KILL");
     let (_daemon, _) = fixture.serve(&["--poll", RARELY]);
-    assert_eq!(events(&server.wait_for(2)), ["1-synced"; 2]);
-    wait("an empty outbox", || {
-        fixture
-            .session()
-            .text("/treekeeper/outbox")
-            .contains("\"messages\":[]")
-    });
+    wait_for_empty_outbox(&fixture);
+    let received = server.received();
+    assert_eq!(events(&received), ["synced"; 2]);
+    assert_eq!(received[0].text, received[1].text);
 }
 
 #[test]

@@ -5,8 +5,10 @@ use std::net::{TcpListener, TcpStream};
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use serde_json::Value;
+use serde_json::{Value, json};
 use treekeeper_testkit::waiting::wait;
+
+use crate::support::fixture::Fixture;
 
 /// What the server does with a request.
 #[derive(Clone, Copy)]
@@ -76,11 +78,28 @@ impl Receiver {
         self.received.lock().expect("nobody panics").clone()
     }
 
-    /// Waits until this many requests were received, and returns them.
+    /// Waits for a request that `is_wanted`, and returns the first one.
+    pub fn wait_until(&self, what: &str, is_wanted: impl Fn(&Received) -> bool) -> Received {
+        wait(what, || self.received().iter().any(&is_wanted));
+        self.received()
+            .into_iter()
+            .find(is_wanted)
+            .expect("it has arrived")
+    }
+
+    /// Waits until this many requests were received, and returns them. Use it to count the attempts at one message:
+    /// the number of different messages depends on how long a sync takes.
     pub fn wait_for(&self, count: usize) -> Vec<Received> {
         wait("requests", || self.received().len() >= count);
         self.received()
     }
+}
+
+/// Waits until the daemon has recorded the answer to every message that it has queued.
+pub fn wait_for_empty_outbox(fixture: &Fixture) {
+    wait("an empty outbox", || {
+        fixture.session().json("/treekeeper/outbox")["messages"] == json!([])
+    });
 }
 
 fn answer(stream: TcpStream, reply: Reply, received: &Mutex<Vec<Received>>) {

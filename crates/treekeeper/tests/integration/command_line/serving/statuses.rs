@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 use serde_json::{Value, json};
 use treekeeper_testkit::waiting::wait;
 
-use super::receiver::{Received, Receiver, Reply};
+use super::receiver::{Received, Receiver, Reply, wait_for_empty_outbox};
 use crate::support::fixture::{APP_FILES, Fixture, SECRET};
 use crate::support::requests::request;
 
@@ -29,15 +29,40 @@ fn state(request: &Received) -> (Value, Value) {
     (body["state"].clone(), body["description"].clone())
 }
 
+/// Returns the statuses of a commit, without the one that a slow sync reports before it has written the tree.
+fn statuses(server: &Receiver, commit: &str) -> Vec<Received> {
+    let is_waiting = |request: &Received| {
+        let (state, description) = state(request);
+        (state == "pending" || state == "INPROGRESS") && description == "Waiting to be deployed."
+    };
+    let received = server.received().into_iter();
+    received
+        .filter(|request| request.line.contains(commit))
+        .skip_while(is_waiting)
+        .collect()
+}
+
+/// Waits until a commit has a status with this text, and no status is left to send.
+fn wait_for_status(fixture: &Fixture, server: &Receiver, commit: &str, text: &str) -> Received {
+    let status = server.wait_until(text, |request| {
+        request.line.contains(commit) && request.text.contains(text)
+    });
+    wait_for_empty_outbox(fixture);
+    status
+}
+
+fn head(fixture: &Fixture) -> String {
+    fixture.repository.git(&["rev-parse", "main"]).trim().to_owned()
+}
+
 #[test]
 fn every_forge_gets_a_status_in_its_way() {
     let said = |forge: &str, expected: Value, path: &str, header: (&str, String)| {
         let server = Receiver::start(&[Reply::Status(201)]);
         let fixture = fixture(forge, &server);
         let (mut daemon, _) = fixture.serve(&["--poll", "1s"]);
-        let request = server.wait_for(1).remove(0);
-        let commit = fixture.hosts_text();
-        let commit = commit.split('"').nth(3).expect("a version");
+        let commit = &head(&fixture);
+        let request = wait_for_status(&fixture, &server, commit, "Deployed.");
         let text = request.text.replace(commit, "COMMIT");
         assert_eq!(serde_json::from_str::<Value>(&text).unwrap(), expected, "{forge}");
         let line = request.line.replace(commit, "COMMIT");
@@ -45,6 +70,7 @@ fn every_forge_gets_a_status_in_its_way() {
         assert_eq!(request.header(header.0), header.1);
         let said = daemon.messages_until_ended("-TERM");
         assert!(!said.contains("canary"), "{said}");
+        assert_eq!(statuses(&server, commit).len(), 1, "{forge}");
     };
     let context = "treekeeper/production";
     let of_github = json!({"state": "success", "context": context, "description": "Deployed."});
@@ -81,28 +107,48 @@ fn every_forge_gets_a_status_in_its_way() {
 
 #[test]
 fn a_commit_is_a_success_when_hosts_have_it_and_a_failure_for_a_reason() {
-    // One is refused for good, and one is taken later.
-    let replies = [Reply::Status(400), Reply::Status(500), Reply::Status(201)];
-    let server = Receiver::start(&replies);
+    let server = Receiver::start(&[Reply::Status(201)]);
     let fixture = fixture("github", &server);
-    let (_daemon, _) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
-    server.wait_for(1);
+    let (mut daemon, _) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
+    wait_for_status(&fixture, &server, &head(&fixture), "Deployed.");
     fixture
         .session()
         .create("/hosts/one", fixture.hosts_text().as_bytes());
     let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     fixture.wait_for_commit(&commit);
-    let pending = (json!("pending"), json!("Deployed; hosts are converging."));
-    let last = |count: usize| state(&server.wait_for(count)[count - 1]);
-    assert_eq!(last(3), pending);
+    wait_for_status(&fixture, &server, &commit, "hosts are converging");
     fixture
         .session()
         .set("/hosts/one", fixture.hosts_text().as_bytes());
-    assert_eq!(last(4), (json!("success"), json!("Deployed to all hosts.")));
-    fixture.repository.commit(&[("app.zk", "/app\n  n = (\n")]);
-    let (state, why) = last(5);
-    assert_eq!(state, "failure");
-    assert!(why.as_str().is_some_and(|why| why.contains("app.zk:2")), "{why}");
+    wait_for_status(&fixture, &server, &commit, "all hosts");
+    let broken = fixture.repository.commit(&[("app.zk", "/app\n  n = (\n")]);
+    let failure = wait_for_status(&fixture, &server, &broken, "app.zk:2");
+    daemon.messages_until_ended("-TERM");
+
+    let states = |commit| statuses(&server, commit).iter().map(state).collect::<Vec<_>>();
+    assert_eq!(
+        states(&commit),
+        [
+            (json!("pending"), json!("Deployed; hosts are converging.")),
+            (json!("success"), json!("Deployed to all hosts."))
+        ]
+    );
+    assert_eq!(states(&broken), [(json!("failure"), state(&failure).1)]);
+}
+
+#[test]
+fn a_status_is_sent_again_only_after_a_temporary_failure() {
+    for (status, attempts) in [(400, 1), (500, 2)] {
+        let server = Receiver::start(&[Reply::Status(status), Reply::Status(201)]);
+        let fixture = fixture("github", &server);
+        // Without a sync to wait for, the first status is the final one.
+        fixture.treekeeper.run(&["sync"]).expect(0);
+        let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
+        wait_for_status(&fixture, &server, &head(&fixture), "Deployed.");
+
+        let states: Vec<_> = server.received().iter().map(state).collect();
+        assert_eq!(states, vec![(json!("success"), json!("Deployed.")); attempts]);
+    }
 }
 
 #[test]
@@ -150,7 +196,7 @@ fn gitlab_gets_only_the_transitions_that_it_allows() {
     let server = Receiver::start(&[Reply::Status(201)]);
     let fixture = fixture("gitlab", &server);
     let (_daemon, _) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
-    server.wait_for(1);
+    wait_for_status(&fixture, &server, &head(&fixture), "Deployed.");
     let first = fixture.hosts_text();
     fixture.session().create("/hosts/one", br#"{"version":"older"}"#);
     let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
@@ -161,13 +207,13 @@ fn gitlab_gets_only_the_transitions_that_it_allows() {
             .filter(|request| request.line.contains(&commit));
         of_commit.map(|request| state(&request).0).collect()
     };
-    wait("the blocked commit", || states().len() == 1);
+    wait_for_status(&fixture, &server, &commit, "Waiting");
     fixture.session().set("/hosts/one", first.as_bytes());
-    wait("the deployed commit", || states().len() == 2);
+    wait_for_status(&fixture, &server, &commit, "hosts are converging");
     fixture
         .session()
         .set("/hosts/one", fixture.hosts_text().as_bytes());
-    wait("the converged commit", || states().len() == 3);
+    wait_for_status(&fixture, &server, &commit, "all hosts");
     assert_eq!(states(), ["pending", "running", "success"]);
 }
 
@@ -185,9 +231,9 @@ fn an_empty_token_file_is_not_taken_and_holds_up_no_other_file() {
     let head = "POST /hooks/git HTTP/1.1\r\nHost: localhost\r\nX-Gitlab-Token: another secret of some length";
     daemon.line_with("has a token that is empty");
     assert_eq!(request(&address, head, "{}").0, 202);
-    fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
+    let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
     assert_eq!(
-        server.wait_for(2)[1].header("authorization"),
+        wait_for_status(&fixture, &server, &commit, "Deployed.").header("authorization"),
         format!("Bearer {TOKEN}")
     );
 }

@@ -25,15 +25,15 @@ dist:
 check:
 	scripts/test --check
 
-## make test        run the lints, `cargo test`, and the main job on Apache ZooKeeper; installs Java, ZooKeeper and Chromium
+## make test        run the lints, and `cargo test` on Apache ZooKeeper; installs Java, ZooKeeper and Chromium
 test:
 	scripts/test
 
-## make test-rest   run the rest of CI: every server test on Apache ZooKeeper, other programs, packages, 3,000 seeds
+## make test-rest   run the rest of CI: other programs, packages, the laws and a few simulator seeds
 test-rest:
 	scripts/test --rest
 
-## make test-all    run both, then torture, real applications and 10,000 seeds; or some phases: make test-all PHASES=torture
+## make test-all    run both, then memkeeper, torture, real applications and 10,000 seeds; or some phases: make test-all PHASES=torture
 test-all:
 	scripts/test $(or $(PHASES),--all)
 

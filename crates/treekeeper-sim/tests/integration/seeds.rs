@@ -5,7 +5,8 @@
 
 use treekeeper_sim::{Options, programme};
 
-/// How many seeds are played, unless `TREEKEEPER_SIM_SEEDS` says otherwise: `make test-all` plays 10,000.
+/// How many seeds are played, unless `TREEKEEPER_SIM_SEEDS` says otherwise. Fewer seeds, as in the unoptimized run of
+/// CI, are too small a sample for the floors.
 const SEEDS: u64 = 3_000;
 
 /// What must happen at least this often in every thousand seeds, or the seeds prove little.
@@ -87,15 +88,21 @@ const FLOORS: [(&str, u64); 75] = [
     ("solr: timed out", 5),
 ];
 
+fn seeds() -> u64 {
+    std::env::var("TREEKEEPER_SIM_SEEDS").map_or(SEEDS, |seeds| seeds.parse().expect("a number"))
+}
+
 #[test]
 fn seeds_hold_every_invariant() {
-    let seeds = std::env::var("TREEKEEPER_SIM_SEEDS").map_or(SEEDS, |seeds| seeds.parse().expect("a number"));
+    let seeds = seeds();
     let played = programme::play(0..seeds, &Options::default(), false);
     if let Some(violation) = played.violations.first() {
         panic!("{violation}");
     }
     let counts = &played.counts;
-    for (what, floor) in FLOORS {
+    assert!(counts.get("syncs") >= seeds);
+    let floors: &[_] = if seeds < SEEDS { &[] } else { &FLOORS };
+    for (what, floor) in floors {
         let least = floor * seeds / 1_000;
         assert!(
             counts.get(what) >= least,
@@ -118,8 +125,12 @@ fn following_the_first_step_is_safe_and_ends() {
         is_on_call: true,
         ..Options::default()
     };
-    let played = programme::play(0..400, &options, false);
+    let played = programme::play(0..seeds().div_ceil(7), &options, false);
     assert_eq!(played.violations.first().map(ToString::to_string), None);
+    if seeds() < SEEDS {
+        return;
+    }
+
     for what in [
         "rollbacks",
         "syncs",
@@ -135,7 +146,7 @@ fn following_the_first_step_is_safe_and_ends() {
 #[test]
 fn a_seed_is_always_the_same_run() {
     let options = Options::default();
-    for seed in 0..20 {
+    for seed in 0..seeds().div_ceil(8).min(20) {
         let once = treekeeper_sim::run(seed, &options).map_err(|violation| violation.to_string());
         let again = treekeeper_sim::run(seed, &options).map_err(|violation| violation.to_string());
         assert_eq!(once, again, "seed {seed}");

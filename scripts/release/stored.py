@@ -24,13 +24,17 @@ def write(program: Path, record: Path) -> None:
     since_0_3_0 = (backups, failed, promoted, acls, encrypted)
     since_0_4_0 = (owed, hardened, stored_stop)
     since_0_5_0 = (moved, skipped, remembered)
-    for scene in (synced, half_applied, stopped, pinned, paused, services, *since_0_3_0, *since_0_4_0, *since_0_5_0):
+    since_0_6_0 = (remembered_stop,)
+    first = (synced, half_applied, stopped, pinned, paused, services)
+    for scene in (*first, *since_0_3_0, *since_0_4_0, *since_0_5_0, *since_0_6_0):
         with open_lab(program) as lab:
             if scene in since_0_3_0 and not lab.has("promote"):
                 continue
             if scene in since_0_4_0 and not lab.has("reject"):
                 continue
             if scene in since_0_5_0 and "--allow-reindex" not in lab.output("sync --help"):
+                continue
+            if scene in since_0_6_0 and not lab.has("collections"):
                 continue
             lab.output("sync")
             lab.commit(SECOND)
@@ -281,6 +285,17 @@ def remembered(lab: Lab, record: Path) -> None:
     file = lab.home / "mirror.seen.daemon.json"
     wait("the daemon's file", file.exists)
     (record / file.name).write_text(file.read_text().replace(lab.address, "CLUSTER"))
+
+
+def remembered_stop(lab: Lab, record: Path) -> None:
+    """A daemon has seen the second commit and a stop. `before-stop` is an older copy of its cluster."""
+    dump(lab, record, "before-stop")
+    lab.output("sync")
+    lab.output("stop --reason incident")
+    lab.listen("serve --tree-directory mirror")
+    file = lab.home / "mirror.seen.daemon.json"
+    wait("the daemon's file", file.exists)
+    (record / "stopped.seen.daemon.json").write_text(file.read_text().replace(lab.address, "CLUSTER"))
 
 
 def expect_exit(lab: Lab, line: str, code: int) -> None:

@@ -19,7 +19,7 @@ impl Release {
             directory: entry.path(),
         };
         let releases: Vec<Release> = entries.flatten().map(release).collect();
-        assert!(releases.len() >= 5, "0.1.0 to 0.5.0 are recorded");
+        assert!(releases.len() >= 6, "0.1.0 to 0.6.0 are recorded");
         releases
     }
 
@@ -43,6 +43,11 @@ impl Release {
     /// Returns the releases that store the branch, the directory, skipped replicas and a daemon's last state.
     pub fn with_branches() -> impl Iterator<Item = Release> {
         Release::with_owed_reloads().filter(|release| release.version != "0.4.0")
+    }
+
+    /// Returns the releases whose daemons remember stops and the ids of syncs.
+    pub fn with_remembered_stops() -> impl Iterator<Item = Release> {
+        Release::with_branches().filter(|release| release.version != "0.5.0")
     }
 
     pub fn path(&self, name: &str) -> String {

@@ -342,3 +342,19 @@ fn a_remembered_pin_is_written_again_after_a_restore() {
         });
     }
 }
+
+#[test]
+fn a_remembered_stop_is_written_again_after_a_restore() {
+    for release in Release::with_remembered_stops() {
+        let cluster = Cluster::restore(&release, "before-stop.json");
+        let remembered = release
+            .read("stopped.seen.daemon.json")
+            .replace("CLUSTER", &cluster.connect);
+        cluster.treekeeper.file("mirror.seen.daemon.json", remembered);
+
+        let treekeeper = cluster.treekeeper.with(&["--tree-directory", "mirror"]);
+        let _daemon = Foreground::start(&treekeeper, &["serve", "--listen", "127.0.0.1:0"]);
+        treekeeper_testkit::waiting::wait("the stop", || cluster.session.json("/hosts")["version"].is_null());
+        assert_eq!(cluster.session.json("/treekeeper/state")["commit"], FIRST);
+    }
+}

@@ -8,6 +8,7 @@ mod blocker;
 mod branch;
 mod conflicts;
 mod hosts;
+mod pauses;
 
 use jiff::Timestamp;
 
@@ -24,6 +25,7 @@ pub use blocker::Blocker;
 pub use branch::{BranchChoice, TargetBranch};
 pub use conflicts::Conflicts;
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
+pub use pauses::{Automatic, AutomaticWork};
 
 /// How the commit to deploy relates to the deployed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -9,8 +9,9 @@ use treekeeper_core::code::Code;
 use treekeeper_core::gate::{Blocker, Relation};
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_core::model::phrase;
+use treekeeper_core::model::pauses::Pauses;
 use treekeeper_core::model::{LiveTree, Revision, ZnodePath};
+use treekeeper_core::model::{Observed, phrase};
 use treekeeper_core::operation::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
     Failure, Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Receipt, Scope, ServerCheckAnswer,
@@ -147,6 +148,10 @@ impl Shell for Offline<'_> {
 
     fn approve(&mut self, _: Box<ApprovalRequest>) -> Pending<'_, Option<Blocker>> {
         needs_server("run before_sync commands")
+    }
+
+    fn read_pauses(&mut self) -> Pending<'_, Observed<Pauses>> {
+        needs_server("read the pauses")
     }
 
     fn read_store(&mut self, _: Vec<ZnodePath>) -> Pending<'_, Result<Store, String>> {

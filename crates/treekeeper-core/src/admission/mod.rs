@@ -15,7 +15,7 @@ use std::sync::Arc;
 use jiff::Timestamp;
 
 use crate::action::Overrides;
-use crate::gate::{Admission, Withheld};
+use crate::gate::{Admission, Automatic, AutomaticWork, Withheld};
 use crate::model::cluster::ClusterReading;
 use crate::model::fleet_stop::FleetStop;
 use crate::model::remedy::LiftBlocker;
@@ -158,6 +158,14 @@ fn clear(
     // An operator's repair reverts all drift, as a requested heal does.
     if request.intent != Intent::Repair {
         clearance.held = records.held_drift(evidence.now);
+    }
+
+    if trigger.is_poll() {
+        clearance.gates.automatic = Some(Automatic {
+            work: AutomaticWork::Sync,
+            since: evidence.now,
+            spared: clearance.held.paths.clone(),
+        });
     }
 
     // No record and no other cluster may keep a failed commit deployed.

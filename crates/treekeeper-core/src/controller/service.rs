@@ -12,6 +12,7 @@ use super::runtime::Runtime;
 use super::written::Written;
 use crate::action::ActionRequest;
 use crate::admission::{Clearance, ServiceRules, SyncRequest};
+use crate::gate::Automatic;
 use crate::intervention;
 use crate::model::cluster::{ClusterReading, Meaning};
 use crate::model::follow_up::{FollowUpStep, Owed, StepResult};
@@ -160,8 +161,8 @@ pub enum Task<'a> {
     Sync(&'a SyncRequest, &'a Clearance),
     /// A comparison of the live tree, or of one subtree, with the deployed commit.
     Compare(&'a Compared, Option<ZnodePath>),
-    /// A heal of exactly these changes.
-    Heal(&'a Compared, BTreeSet<DriftFingerprint>),
+    /// A heal of exactly these changes, which is automatic unless an operator has requested it.
+    Heal(&'a Compared, BTreeSet<DriftFingerprint>, Option<Automatic>),
     /// The restore of znodes from a backup.
     Restore(Restore),
 }

@@ -34,6 +34,8 @@ impl Remedy {
 /// The blocker to lift; the wording depends on the command.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum LiftBlocker {
+    /// End the pause to which a daemon has yielded.
+    Pause,
     /// The cluster is stopped (ALL STOP).
     Stop,
     /// Hosts that have not converged.

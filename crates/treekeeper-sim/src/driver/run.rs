@@ -6,6 +6,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use memkeeper::database::Response;
+use treekeeper_core::controller::store::records;
 use treekeeper_core::exchange::{
     Acquire, AwaitLockExpiry, Barrier, Expected, LastReading, LockTimeouts, Prepare, ReadCluster, Release,
     ServerCheck, WriteOnce,
@@ -259,6 +260,7 @@ impl Driver<'_> {
             Request::ReadIndexes(query) => Answer::Indexes(read_indexes(&*self.drive.solr, &query).await),
             Request::ReadBaseline(probes) => Answer::Baseline(baseline(&*self.drive.solr, probes).await),
             Request::Approve(_) => Answer::Done,
+            Request::ReadPauses => Answer::Pauses(records::read(session).await?.pauses),
             Request::ReadStore(paths) => Answer::Store(Ok(read_store(session, paths).await?)),
             Request::Commit(commitment) => Answer::Commit(self.commit(&commitment).await),
             Request::CheckOnServer {

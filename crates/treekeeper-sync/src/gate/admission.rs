@@ -6,7 +6,7 @@ use super::{Relation, Target};
 use crate::model::backup::OriginalZnode;
 use crate::model::cluster::ClusterReading;
 use crate::model::remedy::LiftBlocker;
-use crate::model::{ClusterVersion, Intent, RecordFault, Revision, history};
+use crate::model::{Intent, RecordFault, Revision, history};
 
 /// The commits that a sync may not deploy because of health verdicts and stages.
 #[derive(Clone, Debug, Default)]
@@ -30,6 +30,8 @@ pub struct Admission {
     pub last_loaded: Option<Revision>,
     /// Whether a daemon polls, which need not ask Solr again about a commit that is blocked.
     pub is_poll: bool,
+    /// Set for a daemon's own sync or heal.
+    pub automatic: Option<super::Automatic>,
     /// Why a repair of the deployed commit is refused.
     pub unrepairable: Option<String>,
     /// Why every new commit is refused, with the remedy.
@@ -70,13 +72,14 @@ impl Admission {
 
         // An automatic rollback yields to a later deployment, a pin or a pause.
         if let Some(failed) = &self.undoes {
-            let is_paused = reading.version() == Ok(ClusterVersion::Paused) && !reading.state.is_applying();
             return match reading.pin() {
                 _ if current.as_ref() != Some(failed) => {
                     Some(refused("another commit was deployed meanwhile"))
                 }
                 Some(_) => Some(refused("the cluster is pinned")),
-                None => is_paused.then(|| refused("host deploys are paused")),
+                None => reading
+                    .are_hosts_paused()
+                    .then(|| refused("host deploys are paused")),
             };
         }
 

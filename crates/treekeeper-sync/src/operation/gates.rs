@@ -1,6 +1,6 @@
 //! Step 4: the gates that need no tree. A plan only reports their blockers.
 
-use super::evaluate::{Deployment, Evaluated};
+use super::evaluate::{Deployment, Evaluated, Subject};
 use super::read::Reading;
 use super::run::{End, Run};
 use super::{Event, Mode, Op, Outcome, Receipt, Timestamp};
@@ -66,6 +66,30 @@ pub fn check_commit(run: &mut Run<'_>, reading: &mut Reading<'_>, commit: &Evalu
     // The roster records when a host was first found missing.
     deployment.note_missed(&blockers, run.shell.now(), &mut run.receipt);
     Err(End::with(Outcome::Refused(blockers)))
+}
+
+/// Ends a daemon's own sync or heal if a pause forbids it.
+pub async fn check_pauses(
+    run: &mut Run<'_>,
+    reading: &Reading<'_>,
+    subject: &Subject<'_>,
+) -> Result<(), End> {
+    let Some(automatic) = &reading.operation.options.admission.automatic else {
+        return Ok(());
+    };
+    let Some(deployment) = subject.deployment(reading) else {
+        return Ok(());
+    };
+
+    let pauses = run.shell.read_pauses().await?;
+    match automatic.refusal(
+        &deployment.versions.deployed_revision(),
+        &reading.cluster,
+        &pauses,
+    ) {
+        Some(withheld) => Err(Blocker::Withheld(withheld).into()),
+        None => Ok(()),
+    }
 }
 
 /// Runs the gates of an edit: with another lock than the syncs take, it would not exclude them.

@@ -50,6 +50,8 @@ pub async fn take_steps(
             // 6. Plan: compare the live tree with the desired one, and check the changes.
             let mut checked = planning::plan(run, &reading, &mut subject, progress).await?;
             planning::approve(run, operation, &mut checked, progress).await?;
+            // The pauses come last, since git, the comparison and the operator's commands can all be slow.
+            gates::check_pauses(run, &reading, &subject).await?;
 
             // 7. Back up the data that git lacks, within the plan's transaction or ahead of it.
             let commitment =

@@ -179,6 +179,7 @@ impl World {
                 held: true,
                 cluster: self.read(),
             },
+            Request::ReadPauses => unreachable!("no daemon runs these operations"),
             Request::ReadStore(_) => Answer::Store(Err("there is none".to_owned())),
             Request::Approve(_) | Request::Prepare { .. } | Request::Release | Request::Done(_) => {
                 Answer::Done
@@ -246,6 +247,7 @@ fn name(request: &Request) -> &'static str {
         Request::ReadCollections(_) | Request::ReadIndexes(_) | Request::ReadBaseline(_) => "collections",
         Request::Observe(_) => "observe",
         Request::Approve(_) => "approve",
+        Request::ReadPauses => "pauses",
         Request::ReadStore(_) => "store",
         Request::Commit(_) => "commit",
         Request::CheckOnServer { .. } => "check",

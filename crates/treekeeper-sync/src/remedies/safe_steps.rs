@@ -18,6 +18,9 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
                 Subject::Status,
             )];
         }
+        LiftBlocker::Pause => {
+            return vec![Step::inspect("see the pause, and how to end it", Subject::Status)];
+        }
         LiftBlocker::Convergence => return vec![await_hosts()],
         LiftBlocker::Pin => return vec![unpin()],
         LiftBlocker::Drift => return drift(&[]),

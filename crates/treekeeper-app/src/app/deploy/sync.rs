@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_core::action::{Override, Overrides};
 use treekeeper_core::admission::{Clearance, SyncRequest};
+use treekeeper_core::gate::Automatic;
 use treekeeper_core::model::{Bump, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_core::operation::{Mode, Operation, SyncOptions};
 use treekeeper_core::plan::DriftFingerprint;
@@ -72,10 +73,12 @@ pub fn heal(
     repository: &Repository,
     deployed: &Compared,
     reverts: BTreeSet<DriftFingerprint>,
+    automatic: Option<Automatic>,
 ) -> Job {
     again(syncer, repository, deployed, Mode::Apply, |options| {
         options.policy.intent = Intent::Repair;
         options.reverts = Some(reverts);
+        options.admission.automatic = automatic;
     })
 }
 

@@ -7,14 +7,15 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::code::Code;
-use treekeeper_core::controller::CANCEL_GRACE;
+use treekeeper_core::controller::{CANCEL_GRACE, ClusterClient};
 use treekeeper_core::intervention::{Command, Ending, Refusal};
-use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::cluster::FailedDeploy;
+use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
 use treekeeper_core::model::history::Entry;
-use treekeeper_core::model::remedy::Inspect;
+use treekeeper_core::model::remedy::{Inspect, Retry};
 use treekeeper_core::model::{Observed, Revision, quoted};
 use treekeeper_core::operation::{Depth, Failure, KnownCommits, Timestamp};
+use treekeeper_core::report::Line;
 
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;
@@ -130,6 +131,17 @@ pub async fn intervene(
     };
 
     let mut ending = once(connection, command, actor, cancel).await;
+    if matches!(ending, Ending::Paused)
+        && let Some(Ok(true)) = cancel.run_until_cancelled(is_sync_running(connection)).await
+    {
+        let failure =
+            Failure::new("the hosts were not paused, because a running sync ends by setting their version");
+        return Ending::Failed(
+            failure
+                .with_code(Code::LOCK_HELD)
+                .with_remedy(Retry::BetweenSyncs),
+        );
+    }
     if let (
         Ending::Resumed {
             version,
@@ -160,6 +172,30 @@ pub async fn intervene(
         force: true,
     };
     once(connection, deployed, actor, cancel).await
+}
+
+/// Returns whether a pause has found only the marker of a sync that is still running, or has just finished.
+async fn is_sync_running(connection: &Connection) -> Result<bool, Problem> {
+    let session = connection.session();
+    let cluster = zk::read_cluster(session, Depth::Versions).await?;
+    if cluster.state.is_applying() {
+        return Ok(!session.contenders(LockStyle::Both).await?.is_empty());
+    }
+    Ok(cluster
+        .version()
+        .is_ok_and(|version| version.revision().is_some()))
+}
+
+/// Returns the warning for a pause of the hosts during an interrupted sync.
+pub async fn pause_warning(connection: &Connection) -> Option<Line> {
+    let cluster = zk::read_cluster(connection.session(), Depth::Versions)
+        .await
+        .ok()?;
+    let text = "a sync is incomplete, and a daemon that finishes it ends this pause; `stop` prevents that";
+    cluster
+        .state
+        .is_applying()
+        .then(|| Line::Warning(text.to_owned()))
 }
 
 /// Reads the failed deploy that hosts report, before they retry it; a resume does not depend on this.

@@ -496,6 +496,7 @@ impl ClusterService {
         let next_steps = async {
             match &ending {
                 Ending::Resumed { .. } => interventions::next_steps(&intervene::hosts(run.connection).await),
+                Ending::Paused => Vec::from_iter(intervene::pause_warning(run.connection).await),
                 Ending::Refused(Refusal::Running(_)) => {
                     // The cluster is not stopped, so the operator may have meant to end a pause.
                     let records = records::read(run.connection.session()).await;

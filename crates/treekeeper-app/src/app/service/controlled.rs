@@ -286,7 +286,9 @@ impl ClusterService {
         Ok(match task {
             Task::Sync(request, clearance) => sync::sync(syncer, self.repository()?, request, clearance),
             Task::Compare(deployed, within) => sync::drift(syncer, self.repository()?, deployed, within),
-            Task::Heal(deployed, reverts) => sync::heal(syncer, self.repository()?, deployed, reverts),
+            Task::Heal(deployed, reverts, automatic) => {
+                sync::heal(syncer, self.repository()?, deployed, reverts, automatic)
+            }
             Task::Restore(saved) => restore::restore(syncer, saved, restore::RestoreMode::Apply),
         })
     }

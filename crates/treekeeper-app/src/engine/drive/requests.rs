@@ -5,9 +5,11 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::CANCEL_GRACE;
+use treekeeper_core::controller::store::records;
 use treekeeper_core::gate::{Blocker, Relation};
 use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_core::model::{LiveTree, NAMED_MAX, Revision, ZnodePath, listed, printable};
+use treekeeper_core::model::pauses::Pauses;
+use treekeeper_core::model::{LiveTree, NAMED_MAX, Observed, Revision, ZnodePath, listed, printable};
 use treekeeper_core::operation::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
     Failure, Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Scope, ServerCheckAnswer, Shell,
@@ -269,6 +271,12 @@ impl Shell for Driver<'_> {
     fn approve(&mut self, approval: Box<ApprovalRequest>) -> Pending<'_, Option<Blocker>> {
         let step = Step::new("running the [[before_sync]] commands on the plan");
         self.perform(step, async move |_| Ok(approve(&approval).await))
+    }
+
+    fn read_pauses(&mut self) -> Pending<'_, Observed<Pauses>> {
+        self.perform(Step::new("reading the pauses"), async |driver| {
+            Ok(records::read(&driver.connection.session).await?.pauses)
+        })
     }
 
     fn read_store(&mut self, paths: Vec<ZnodePath>) -> Pending<'_, Result<Store, String>> {

@@ -10,6 +10,7 @@ use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
 use crate::exchange::Client;
+use crate::gate::{Automatic, AutomaticWork};
 use crate::model::cluster::ClusterReading;
 use crate::model::{OnDrift, ZnodePath};
 use crate::operation::{Depth, Outcome, Receipt};
@@ -70,9 +71,13 @@ impl<P: Process> Daemon<P> {
 
         // A requested heal also runs the reloads and commands that earlier syncs still owe. Automatic work
         // leaves them to the watcher, so that it never waits for Solr.
-        let backlog = match healing {
-            HealMode::Requested(_) => Backlog::Run,
-            HealMode::Automatic(_) | HealMode::Off => Backlog::LeftToWatcher,
+        let automatic = match &healing {
+            HealMode::Automatic(scope) => Some(Automatic {
+                work: AutomaticWork::Heal,
+                since: self.runtime.time(),
+                spared: scope.held.clone(),
+            }),
+            HealMode::Requested(_) | HealMode::Off => None,
         };
         let is_requested = matches!(healing, HealMode::Requested(_));
         let bounds = self.bounds(healing, &receipt, &drift);
@@ -96,7 +101,7 @@ impl<P: Process> Daemon<P> {
                 Some(why) => self.known.heal_failure = Some(why),
                 None => {
                     heals = self
-                        .heal(&bounds, &deployed, &receipt, backlog, connection, cancel)
+                        .heal(&bounds, &deployed, &receipt, automatic, connection, cancel)
                         .await?
                 }
             }

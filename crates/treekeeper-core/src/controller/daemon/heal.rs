@@ -10,6 +10,7 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::Task;
 use crate::controller::store::records;
 use crate::exchange::Replica;
+use crate::gate::Automatic;
 use crate::model::printable;
 use crate::operation::{Denial, Outcome, Receipt, Right};
 use crate::plan::{Change, DriftFingerprint, Plan};
@@ -30,7 +31,7 @@ impl<P: Process> Daemon<P> {
         bounds: &HealScope,
         deployed: &Compared,
         measured: &Receipt,
-        backlog: Backlog,
+        automatic: Option<Automatic>,
         connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Vec<Receipt>, Problem> {
@@ -63,8 +64,12 @@ impl<P: Process> Daemon<P> {
         let mut receipts = Vec::new();
         while !marks.is_empty() && receipts.len() < ATTEMPTS_MAX {
             let receipt = self
-                .revert(marks.clone(), deployed, backlog, connection, cancel)
+                .revert(marks.clone(), deployed, automatic.clone(), connection, cancel)
                 .await?;
+            if receipt.has_yielded_to_pause() {
+                self.handle_event(Event::CompareBy(self.now()));
+                break;
+            }
             if !receipt.outcome.is_success() && self.known.heal_failure.is_none() {
                 let ending = ending::Ending::of(&receipt);
                 self.known.heal_failure = ending.reasons.into_iter().next();
@@ -86,7 +91,7 @@ impl<P: Process> Daemon<P> {
         &mut self,
         marks: BTreeSet<DriftFingerprint>,
         deployed: &Compared,
-        backlog: Backlog,
+        automatic: Option<Automatic>,
         connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<Receipt, Problem> {
@@ -96,9 +101,22 @@ impl<P: Process> Daemon<P> {
         heals.healed(marks.clone(), now);
         Replica::keep_heals(connection.session(), &heals, now, self.runtime.time()).await?;
 
+        let backlog = if automatic.is_some() {
+            Backlog::LeftToWatcher
+        } else {
+            Backlog::Run
+        };
         let receipt = self
-            .drive(Task::Heal(deployed, marks), backlog, connection, cancel)
+            .drive(
+                Task::Heal(deployed, marks, automatic),
+                backlog,
+                connection,
+                cancel,
+            )
             .await;
+        if receipt.has_yielded_to_pause() {
+            return Ok(receipt);
+        }
         if receipt.transactions > 0 {
             // Even a transaction without a reply may have reverted the changes.
             self.replica.heals = Some(heals);

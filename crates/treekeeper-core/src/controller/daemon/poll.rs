@@ -90,6 +90,12 @@ impl<P: Process> Daemon<P> {
 
         // An abort that came too late to prevent the sync does not count.
         self.was_aborted &= !receipt.outcome.is_success();
+        if receipt.has_yielded_to_pause() {
+            // The next poll knows the pause, and reports the commit as pending.
+            self.handle_event(Event::PollBy(self.now()));
+            return Ok(Ending::Blocked);
+        }
+
         self.note_sync(&receipt, began, SyncOrigin::Poll, choice, cancel)
             .await;
         if let Some(target) = target {

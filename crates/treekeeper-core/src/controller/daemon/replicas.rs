@@ -9,7 +9,7 @@ use crate::controller::runtime::Runtime;
 use crate::exchange::{Client, Elected};
 use crate::model::pauses::Hold;
 use crate::model::pauses::Pause;
-use crate::model::{ClusterVersion, utc};
+use crate::model::utc;
 use crate::observation::ClusterObservation;
 use crate::operation::{Failure, Timestamp};
 use crate::problem::Problem;
@@ -71,9 +71,7 @@ impl<P: Process> Daemon<P> {
     /// Applies the pauses. While they are unreadable, automatic syncs and self-healing count as paused.
     fn hold(&mut self, ClusterObservation { cluster, records, .. }: &ClusterObservation) {
         let now = self.runtime.time();
-        // Host deploys are paused by a special version in `/hosts`. An interrupted sync leaves the same
-        // version, but must be finished.
-        let hosts = cluster.version() == Ok(ClusterVersion::Paused) && !cluster.state.is_applying();
+        let hosts = cluster.are_hosts_paused();
         let pauses = match records.pauses.known() {
             Ok(pauses) => pauses,
             Err(fault) => {

@@ -288,6 +288,11 @@ impl ClusterReading {
         }
     }
 
+    /// Returns whether an operator has paused the hosts. The marker of an incomplete sync is no such pause.
+    pub fn are_hosts_paused(&self) -> bool {
+        self.version() == Ok(ClusterVersion::Paused) && !self.state.is_applying()
+    }
+
     /// Returns the pin, if the cluster is pinned.
     pub fn pin(&self) -> Option<&Pin> {
         self.state.state()?.pinned.as_ref()

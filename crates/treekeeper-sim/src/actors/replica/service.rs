@@ -12,6 +12,7 @@ use treekeeper_core::admission::{ServiceRules, Trigger, sync_request};
 use treekeeper_core::controller::{
     self, Connection as _, Membership, Round, Run, Runtime, Task, Written, deploy, restore, rollback,
 };
+use treekeeper_core::gate::Admission;
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::{FollowUpStep, Owed, StepResult};
@@ -129,7 +130,11 @@ impl Service {
                 again: again(deployed, within.clone(), None),
                 ..Ask::default()
             },
-            Task::Heal(deployed, reverts) => Ask {
+            Task::Heal(deployed, reverts, automatic) => Ask {
+                admission: Admission {
+                    automatic: automatic.clone(),
+                    ..Admission::default()
+                },
                 repair: true,
                 again: again(deployed, None, Some(reverts.clone())),
                 ..Ask::default()

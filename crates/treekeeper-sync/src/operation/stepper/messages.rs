@@ -7,8 +7,9 @@ use crate::gate::{Blocker, Relation, TargetBranch};
 use crate::layer::Rules;
 use crate::layer::validation::ValidationSummary;
 use crate::model::cluster::ClusterReading;
+use crate::model::pauses::Pauses;
 use crate::model::protect::Glob;
-use crate::model::{DesiredTree, LiveTree, Revision, ZnodePath};
+use crate::model::{DesiredTree, LiveTree, Observed, Revision, ZnodePath};
 use crate::operation::{
     Absent, ApprovalRequest, CommitAnswer, Commitment, Denial, Depth, Failure, KnownCommits, LockAnswer,
     Receipt, Scope, ServerCheckAnswer, Store, Survey,
@@ -53,6 +54,7 @@ pub enum Request {
     Survey(Scope),
     ReadAcls(Vec<ZnodePath>),
     Approve(Box<ApprovalRequest>),
+    ReadPauses,
     ReadStore(Vec<ZnodePath>),
     Commit(Arc<Commitment>),
     CheckOnServer {
@@ -99,6 +101,7 @@ pub enum Answer {
     Surveyed(Box<Survey>),
     Acls(Vec<FoundAcl>),
     Vetoed(Blocker),
+    Pauses(Observed<Pauses>),
     Store(Result<Store, String>),
     Commit(CommitAnswer),
     ServerChecked(ServerCheckAnswer),
@@ -127,6 +130,7 @@ impl Request {
             Request::Survey(_) => "survey",
             Request::ReadAcls(_) => "read ACLs",
             Request::Approve(_) => "run before_sync commands",
+            Request::ReadPauses => "read the pauses",
             Request::ReadStore(_) => "read the backups",
             Request::Commit(_) => "commit",
             Request::CheckOnServer { .. } => "check on the server",

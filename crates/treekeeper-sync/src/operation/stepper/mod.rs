@@ -23,8 +23,9 @@ use crate::layer;
 use crate::layer::Rules;
 use crate::layer::validation::ValidationSummary;
 use crate::model::cluster::{ClusterReading, LockStyle};
+use crate::model::pauses::Pauses;
 use crate::model::protect::Glob;
-use crate::model::{LiveTree, Revision, ZnodePath};
+use crate::model::{LiveTree, Observed, Revision, ZnodePath};
 use crate::plan::acls::FoundAcl;
 use crate::plan::{DiffCache, Plan};
 use crate::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
@@ -267,6 +268,13 @@ impl Shell for MailboxShell {
         self.ask(Request::Approve(approval), |answer| match answer {
             Answer::Done => None,
             Answer::Vetoed(blocker) => Some(blocker),
+            other => unexpected(&other),
+        })
+    }
+
+    fn read_pauses(&mut self) -> Pending<'_, Observed<Pauses>> {
+        self.ask(Request::ReadPauses, |answer| match answer {
+            Answer::Pauses(pauses) => pauses,
             other => unexpected(&other),
         })
     }

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use crate::action::{Step, SyncBody};
 use crate::gate::{Blocker, TargetBranch};
 use crate::model::cluster::ClusterState;
+use crate::model::remedy::LiftBlocker;
 use crate::model::{ClusterVersion, Revision, RootScope, Zxid, printable};
 use crate::operation::{Backup, CheckOutcome, Failure, LockHeld, Op, Restricted, Stale};
 use crate::plan::saved::PlanBase;
@@ -234,6 +235,13 @@ pub enum FollowUpEnd {
 }
 
 impl Receipt {
+    /// Returns whether a daemon's own sync or heal has ended because of a new pause.
+    pub fn has_yielded_to_pause(&self) -> bool {
+        self.found_blockers()
+            .iter()
+            .any(|blocker| blocker.lift() == LiftBlocker::Pause)
+    }
+
     /// Adds a warning unless an earlier plan of the same operation has added it.
     pub fn warn_once(&mut self, warning: String) {
         if !self.warnings.contains(&warning) {

@@ -8,7 +8,8 @@ use futures_util::future::LocalBoxFuture;
 use crate::gate::{Blocker, Relation};
 use crate::layer::Rules;
 use crate::model::cluster::{ClusterReading, LockStyle};
-use crate::model::{LiveTree, Revision, ZnodePath};
+use crate::model::pauses::Pauses;
+use crate::model::{LiveTree, Observed, Revision, ZnodePath};
 use crate::operation::{
     ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Evaluation, Event, Failure, Fetched,
     KnownCommits, LockAnswer, Scope, ServerCheckAnswer, Store, Survey, Timestamp,
@@ -80,6 +81,9 @@ pub trait Shell {
 
     /// Runs the operator's commands on a plan, and returns the first refusal.
     fn approve(&mut self, approval: Box<ApprovalRequest>) -> Pending<'_, Option<Blocker>>;
+
+    /// Reads the pauses, bypassing any cache.
+    fn read_pauses(&mut self) -> Pending<'_, Observed<Pauses>>;
 
     /// Lists the backups, and reads the ACLs of these znodes. The inner error says why no backup can be made.
     fn read_store(&mut self, paths: Vec<ZnodePath>) -> Pending<'_, Result<Store, String>>;

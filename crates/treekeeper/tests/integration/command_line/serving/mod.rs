@@ -2,6 +2,7 @@
 
 mod dashboard;
 pub(super) mod notifications;
+mod pauses;
 pub(super) mod provider;
 pub(super) mod receiver;
 mod recovery;

@@ -1,0 +1,83 @@
+//! A confirmed pause holds, whatever the daemon was doing when it was set.
+
+use std::fs;
+
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::fixture::Fixture;
+use crate::support::requests::state;
+
+/// Waits while the file `slow` exists, and says so with the file `waiting`.
+const STALL: &str = "while [ -e ~/slow ]; do touch ~/waiting; sleep 0.05; done";
+
+/// Runs `work` while the daemon's next sync is stalled.
+fn while_stalled(fixture: &Fixture, work: impl FnOnce()) {
+    fixture.wait_until_idle();
+    let slow = fixture.treekeeper.file("slow", "");
+    fixture.push_files(&[("app.zk", "/app\n  n = 1\n/other\n")]);
+    wait("the daemon", || {
+        fixture.treekeeper.home().join("waiting").exists()
+    });
+    work();
+    fs::remove_file(slow).unwrap();
+}
+
+fn with_slow_git() -> Fixture {
+    let mut fixture = Fixture::for_daemon();
+    fixture.run("sync").expect(0);
+    let path = fixture.repository.path_with_git(STALL);
+    fixture.treekeeper = fixture.treekeeper.with_environment("PATH", &path);
+    fixture
+}
+
+#[test]
+fn a_pause_during_a_fetch_keeps_the_commit_out() {
+    for (pause, resume) in [("pause", "resume"), ("pause --sync --until 1h", "resume --sync")] {
+        let fixture = with_slow_git();
+        let (_daemon, address) = fixture.serve_on_webhooks(&[]);
+        let mut later = String::new();
+        while_stalled(&fixture, || {
+            fixture.run(pause).expect(0);
+            later = fixture.push(2);
+        });
+        wait("the poll", || state(&address)["target"] == later);
+        fixture.wait_until_idle();
+
+        let status = state(&address);
+        assert_eq!(status["word"], "paused", "{status}");
+        assert_ne!(status["commit"], later);
+
+        fixture.run(resume).expect(0);
+        fixture.wait_for_commit(&later);
+    }
+}
+
+#[test]
+fn a_hotfix_under_a_pause_that_began_during_a_fetch_stays() {
+    let fixture = with_slow_git();
+    let (_daemon, _) = fixture.serve_on_webhooks(&["--drift", "heal"]);
+    while_stalled(&fixture, || {
+        fixture.run("pause --heal /app --until 1h").expect(0);
+        fixture.write("/app", r#"{"n":7}"#);
+    });
+
+    wait("the sync", || fixture.session().exists("/other"));
+    fixture.wait_until_idle();
+    assert_eq!(fixture.session().json("/app")["n"], 7);
+}
+
+#[test]
+fn a_pause_that_a_running_sync_would_end_is_not_confirmed() {
+    let limits = "[limits]\nsession_timeout = '60s'\ntransaction_operations = 10\nbatch_bytes = 2000";
+    let fixture = Fixture::builder().proxy().configuration(limits).build();
+    fixture.deploy("/app\n");
+    let leaves: String = (0..60).map(|leaf| format!("  /leaf{leaf}\n")).collect();
+    fixture.commit_tree(&format!("/app\n{leaves}"));
+
+    let synced = fixture.sync_with(&[], 3, || {
+        wait("the marker", || fixture.version() == false);
+        let refusal = fixture.direct().run(&["pause"]).expect(1).stderr;
+        assert!(refusal.contains("the hosts were not paused"), "{refusal}");
+    });
+    synced.expect(0);
+}

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use jiff::Timestamp;
 
-use crate::gate::HostRules;
+use crate::gate::{HostConvergence, HostRules};
 use crate::model::cluster::ClusterReading;
 use crate::model::follow_up::FollowUps;
 use crate::model::lock_queue::Contender;
@@ -21,6 +21,7 @@ use crate::reconciler::{Heals, StoredHeals};
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ClusterObservation {
     pub cluster: ClusterReading,
+    pub convergence: HostConvergence,
     /// The queue of the lock, starting with its holder.
     pub contenders: Vec<Contender>,
     pub records: Records,
@@ -46,6 +47,7 @@ impl ClusterObservation {
     /// Returns the observation of a cluster that has only the znodes of this reading.
     pub fn without_records(cluster: ClusterReading) -> ClusterObservation {
         ClusterObservation {
+            convergence: HostConvergence::of(&cluster, &HostRules::default(), Timestamp::UNIX_EPOCH),
             cluster,
             contenders: Vec::new(),
             records: Records::absent(),
@@ -97,7 +99,7 @@ impl ClusterObservation {
     }
 
     /// Returns the cluster's part of the fleet's facts. It is unreadable without the state or the verdicts.
-    pub fn health(&self, hosts: &HostRules, now: Timestamp) -> Observed<ClusterHealth> {
+    pub fn health(&self, now: Timestamp) -> Observed<ClusterHealth> {
         let ledger = match &self.verdicts {
             Some(Observed::Known(ledger)) => Arc::clone(ledger),
             Some(Observed::Unreadable { fault, .. }) => return fault.clone().into(),
@@ -108,7 +110,7 @@ impl ClusterObservation {
             }),
         };
 
-        let mut health = ClusterHealth::of(&self.cluster, ledger, hosts, now);
+        let mut health = ClusterHealth::of(&self.cluster, ledger, &self.convergence);
         let pauses = self.records.pauses.partial();
         if pauses.is_some_and(|pauses| pauses.syncing_until(now).is_some()) {
             health.add_blocker(ClusterBlocker::Paused, "automatic syncs are paused");

@@ -158,12 +158,25 @@ pub enum Bug {
     ReplicaForgotten,
     /// A damaged record is taken for an absent one.
     UnreadableIsEmpty,
+    /// A host's failure is always blamed on the commit.
+    CommitBlamedForHost,
+    /// An automatic sync does not check the pauses under the lock.
+    PauseUnchecked,
+    /// An agent does not store the writes of `/hosts` that it has seen.
+    AgentForgetsWrites,
+    /// A daemon does not store the write of `/hosts` that it has seen.
+    DaemonForgetsHosts,
 }
 
 impl Bug {
     /// Returns whether only seeds with stages can show it.
     pub fn needs_stages(self) -> bool {
         self >= Bug::FailureForgotten
+    }
+
+    /// Returns whether only the seeds of the law of next steps can show it.
+    pub fn needs_operator(self) -> bool {
+        self >= Bug::CommitBlamedForHost
     }
 }
 

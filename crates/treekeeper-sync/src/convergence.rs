@@ -6,12 +6,14 @@
 pub mod content;
 pub mod monitor;
 pub mod rendering;
+pub mod restore;
 pub mod rollout;
 pub mod slot;
 
 use jiff::Timestamp;
 
-use crate::model::cluster::HostsNode;
+use crate::convergence::restore::SeenWrites;
+use crate::model::cluster::{CarriedVersion, HostsNode};
 use crate::model::secret::masked_text;
 use crate::model::{ClusterVersion, DataVersion, Properties, Text, Value, encode, printable};
 use monitor::Status;
@@ -47,6 +49,8 @@ pub enum Rest {
     Failed,
     /// `/hosts` is not there, or names no version.
     NoVersion,
+    /// ZooKeeper was restored from an older copy, and nobody has chosen a version since.
+    Restored,
 }
 
 impl Rest {
@@ -56,6 +60,10 @@ impl Rest {
             Rest::Converged | Rest::Failed => None,
             Rest::Stopped => Some("ALL STOP is in effect"),
             Rest::Paused => Some("the hosts are paused, or a sync is in progress"),
+            Rest::Restored => Some(
+                "ZooKeeper was restored from an older copy, so this host keeps its version until a sync, a \
+                 rollback or a resume names one",
+            ),
             Rest::NoVersion => Some("the hosts znode has no version"),
         }
     }
@@ -69,6 +77,7 @@ pub struct Convergence {
     /// Whether a deploy has begun since: the host may run a mix of two versions.
     is_torn: bool,
     failed: Option<Failure>,
+    seen: Option<SeenWrites>,
 }
 
 /// A version that could not be deployed.
@@ -91,18 +100,34 @@ impl Convergence {
     }
 
     /// Returns the state at startup, from the run directory's version and status.
-    pub fn restored(own: Option<Value>, status: &str) -> Convergence {
+    pub fn restored(own: Option<Value>, status: &str, seen: Option<SeenWrites>) -> Convergence {
         let is_torn = Status::parse(status).is_ok_and(|parsed| !matches!(&*parsed.status, "done" | WAITING));
         Convergence {
             own,
             is_torn,
             failed: None,
+            seen,
         }
     }
 
     /// Returns the version that runs here.
     pub fn own(&self) -> Option<&Value> {
         self.own.as_ref()
+    }
+
+    /// Notes a reading of `/hosts`, and returns the memory to store if that has changed.
+    pub fn observe(
+        &mut self,
+        hosts: Option<&HostsNode>,
+        carried: Option<CarriedVersion>,
+    ) -> Option<SeenWrites> {
+        let seen = SeenWrites::after(self.seen, hosts?, carried)?;
+        (self.seen.replace(seen) != Some(seen)).then_some(seen)
+    }
+
+    /// Returns whether the host would keep its version instead of deploying that of the last reading.
+    pub fn is_holding(&self) -> bool {
+        self.own.is_some() && self.seen.is_some_and(|seen| seen.is_outdated)
     }
 
     /// Returns the next step for this reading of `/hosts`.
@@ -121,6 +146,10 @@ impl Convergence {
         // because it may then run a mix of two versions.
         if self.own.as_ref() == Some(wanted) && !self.is_torn {
             return AgentStep::Rest(Rest::Converged);
+        }
+
+        if self.is_holding() && self.own.as_ref() != Some(wanted) {
+            return AgentStep::Rest(Rest::Restored);
         }
 
         // A failed version is tried again only after `/hosts` has been written again.
@@ -151,7 +180,10 @@ impl Convergence {
 
     /// Notes that a version runs here now.
     pub fn deployed(&mut self, version: Value) {
-        *self = Convergence::new(Some(version));
+        *self = Convergence {
+            seen: self.seen,
+            ..Convergence::new(Some(version))
+        };
     }
 
     /// Notes that a version, asked for by `/hosts` at this data version, could not be deployed; if `stop` says why, all

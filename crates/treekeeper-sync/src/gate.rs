@@ -7,8 +7,12 @@ mod admission;
 mod blocker;
 mod branch;
 mod conflicts;
+mod convergence;
+mod host_failure;
 mod hosts;
 mod pauses;
+
+use std::collections::BTreeSet;
 
 use jiff::Timestamp;
 
@@ -24,6 +28,8 @@ pub use admission::{Admission, Withheld, replaced_before_heal};
 pub use blocker::Blocker;
 pub use branch::{BranchChoice, TargetBranch};
 pub use conflicts::Conflicts;
+pub use convergence::{ConvergenceState, HostConvergence};
+pub use host_failure::{Blame, HostFailure};
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
 pub use pauses::{Automatic, AutomaticWork};
 
@@ -107,10 +113,12 @@ pub fn blockers(
             .branch
             .as_ref()
             .is_some_and(|branch| recorded == Some(&branch.name));
+        let is_remote = target.branch.as_ref().is_some_and(|branch| !branch.is_of_clone);
         let deployed = deployed.clone();
         let target = target.revision.clone();
         blockers.push(match *relation {
             Relation::Diverged if is_followed => Blocker::Rewritten { deployed, target },
+            Relation::Unknown if is_followed && is_remote => Blocker::Rewritten { deployed, target },
             relation => Blocker::History {
                 relation,
                 deployed,
@@ -230,18 +238,6 @@ pub fn protections(configured: &[Glob], repository: &[Glob], reading: &ClusterRe
     .concat()
 }
 
-/// Returns whether `/hosts` names the deployed commit, and every host that a sync waits for runs it.
-pub fn has_converged(reading: &ClusterReading, rules: &HostRules, now: Timestamp) -> bool {
-    let version = reading
-        .version()
-        .ok()
-        .filter(|it| it.revision().is_some() && it.revision() == reading.deployed());
-    version.is_some_and(|it| hosts::lagging(reading, rules, &it).next().is_none())
-        && !reading.hosts.iter().any(Host::is_denied)
-        && reading.roster_faults().is_empty()
-        && rules.absences(reading, now).is_empty()
-}
-
 /// Returns blockers for the hosts that are missing or not at the version of `/hosts`. There are none if the
 /// cluster is paused or stopped, or with `--force`.
 ///
@@ -256,13 +252,17 @@ fn unconverged(
     let Ok(expected) = reading.version() else {
         return Vec::new();
     };
-    let is_held = matches!(expected, ClusterVersion::Paused | ClusterVersion::Stop);
-    if policy.overrides.force || is_held || expected.is(target) {
+    if policy.overrides.force || expected.is(target) {
         return Vec::new();
     }
 
-    let (unread, lagging): (Vec<&Host>, Vec<&Host>) =
-        hosts::lagging(reading, rules, &expected).partition(|host| host.is_denied());
+    let HostConvergence { behind, absences, .. } = HostConvergence::of(reading, rules, now);
+    let behind = BTreeSet::from_iter(behind);
+    let (unread, lagging): (Vec<&Host>, Vec<&Host>) = reading
+        .hosts
+        .iter()
+        .filter(|host| behind.contains(&host.name))
+        .partition(|host| host.is_denied());
     let lagging = lagging.into_iter().map(|host| Blocker::NotConverged {
         host: host.name.clone(),
         actual: host.known_version().cloned(),
@@ -274,7 +274,7 @@ fn unconverged(
         expected: expected.clone(),
     });
 
-    let absences = rules.absences(reading, now).into_iter().map(Blocker::Absent);
+    let absences = absences.into_iter().map(Blocker::Absent);
     lagging.chain(unread).chain(absences).collect()
 }
 

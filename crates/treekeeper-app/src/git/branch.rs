@@ -111,7 +111,11 @@ impl Mirror {
             }
             _ => BranchChoice::Default,
         };
-        Ok(Some(TargetBranch { name, choice }))
+        Ok(Some(TargetBranch {
+            name,
+            choice,
+            is_of_clone: self.local_clone().is_some(),
+        }))
     }
 
     /// Returns whether the branch `old` is gone, and `new` is the repository's default.

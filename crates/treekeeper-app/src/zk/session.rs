@@ -83,6 +83,11 @@ const CLOSE_MAX: Duration = Duration::from_secs(2);
 const REPEAT_PAUSE: Duration = Duration::from_millis(20);
 
 impl Session {
+    /// Returns whether `list` in `[hosts]` names a host.
+    pub fn lists_host(&self, host: &str) -> bool {
+        self.listed_hosts.iter().any(|listed| listed == host)
+    }
+
     /// Opens a session, trying all servers until `connect_timeout` is over; notifies the user if that takes long.
     pub async fn open(options: &SessionOptions) -> Result<Session, ZkError> {
         let mut opening = pin!(Session::open_quietly(options));

@@ -4,6 +4,7 @@ use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
 
 use crate::model::cluster::{ClusterReading, OUTCOMES_MAX, Pin, StopNote};
+use crate::model::history::HISTORY_MAX;
 use crate::model::{ClusterVersion, Revision};
 use crate::observation::Records;
 
@@ -30,6 +31,23 @@ pub struct LastState {
     pub deletions: i64,
     /// Whether a pause or a rejected commit kept the daemon from syncing or healing freely.
     pub is_restricted: bool,
+    /// When `/hosts` was created, in milliseconds since 1970 by the server's clock. Files of 0.6.0 lack this field and
+    /// the following ones.
+    pub hosts_created_ms: Option<i64>,
+    /// The transaction that created the state.
+    pub state_czxid: Option<i64>,
+    /// The ids of syncs that the state no longer lists, newest last. They identify an older copy of the znodes.
+    pub earlier_sync_ids: Vec<String>,
+}
+
+/// How far one record has advanced.
+struct Position {
+    /// A number that every write raises.
+    count: i64,
+    /// The identities of the last writes, newest last. After a restore, other writes can reach the same count.
+    writes: Vec<String>,
+    /// How far the count can rise before a write is no longer listed.
+    reach: i64,
 }
 
 impl LastState {
@@ -41,16 +59,23 @@ impl LastState {
         }
 
         let hosts = cluster.hosts_node.as_ref();
+        let outcomes = state.iter().flat_map(|state| &state.outcomes);
+        let sync_ids: Vec<String> = outcomes.map(|outcome| outcome.sync_id.clone()).collect();
+        let mut earlier_sync_ids = Vec::new();
+        if !sync_ids.is_empty() {
+            earlier_sync_ids.extend(self.all_sync_ids().filter(|id| !sync_ids.contains(id)).cloned());
+            earlier_sync_ids.drain(..earlier_sync_ids.len().saturating_sub(HISTORY_MAX));
+        }
+
         LastState {
             generation: state.map_or(0, |state| state.generation),
-            sync_ids: state
-                .iter()
-                .flat_map(|state| &state.outcomes)
-                .map(|outcome| outcome.sync_id.clone())
-                .collect(),
+            sync_ids,
+            earlier_sync_ids,
+            hosts_created_ms: hosts.and_then(|node| node.created_ms),
+            state_czxid: state.and_then(|state| Some(state.created?.0)),
             change_zxids: records.change_zxids,
             deletions: records.deletions,
-            is_restricted: records.may_restrict(now),
+            is_restricted: records.may_restrict(now) || cluster.are_hosts_paused(),
             commit: cluster.current(),
             pin: cluster.pin().cloned(),
             is_stopped: cluster.version() == Ok(ClusterVersion::Stop),
@@ -64,26 +89,83 @@ impl LastState {
         }
     }
 
-    /// Returns whether this state lacks a write that `seen` has: it was read from an older copy, or a lagging server.
+    /// Returns whether any record is older than in `seen`: this state is of an older copy, or of a lagging server.
     pub fn precedes(&self, seen: &LastState) -> bool {
-        // A stop does not raise the generation, but lifting it raises the data version of `/hosts`.
-        if seen.is_stopped && !self.is_stopped && self.hosts_data_version <= seen.hosts_data_version {
-            return true;
-        }
-        // A cluster without a sync is a new one at the same address, unless that would lift a restriction.
-        if self.generation == 0 && seen.pin.is_none() && !seen.is_restricted {
+        // A cluster without a sync is a new one at the same address, unless that would lift a hold.
+        if self.generation == 0 && !seen.has_hold() {
             return false;
         }
 
-        let is_deleted = |zxid: i64| zxid == 0 && self.deletions > seen.deletions;
-        let lacks_record = self
-            .change_zxids
-            .iter()
-            .zip(&seen.change_zxids)
-            .any(|(now, before)| now < before && now.is_some_and(|zxid| !is_deleted(zxid)));
-        // Syncs from a timer may have raised the generation again.
-        let lacks_sync = self.generation.saturating_sub(seen.generation) < OUTCOMES_MAX as u64
-            && seen.sync_ids.last().is_some_and(|id| !self.sync_ids.contains(id));
-        self.generation < seen.generation || self.rewound_at < seen.rewound_at || lacks_record || lacks_sync
+        let mut records = self.positions(seen).into_iter().zip(seen.positions(seen));
+        records.any(|record| matches!(record, (Some(now), Some(before)) if now.is_older_than(&before)))
+    }
+
+    /// Returns whether both states come from the same data, whatever their addresses.
+    pub fn is_of_same_cluster(&self, other: &LastState) -> bool {
+        let origin = |state: &LastState| state.hosts_created_ms.zip(state.state_czxid);
+        (origin(self).is_some() && origin(self) == origin(other))
+            || other.all_sync_ids().any(|id| self.sync_ids.contains(id))
+    }
+
+    /// Returns whether a stop, a pause, a pin or a rejected commit restricts the daemon.
+    pub fn has_hold(&self) -> bool {
+        self.is_stopped || self.pin.is_some() || self.is_restricted
+    }
+
+    /// Returns the position of each record; `None` if it is unknown, or if the record was deleted since `seen`.
+    fn positions(&self, seen: &LastState) -> [Option<Position>; 6] {
+        let is_hosts_replaced =
+            seen.hosts_created_ms.is_some() && self.hosts_created_ms != seen.hosts_created_ms;
+        let hosts = (!is_hosts_replaced || seen.has_hold()).then(|| {
+            Position::of_write(
+                self.hosts_data_version.map_or(-1, i64::from),
+                self.hosts_modified_ms,
+            )
+        });
+        let state = Position {
+            count: self.generation.try_into().unwrap_or(i64::MAX),
+            writes: self.sync_ids.clone(),
+            reach: OUTCOMES_MAX as i64,
+        };
+        // A tool that copies znodes creates them again, after which no transaction id can be compared.
+        let creation = self.state_czxid.map(|czxid| Position::of_write(0, czxid));
+        let [ledger, pauses] = self.change_zxids.map(|zxid| match zxid? {
+            0 if self.deletions > seen.deletions => None,
+            zxid => Some(Position::at(zxid)),
+        });
+        let rewind = Position::at(self.rewound_at.map_or(0, |at| at.as_millisecond()));
+
+        [hosts, Some(state), creation, ledger, pauses, Some(rewind)]
+    }
+
+    fn all_sync_ids(&self) -> impl Iterator<Item = &String> {
+        self.earlier_sync_ids.iter().chain(&self.sync_ids)
+    }
+}
+
+impl Position {
+    fn at(count: i64) -> Position {
+        Position {
+            count,
+            writes: Vec::new(),
+            reach: 0,
+        }
+    }
+
+    fn of_write(count: i64, identity: i64) -> Position {
+        Position {
+            count,
+            writes: vec![identity.to_string()],
+            reach: 1,
+        }
+    }
+
+    fn is_older_than(&self, seen: &Position) -> bool {
+        let gained = self.count.saturating_sub(seen.count);
+        let lacks_write = seen
+            .writes
+            .last()
+            .is_some_and(|write| !self.writes.contains(write));
+        gained < 0 || (gained < self.reach && lacks_write)
     }
 }

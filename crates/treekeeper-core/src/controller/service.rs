@@ -84,6 +84,10 @@ pub trait Service: Clone {
         LastState::default()
     }
 
+    /// Returns the states that a daemon on this machine has stored under any address.
+    fn all_last_states(&self) -> Vec<LastState> {
+        Vec::new()
+    }
     /// Stores a daemon's last state on this machine, if it has a place for that.
     fn store_last_state(&self, _state: &LastState) {}
 

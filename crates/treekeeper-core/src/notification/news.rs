@@ -8,6 +8,7 @@ use serde::{Deserialize, Serialize};
 use super::verdicts::{self, VerdictEvent};
 use super::{Event, TEXT_MAX, shown};
 use crate::code::Code;
+use crate::gate::ConvergenceState;
 use crate::model::follow_up::StepFailure;
 use crate::model::pauses::Pause;
 use crate::model::rewind::REWOUND;
@@ -154,9 +155,13 @@ impl NotifiedState {
             add(Event::Refused, report.sentence().into(), report.target());
         }
 
-        if report.has_converged() && self.converged != deployed {
+        if let Some(hosts) = report.convergence()
+            && hosts.state == ConvergenceState::Converged
+            && hosts.converged > 0
+            && self.converged != deployed
+        {
             self.converged.clone_from(&deployed);
-            let text = match report.hosts().len() {
+            let text = match hosts.converged {
                 1 => format!("The host is at {}.", short(report.commit())),
                 hosts => format!("All {hosts} hosts are at {}.", short(report.commit())),
             };

@@ -4,12 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use jiff::Timestamp;
-
 use super::branch::Branch;
 use super::calendar::Calendar;
 use super::ledger::{Ledger, Verdict, VerdictState};
-use crate::gate::{self, HostRules};
+use crate::gate::{self, HostConvergence};
 use crate::model::cluster::ClusterReading;
 use crate::model::fleet_stop::FleetStop;
 use crate::model::pauses::Pauses;
@@ -99,12 +97,7 @@ pub enum ClusterBlocker {
 
 impl ClusterHealth {
     /// Returns the state of a cluster. The ledger must already be up to date with this reading.
-    pub fn of(
-        cluster: &ClusterReading,
-        ledger: Arc<Ledger>,
-        rules: &HostRules,
-        now: Timestamp,
-    ) -> ClusterHealth {
+    pub fn of(cluster: &ClusterReading, ledger: Arc<Ledger>, hosts: &HostConvergence) -> ClusterHealth {
         let applying = cluster.state.state().and_then(|state| state.to.clone());
         let stop = gate::stopped(cluster, &gate::Policy::default(), None);
         let is_deployed = applying.is_none() && ledger.current.is_some();
@@ -114,7 +107,7 @@ impl ClusterHealth {
         let lag = match cluster.host_fault_summary() {
             _ if !is_deployed => None,
             Some(why) => Some((ClusterBlocker::Unknown, why)),
-            None if is_paused || gate::has_converged(cluster, rules, now) => None,
+            None if is_paused || (hosts.is_of_deployed_commit && hosts.passes_gate()) => None,
             None => Some((ClusterBlocker::Converging, "hosts have not converged".to_owned())),
         };
 

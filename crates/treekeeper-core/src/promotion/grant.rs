@@ -11,6 +11,8 @@ use super::rejection::REJECTIONS_MAX;
 use super::wait::Wait;
 use super::watch::shortened;
 use crate::model::Revision;
+use crate::model::cluster::{ClusterReading, HostsNode};
+use crate::promotion::VerdictState;
 
 /// An operator's action on one commit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, strum::IntoStaticStr)]
@@ -65,8 +67,29 @@ pub enum CommitActionError {
 }
 
 impl Ledger {
+    /// Returns the retry of a commit in a cluster without a stage. It also covers the failed commits with the same tree.
+    ///
+    /// # Errors
+    /// Fails unless the commit has failed.
+    pub fn retry_of(&self, commit: &Revision) -> Result<LedgerChange, CommitActionError> {
+        let failed = || {
+            self.verdicts
+                .iter()
+                .filter(|verdict| verdict.state == VerdictState::Failed)
+        };
+        let retried = failed()
+            .find(|verdict| verdict.commit == *commit)
+            .ok_or(CommitActionError::NotRejected)?;
+        let tree = &retried.watch.tree;
+        let covered =
+            failed().filter(|other| other.commit == *commit || (tree.is_some() && other.watch.tree == *tree));
+        Ok(LedgerChange::Retry(
+            covered.map(|verdict| verdict.commit.clone()).collect(),
+        ))
+    }
+
     /// Stores the result of an action. `cluster` is the name of this ledger's cluster.
-    pub fn apply(&mut self, cluster: &str, ruling: &LedgerChange, now: Timestamp) {
+    pub fn apply(&mut self, cluster: &str, ruling: &LedgerChange, reading: &ClusterReading, now: Timestamp) {
         match ruling {
             LedgerChange::Approval(approval) => self.approve(approval.clone()),
             // A withdrawal is an operator's `reject`. It replaces an earlier withdrawal of the same commit.
@@ -91,6 +114,9 @@ impl Ledger {
                 self.approvals
                     .retain(|it| it.grant != Grant::Promote || !commits.contains(&it.commit));
                 commits.iter().for_each(|commit| self.forgive(commit, now));
+                if let Some(verdict) = self.watched().filter(|verdict| commits.contains(&verdict.commit)) {
+                    verdict.watch.retried_at = reading.hosts_node.as_ref().and_then(HostsNode::last_write);
+                }
             }
         }
     }

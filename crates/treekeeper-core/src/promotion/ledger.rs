@@ -6,7 +6,7 @@ use serde::{Deserialize, Serialize};
 
 use super::checks::{CHECKED_VERDICTS_MAX, CheckRun};
 use super::records::{Rejection, Turn, short_digest};
-use crate::model::cluster::ClusterReading;
+use crate::model::cluster::{ClusterReading, HostsWrite};
 use crate::model::{Revision, printable};
 
 /// The znode of the ledger.
@@ -165,6 +165,14 @@ pub(super) struct Progress {
     /// The top-level znodes that no file defined when the commit was deployed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub orphans: Vec<String>,
+    /// Whether a watch has seen at least one host, and all hosts, run the commit.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_run_on_hosts: bool,
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub has_failed_on_hosts: bool,
+    /// The last write of `/hosts` before a retry. The failures that hosts report until the next one are the old ones.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub retried_at: Option<HostsWrite>,
 }
 
 fn is_zero(count: &u32) -> bool {

@@ -11,6 +11,7 @@ mod decide;
 mod facts;
 mod follow_up;
 mod grant;
+mod hosts;
 mod ledger;
 mod recheck;
 mod records;
@@ -30,11 +31,12 @@ pub use checks::CheckRun;
 pub use decide::{ClusterDecision, Decision, StageEvents, SyncTarget};
 pub use facts::{ClusterBlocker, ClusterHealth, Facts, Member, Stage, Unavailable};
 pub use grant::{CommitAction, CommitActionError, CommitRequest, LedgerChange};
+pub use hosts::HostsState;
 pub use ledger::{Approval, Grant, LEDGER_PATH, Ledger, RefusalResponse, StageRecord, Verdict, VerdictState};
 pub use records::{Cause, Rejection, Turn, short_digest};
 pub use view::StageView;
 pub use wait::Wait;
-pub use watch::{HostsState, OnFailure, WatchRules, WatchStep};
+pub use watch::{OnFailure, WatchRules, WatchStep};
 
 #[cfg(test)]
 mod tests;

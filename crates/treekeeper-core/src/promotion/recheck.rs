@@ -2,8 +2,9 @@
 
 use jiff::Timestamp;
 
+use super::hosts::HostsState;
 use super::ledger::{Ledger, Verdict, VerdictState};
-use super::watch::{HostsState, WatchRules, shortened};
+use super::watch::{WatchRules, shortened};
 use crate::model::Revision;
 use crate::model::cluster::FailedDeploy;
 
@@ -21,7 +22,7 @@ impl Ledger {
         self.current_verdict().is_some_and(is_open) || self.rechecked().is_some()
     }
 
-    /// Returns the cluster's commit if it has failed, with the commit to return to.
+    /// Returns the cluster's commit if it has failed.
     pub fn failed_deploy(&self) -> Option<FailedDeploy> {
         let failed = self
             .current_verdict()
@@ -29,7 +30,6 @@ impl Ledger {
         Some(FailedDeploy {
             commit: failed.commit.clone(),
             hosts: Vec::new(),
-            last_good: self.last_good().cloned(),
         })
     }
 
@@ -62,7 +62,7 @@ impl Ledger {
         };
         verdict.watch.checked_at = Some(now);
         match (hosts, result) {
-            (HostsState::Converging | HostsState::Unknown(_), _) => {}
+            (HostsState::Converging | HostsState::Unknown(_) | HostsState::Broken(_), _) => {}
             (HostsState::Failed(reason), _) => verdict.still_unhealthy = Some(shortened(reason)),
             (HostsState::Converged, Ok(())) => {
                 verdict.watch.is_rechecking = false;

@@ -5,8 +5,9 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use super::hosts::HostsState;
 use super::ledger::Ledger;
-use super::watch::{HostsState, WatchRules};
+use super::watch::WatchRules;
 use crate::gate::HostRules;
 use crate::model::cluster::ClusterReading;
 
@@ -22,7 +23,7 @@ impl Ledger {
         rules: &WatchRules,
         now: Timestamp,
     ) {
-        if let failed @ HostsState::Failed(_) = self.hosts_state(cluster, hosts, now) {
+        if let failed @ HostsState::Failed(_) = HostsState::from(&self.convergence(cluster, hosts, now)) {
             self.note_hosts(&failed, rules);
         }
     }
@@ -35,9 +36,9 @@ impl Ledger {
         rules: &WatchRules,
         now: Timestamp,
     ) {
-        let state = self.hosts_state(cluster, hosts, now);
+        let state = HostsState::from(&self.convergence(cluster, hosts, now));
         let Some(verdict) = self.watched() else {
-            return;
+            return self.note_hosts(&state, rules);
         };
         if state == HostsState::Converged {
             let age = verdict.watch.checked_at.map(|at| now.duration_since(at));

@@ -10,10 +10,9 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 
 use super::checks;
+use super::hosts::HostsState;
 use super::ledger::{Ledger, Verdict, VerdictState};
-use crate::gate::{self, HostRules};
-use crate::model::cluster::{ClusterReading, Host};
-use crate::model::{ClusterVersion, NAMED_MAX, listed, printable};
+use crate::model::{NAMED_MAX, listed, printable};
 
 /// The most characters of a reason that a verdict keeps.
 const REASON_MAX: usize = 320;
@@ -49,17 +48,6 @@ pub enum OnFailure {
     Stop,
     /// Also return to the last commit that passed.
     Rollback,
-}
-
-/// The hosts' progress with the deployed commit.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub enum HostsState {
-    Converged,
-    Converging,
-    /// Why it is unknown whether they have converged.
-    Unknown(String),
-    /// Why the deploy failed.
-    Failed(String),
 }
 
 /// The next step of a watch.
@@ -98,93 +86,35 @@ impl WatchRules {
     }
 }
 
-impl HostsState {
-    /// Returns the state of the hosts that a sync would wait for.
-    pub fn of(cluster: &ClusterReading, rules: &HostRules, now: Timestamp) -> HostsState {
-        let Some(commit) = cluster.deployed() else {
-            return HostsState::Converging;
-        };
-        let Some(node) = &cluster.hosts_node else {
-            return HostsState::Converging;
-        };
-
-        // An agent whose deploy failed may have stopped the cluster, with its error as the reason.
-        if let Some(note) = cluster.stop_note()
-            && cluster.is_stopped_by_failure_of(&commit)
-        {
-            let reason = note.reason.as_deref().unwrap_or("the deploy failed");
-            // The verdict names the commit itself.
-            let reason = reason
-                .strip_prefix(&format!("{commit:.12} failed: "))
-                .unwrap_or(reason);
-            return HostsState::Failed(format!("host {} reports: {reason}", note.by));
-        }
-
-        let is_stopped = node.version == Ok(ClusterVersion::Stop);
-        // A host keeps the error of an earlier commit until it starts to deploy this commit.
-        let has_failed = |host: &&Host| {
-            host.error.is_some()
-                && (is_stopped || host.modified_ms > node.modified_ms)
-                && !matches!(host.state.as_deref(), Some("deploying" | "waiting"))
-                && !host.known_version().is_some_and(|version| version.is(&commit))
-                && rules.waits_for(host, cluster)
-        };
-        let failed = cluster.hosts.iter().filter(has_failed);
-        let failed = failed.map(|host| {
-            format!(
-                "host {} reports: {}",
-                host.name,
-                host.truncated_error().unwrap_or_default()
-            )
-        });
-
-        match failed.collect::<Vec<_>>() {
-            _ if cluster.state.is_applying() => HostsState::Converging,
-            failed if !failed.is_empty() => HostsState::Failed(listed(&failed, 1)),
-            // The state may hold a pin, or an incomplete sync.
-            _ if let Some(fault) = cluster.state.fault() => HostsState::Unknown(fault.to_string()),
-            _ if gate::has_converged(cluster, rules, now)
-                && !rules.has_unfinished_deploy(cluster, &commit) =>
-            {
-                HostsState::Converged
-            }
-            _ => cluster
-                .host_fault_summary()
-                .map_or(HostsState::Converging, HostsState::Unknown),
-        }
-    }
-}
-
 impl Ledger {
-    /// Like [`HostsState::of`], but a commit also waits for the hosts that vanished with an earlier commit of its tree.
-    pub fn hosts_state(&self, cluster: &ClusterReading, rules: &HostRules, now: Timestamp) -> HostsState {
-        let tree = self.current_verdict().and_then(|it| it.watch.tree.as_ref());
-        let is_unfinished = |it: &Verdict| {
-            tree.is_some()
-                && it.watch.tree.as_ref() == tree
-                && rules.has_unfinished_deploy(cluster, &it.commit)
-        };
-        match HostsState::of(cluster, rules, now) {
-            HostsState::Converged if self.verdicts.iter().any(is_unfinished) => HostsState::Converging,
-            state => state,
-        }
-    }
-
     /// Records the state of the hosts, which can decide a watch without a check.
     pub fn note_hosts(&mut self, hosts: &HostsState, rules: &WatchRules) {
+        // A pass without any host says nothing about the hosts. It may be old, so there is no automatic response.
+        if let (HostsState::Failed(_), Some(verdict)) = (hosts, self.current_verdict_mut())
+            && verdict.state == VerdictState::Passed
+        {
+            verdict.state = VerdictState::Watching;
+            verdict.watch.only_reports = true;
+        }
+
         let Some(verdict) = self.watched() else {
             return;
         };
         verdict.required_ms = milliseconds(rules.required());
         match hosts {
-            HostsState::Failed(reason) => verdict.fail(reason, rules),
+            HostsState::Failed(reason) => {
+                verdict.fail(reason, rules);
+                verdict.watch.has_failed_on_hosts = true;
+            }
             HostsState::Converged if verdict.owed.is_some() => verdict.watch.is_counting = false,
             HostsState::Converged if verdict.watch.is_proven => {
                 verdict.state = VerdictState::Passed;
                 verdict.overdue = false;
             }
             HostsState::Converged => {}
-            HostsState::Converging | HostsState::Unknown(_) => verdict.watch.is_counting = false,
+            HostsState::Converging | HostsState::Unknown(_) | HostsState::Broken(_) => {
+                verdict.watch.is_counting = false
+            }
         }
     }
 

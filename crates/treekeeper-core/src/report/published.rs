@@ -5,8 +5,10 @@ use serde::Deserialize;
 use super::exit::Exit;
 use super::hosts::HostState;
 use super::status::{Health, HealthReason};
-use crate::model::cluster::{ClusterReading, HOSTS_PATH, Host, HostsNode};
+use crate::gate::{HostConvergence, HostRules};
+use crate::model::cluster::{ClusterReading, Deploying, Fleet, HOSTS_PATH, Host, HostsNode, RosterEntry};
 use crate::model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
+use crate::operation::Timestamp;
 use crate::promotion::{HostsState, Verdict};
 use crate::report::status::{HoldReport, NextStep};
 
@@ -24,6 +26,8 @@ pub struct Published {
     hosts: Vec<PublishedHost>,
     hosts_unknown: Option<String>,
     missing: Vec<MissingHost>,
+    /// `None` for a daemon before 0.7.0.
+    convergence: Option<HostConvergence>,
     holds: Vec<HoldReport>,
     failed_deploy: Option<serde_json::Value>,
     /// Empty for a daemon before 0.6.0.
@@ -37,13 +41,13 @@ pub struct Published {
 struct PublishedHost {
     name: String,
     version: Option<String>,
-    behind: bool,
     state: String,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]
 #[serde(default)]
 struct MissingHost {
+    name: String,
     deploying: Option<String>,
 }
 
@@ -77,17 +81,34 @@ impl Published {
             || (self.target.as_deref() == Some(commit)
                 && self.blockers.is_empty()
                 && self.state != "pending");
-        let is_unfinished = |host: &MissingHost| host.deploying.as_deref() == Some(commit);
-        let has_failed = self.failed_deploy.is_some() && self.state == "stopped";
-        is_there.then(|| match &self.hosts_unknown {
-            _ if has_failed => HostsState::Failed(printable(&self.sentence).into_owned()),
-            Some(why) => HostsState::Unknown(printable(why).into_owned()),
-            _ if self.version != self.commit || self.hosts.iter().any(|host| host.behind) => {
-                HostsState::Converging
-            }
-            _ if self.missing.iter().any(is_unfinished) => HostsState::Converging,
-            _ => HostsState::Converged,
+        if !is_there {
+            return None;
+        }
+        let state = match &self.convergence {
+            Some(hosts) => hosts.into(),
+            None => self.hosts_of_older_daemon(),
+        };
+        let safe = |text: String| printable(&text).into_owned();
+        Some(match state {
+            HostsState::Failed(why) => HostsState::Failed(safe(why)),
+            HostsState::Broken(why) => HostsState::Broken(safe(why)),
+            HostsState::Unknown(why) => HostsState::Unknown(safe(why)),
+            HostsState::Converged | HostsState::Converging => state,
         })
+    }
+
+    /// Judges the hosts by the default rules, since an older daemon publishes neither its rules nor its result.
+    fn hosts_of_older_daemon(&self) -> HostsState {
+        if self.failed_deploy.is_some() && self.state == "stopped" {
+            return HostsState::Failed(self.sentence.clone());
+        }
+        match (self.hosts(), self.hosts_unknown.clone()) {
+            (Err(why), _) | (_, Some(why)) => HostsState::Unknown(why),
+            _ if self.version != self.commit => HostsState::Converging,
+            (Ok(cluster), None) => {
+                (&HostConvergence::of(&cluster, &HostRules::default(), Timestamp::UNIX_EPOCH)).into()
+            }
+        }
     }
 
     /// Returns the exit code of `status --exit-code`.
@@ -129,13 +150,30 @@ impl Published {
                         .map(|version| ClusterVersion::Text(version.into())),
                 )
             };
-            Host::new(&host.name, version)
+            Host {
+                state: Some(host.state.clone()),
+                ..Host::new(&host.name, version)
+            }
+        };
+        let enrolled = |host: &MissingHost| {
+            let deploying = Some(Deploying {
+                commit: host.deploying.clone(),
+                ..Deploying::default()
+            });
+            (
+                host.name.clone(),
+                RosterEntry {
+                    deploying,
+                    ..RosterEntry::default()
+                },
+            )
         };
 
         let data = serde_json::json!({ "version": version }).to_string();
         Ok(ClusterReading {
             hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
             hosts: self.hosts.iter().map(host).collect(),
+            fleet: Some(Fleet::of_hosts(self.missing.iter().map(enrolled))),
             ..ClusterReading::never_synced()
         })
     }

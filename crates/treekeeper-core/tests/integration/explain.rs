@@ -537,6 +537,7 @@ fn other_branch() -> Blocker {
     Blocker::OtherBranch {
         recorded: "prod".into(),
         ours: TargetBranch {
+            is_of_clone: false,
             name: "main".into(),
             choice: BranchChoice::Default,
         },

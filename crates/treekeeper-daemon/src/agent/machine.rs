@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
+use treekeeper_core::convergence::restore::SeenWrites;
 use treekeeper_core::convergence::{Convergence, Failed};
 use treekeeper_core::exchange::agent::{Machine, Note, Rules, WaitOutcome, Watch};
 use treekeeper_core::intervention::{Command, Ending};
@@ -142,6 +143,10 @@ impl Machine for Agent {
 
     fn write_version(&self, version: &Value) -> Result<(), Problem> {
         self.directory.write_version(version)
+    }
+
+    fn write_seen(&self, seen: SeenWrites) -> Result<(), Problem> {
+        self.directory.write_seen(seen)
     }
 
     async fn end_leftover(&self) {

@@ -8,7 +8,7 @@ use std::path::Path;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::convergence::{AgentStep, Rest};
-use treekeeper_core::exchange::watch_hosts;
+use treekeeper_core::exchange::{read_carried, watch_hosts};
 use treekeeper_core::model::{ClusterVersion, DataVersion, printable, quoted};
 
 use super::destination::{Destination, writable_directory};
@@ -128,11 +128,12 @@ async fn preview_on(
     connection: &SessionOptions,
 ) -> Result<Preview, Problem> {
     let hosts = connection.hosts.clone().unwrap_or_default();
-    let convergence = convergence_in(&settings.run_directory);
+    let mut convergence = convergence_in(&settings.run_directory);
 
     // Start again if a sync changes the tree while it is being read.
     for _ in 0..READS_MAX {
         let (node, _) = watch_hosts(session, hosts.path()).await?;
+        convergence.observe(node.as_ref(), read_carried(session).await?);
         let step = convergence.next(node.as_ref());
         let at = node.as_ref().map_or(DataVersion(0), |node| node.data_version);
 

@@ -10,6 +10,7 @@ use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
 use treekeeper_core::convergence::monitor::Status;
+use treekeeper_core::convergence::restore::SeenWrites;
 use treekeeper_core::convergence::{Convergence, WAITING, status_word};
 use treekeeper_core::model::{Value, json_value, write_json};
 
@@ -20,6 +21,8 @@ use crate::system::boot_id;
 use crate::zk::SessionKey;
 
 const SESSION: &str = "session";
+/// The file that holds the newest writes of `/hosts`.
+const SEEN: &str = "hosts_seen";
 /// The file that holds the reason why the rendered files could not be repaired, until they are.
 const REPAIR_ERROR: &str = "repair_error";
 
@@ -140,6 +143,15 @@ impl RunDirectory {
         self.replace("host_version", &json)
     }
 
+    /// Records the newest writes of `/hosts`.
+    ///
+    /// # Errors
+    /// A full disk, a directory that can't be written to.
+    pub fn write_seen(&self, seen: SeenWrites) -> Result<(), Problem> {
+        let json = serde_json::to_vec(&seen).unwrap_or_else(|_| unreachable!("it is plain JSON"));
+        self.replace(SEEN, &json)
+    }
+
     /// Writes the status of a version's deploy; `done` and `error` are final.
     ///
     /// # Errors
@@ -207,7 +219,10 @@ impl RunDirectory {
 pub fn convergence_in(directory: &Path) -> Convergence {
     let text = fs::read_to_string(directory.join("host_version")).unwrap_or_default();
     let version = text.lines().next().and_then(|line| json_value(line.as_bytes()));
-    Convergence::restored(version, &status_in(directory))
+    let seen = fs::read(directory.join(SEEN))
+        .ok()
+        .and_then(|json| serde_json::from_slice(&json).ok());
+    Convergence::restored(version, &status_in(directory), seen)
 }
 
 /// Returns why the agent of a directory could not repair its files.

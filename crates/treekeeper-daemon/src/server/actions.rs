@@ -72,11 +72,12 @@ pub(super) async fn take(
         return answer::refusal(StatusCode::FORBIDDEN, &denial.to_string(), None);
     }
 
-    // Approving, promoting, rejecting and retrying a commit concern whole stages. Every other action goes to
-    // this cluster's supervisor.
+    // Approving, promoting, rejecting and retrying a commit concern whole stages. Every other action, and a
+    // retry without stages, goes to this cluster's supervisor.
+    let is_own_retry = kind == ActionKind::Retry && context.cluster.stage.is_none();
     let submitted = match UnresolvedCommitRequest::of(&request.action) {
-        Some(requested) => context.grant(caller, requested, &request).await,
-        None => Ok(context.handle.submit(request).await),
+        Some(requested) if !is_own_retry => context.grant(caller, requested, &request).await,
+        _ => Ok(context.handle.submit(request).await),
     };
     match submitted {
         Err(problem) => answer::problem(&problem),

@@ -67,21 +67,23 @@ pub(super) enum RouteScope {
     Either,
     /// All clusters; the route itself respects a caller's limits to stages.
     Fleet,
+    /// All clusters if there are stages, and otherwise one.
+    Stages,
 }
 
 impl RouteScope {
     pub(super) fn of(path: &str) -> RouteScope {
-        const FLEET: [&str; 7] = [
+        const FLEET: [&str; 6] = [
             "/fleet",
             "/api/v1/fleet",
             "/api/v1/approve",
             "/api/v1/promote",
             "/api/v1/reject",
-            "/api/v1/retry",
             "/api/v1/openapi.json",
         ];
         match path {
             "/" | "/refresh" | "/metrics" | "/api/v1/events" => RouteScope::Either,
+            "/api/v1/retry" => RouteScope::Stages,
             _ if FLEET.iter().any(|start| path.starts_with(start)) => RouteScope::Fleet,
             _ => RouteScope::Cluster,
         }
@@ -302,6 +304,12 @@ fn permitted(
         Credentials::Token(Err(other)) => {
             return Err(answer::refusal(status_of(&other), &other.to_string(), None));
         }
+    };
+
+    let scope = match scope {
+        RouteScope::Stages if context.cluster.stage.is_some() => RouteScope::Fleet,
+        RouteScope::Stages => RouteScope::Cluster,
+        scope => scope,
     };
 
     // A token can be limited to stages, so a request for one cluster is judged within that cluster's stage.

@@ -171,7 +171,7 @@ impl DaemonMetrics {
         let mut times = self.times();
         if cluster.stopped || cluster.paused {
             times.behind_since = None;
-        } else if cluster.hosts_unknown.is_some() || cluster.hosts.iter().any(|host| host.behind) {
+        } else if cluster.hosts_unknown.is_some() || cluster.convergence().is_waiting() {
             times.behind_since.get_or_insert_with(Instant::now);
         } else {
             times.behind_since = None;

@@ -6,6 +6,7 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
+use treekeeper_core::convergence::restore::SeenWrites;
 use treekeeper_core::convergence::rollout::Parallel;
 use treekeeper_core::convergence::{Convergence, Failed, WAITING, status_word};
 use treekeeper_core::exchange::agent::{Agent, Halt, Machine, Note, Rules, WaitOutcome, first};
@@ -13,9 +14,9 @@ use treekeeper_core::intervention::Command;
 use treekeeper_core::model::{DataVersion, Value, ZnodePath, write_json};
 use treekeeper_core::operation::Timestamp;
 
-use super::Scene;
 use super::operator::act;
 use super::treekeeper::access;
+use super::{Hardware, Scene};
 use crate::checker::{Deploy, Limits, Who};
 use crate::driver::micros;
 use crate::process::{Access, Session, SessionError};
@@ -33,6 +34,7 @@ const POLL: Micros = 250 * MILLISECOND;
 struct Disk {
     version: RefCell<Option<Value>>,
     status: RefCell<String>,
+    seen: Cell<Option<SeenWrites>>,
     session: Cell<Option<ClientId>>,
 }
 
@@ -48,7 +50,7 @@ struct Host<'a> {
 /// Runs the agent of the host `name` on the machine `place` again and again, until the hosts are to end.
 pub async fn host(scene: Rc<Scene>, name: String, place: String, limits: Limits) {
     let (world, disk) = (&scene.world, Disk::default());
-    let rules = Rules {
+    let mut rules = Rules {
         hosts: ZnodePath::fixed("/hosts"),
         host: name,
         machine: place.clone(),
@@ -62,7 +64,14 @@ pub async fn host(scene: Rc<Scene>, name: String, place: String, limits: Limits)
         commands_max: Duration::from_micros(COMMAND_MAX),
         slack: Duration::from_secs(2),
     };
-    while !scene.are_hosts_over.get() {
+    if scene.machines.at(&place).is_some() {
+        rules.retries = 0;
+        rules.stops = true;
+    }
+    while !scene.are_hosts_over.get() && scene.machines.at(&place) != Some(Hardware::Off) {
+        if scene.machines.at(&place) == Some(Hardware::Restarting) {
+            scene.machines.set(&rules.host, Hardware::Healthy);
+        }
         world.sleep(world.between(10 * MILLISECOND, SECOND)).await;
         let host = Host {
             scene: &scene,
@@ -89,6 +98,10 @@ pub async fn host(scene: Rc<Scene>, name: String, place: String, limits: Limits)
 impl Host<'_> {
     fn has_bug(&self, bug: Bug) -> bool {
         self.scene.setting.bug == Some(bug)
+    }
+
+    fn hardware(&self) -> Option<Hardware> {
+        self.scene.machines.at(&self.rules.place)
     }
 
     fn keep(&self, session: Session) -> Session {
@@ -150,6 +163,7 @@ impl Machine for Host<'_> {
 
     fn is_cancelled(&self) -> bool {
         self.scene.are_hosts_over.get()
+            || matches!(self.hardware(), Some(Hardware::Restarting | Hardware::Off))
     }
 
     async fn cancelled(&self) {
@@ -203,7 +217,11 @@ impl Machine for Host<'_> {
     }
 
     fn convergence(&self) -> Convergence {
-        Convergence::restored(self.disk.version.borrow().clone(), &self.status())
+        Convergence::restored(
+            self.disk.version.borrow().clone(),
+            &self.status(),
+            self.disk.seen.get(),
+        )
     }
 
     fn status(&self) -> String {
@@ -228,6 +246,13 @@ impl Machine for Host<'_> {
         Ok(())
     }
 
+    fn write_seen(&self, seen: SeenWrites) -> Result<(), Infallible> {
+        if !self.has_bug(Bug::AgentForgetsWrites) {
+            self.disk.seen.set(Some(seen));
+        }
+        Ok(())
+    }
+
     async fn end_leftover(&self) {
         let world = &self.scene.world;
         world.sleep(world.between(0, 300 * MILLISECOND)).await;
@@ -248,7 +273,7 @@ impl Machine for Host<'_> {
 
     async fn execute(&self, version: Value) -> Result<(), Failed> {
         let (world, is_calm) = (&self.scene.world, self.scene.is_calm.get());
-        let mishap = if is_calm {
+        let mishap = if is_calm || self.hardware().is_some() {
             u64::MAX
         } else {
             world.below(self.scene.setting.deploys_per_mishap)
@@ -279,7 +304,17 @@ impl Machine for Host<'_> {
             std::future::pending::<()>().await;
         }
         self.await_command(until).await;
-        if is_calm || !world.per_mille(80) {
+        let fails = match self.hardware() {
+            Some(Hardware::Dying) => {
+                self.scene.machines.set(&self.rules.host, Hardware::Off);
+                world.crash();
+                std::future::pending().await
+            }
+            Some(hardware) => hardware == Hardware::Broken,
+            None => !is_calm && world.per_mille(80),
+        };
+        if !fails {
+            self.scene.machines.note_deploy(version);
             return Ok(());
         }
         world.count("deploy failed");

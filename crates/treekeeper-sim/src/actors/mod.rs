@@ -9,6 +9,7 @@ mod editor;
 mod fighter;
 mod host;
 mod legacy;
+mod machines;
 mod operator;
 mod replica;
 mod restorer;
@@ -30,6 +31,7 @@ pub use editor::{chronicler, editor, unprotect};
 pub use fighter::fighter;
 pub use host::host;
 pub use legacy::{kazoo, zktools};
+pub use machines::{Hardware, Machines};
 pub use operator::{act, end_pauses, operator, resume, unpin};
 pub use replica::{ClusterSettings, Daemons, Fleet, Service, backups, replica};
 pub use restorer::{restore_a_held_lock, restorer};
@@ -55,6 +57,7 @@ pub struct Scene {
     pub daemons: Rc<Daemons>,
     pub setting: Setting,
     pub solr: Rc<Solr>,
+    pub machines: Machines,
 }
 
 impl Scene {
@@ -64,6 +67,7 @@ impl Scene {
             solr: Rc::new(Solr::new(world.clone())),
             world,
             repository,
+            machines: Machines::default(),
             is_calm: Cell::new(false),
             are_hosts_over: Cell::new(false),
             is_unprotected: Cell::new(false),

@@ -414,9 +414,15 @@ impl Checker {
         let version = |name: &str| self.version_run(&format!("{HOSTS}/{name}"));
         let hosts = self.mirror.children(HOSTS).map(|(name, _)| name);
         hosts
-            .filter(|name| version(name) != expected)
+            .filter(|name| version(name) != expected && !self.is_holding(name))
             .map(str::to_owned)
             .collect()
+    }
+
+    /// Returns whether a host keeps its version after a restore, so that a sync need not wait for it.
+    fn is_holding(&self, name: &str) -> bool {
+        let state = self.mirror.property(&format!("{HOSTS}/{name}"), "state");
+        self.rollouts.was_restored && state.is_some_and(|state| state == "holding")
     }
 
     fn is_stopped(&self) -> bool {

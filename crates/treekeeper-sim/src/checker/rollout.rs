@@ -45,11 +45,13 @@ pub(super) struct Rollouts {
     canaries: Vec<String>,
     /// The machines that may hold a turn which a restore has undone, with the first version that each has begun since.
     from_before_restore: BTreeMap<String, Option<Value>>,
+    pub was_restored: bool,
 }
 
 impl Rollouts {
     /// Notes that the servers were restored, which loses the slots and locks that were taken since the backup.
     pub(super) fn restore(&mut self) {
+        self.was_restored = true;
         self.from_before_restore = self.places.values().map(|place| (place.clone(), None)).collect();
     }
 
@@ -113,7 +115,11 @@ impl Checker {
 
     /// Returns whether all these hosts are registered and run the version that `/hosts` names.
     pub fn have_converged(&self, hosts: &[String]) -> bool {
-        !self.is_held() && self.unconverged().is_empty() && hosts.iter().all(|host| self.is_registered(host))
+        !self.is_held()
+            && self.unconverged().is_empty()
+            && hosts
+                .iter()
+                .all(|host| self.is_registered(host) && !self.is_holding(host))
     }
 
     /// Returns the version that a host's node reports, unless the host is deploying.

@@ -437,7 +437,11 @@ pub async fn read_cluster(session: &Session, depth: Depth) -> Result<ClusterRead
 /// Runs an intervention; `None` if no server could be reached.
 pub async fn intervene(access: &Access, command: Command) -> Option<intervention::Ending> {
     let mut session = Session::open(access).await.ok()?;
-    let mut intervention = Intervention::new(command, "operator", now(&access.world));
+    let by = match &command {
+        Command::StopFailed { host, .. } => host.name().to_owned(),
+        _ => "operator".to_owned(),
+    };
+    let mut intervention = Intervention::new(command, &by, now(&access.world));
     let mut answer = intervention::Answer::Nothing;
     let ending = loop {
         answer = match intervention.next(answer) {

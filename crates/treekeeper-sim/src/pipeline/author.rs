@@ -53,6 +53,36 @@ pub(super) fn push_quiet(scene: &Scene) {
     push_files(scene, "pushed: quiet", scene.repository.tip().files.clone());
 }
 
+/// Replaces the newest commit by a good one, with a force push.
+pub(super) fn push_amended(scene: &Scene) {
+    let Some(parent) = scene.repository.tip().parent.clone() else {
+        return;
+    };
+    let (files, _) = changed(scene);
+    let commit = scene
+        .world
+        .draw(|random| generate::finished(random, Some(parent), files));
+    publish(scene, "pushed: rewritten", commit);
+}
+
+/// Pushes a commit that changes only the root of another service.
+pub(super) fn push_other_service(scene: &Scene) {
+    let tip = scene.repository.tip();
+    if tip
+        .desired
+        .nodes
+        .values()
+        .any(|node| Planted::among(node).is_some())
+    {
+        return;
+    }
+
+    let mut files = tip.files.clone();
+    let value = scene.world.draw(|random| good(random, &scene.setting));
+    files[0].nodes.insert("/appendix".to_owned(), value);
+    push_files(scene, "pushed: another service", files);
+}
+
 fn push_files(scene: &Scene, what: &'static str, files: Vec<FileModel>) -> Rc<Commit> {
     let parent = Some(scene.repository.tip().revision.clone());
     publish(

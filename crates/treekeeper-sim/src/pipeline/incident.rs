@@ -6,6 +6,7 @@ use std::time::Duration;
 use treekeeper_core::controller::store::{ledger, pauses};
 use treekeeper_core::controller::{Connection, Runtime, Service as _};
 use treekeeper_core::intervention::{Command, Ending};
+use treekeeper_core::model::cluster::ClusterReading;
 use treekeeper_core::model::fleet_stop::FleetStop;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Ledger, LedgerChange};
 
@@ -105,8 +106,10 @@ pub(super) async fn rule(fleet: &Rc<Fleet>, action: CommitAction) -> Option<()> 
         let clusters = checker.borrow().clusters_of(stage);
         for cluster in clusters {
             let name = &facts.members[cluster].name;
-            let stored =
-                change_ledger(fleet, cluster, |ledger| ledger.apply(name, &ruling, clock.time())).await;
+            let stored = change_ledger(fleet, cluster, |ledger, reading| {
+                ledger.apply(name, &ruling, reading, clock.time())
+            })
+            .await;
             if stored.is_some() && action == CommitAction::Reject {
                 checker
                     .borrow_mut()
@@ -121,10 +124,10 @@ pub(super) async fn rule(fleet: &Rc<Fleet>, action: CommitAction) -> Option<()> 
 pub(super) async fn change_ledger(
     fleet: &Rc<Fleet>,
     cluster: usize,
-    change: impl Fn(&mut Ledger),
+    change: impl Fn(&mut Ledger, &ClusterReading),
 ) -> Option<()> {
     let link = connect(fleet, cluster).await?;
-    let stored = ledger::update(link.session(), |ledger, _| change(ledger)).await;
+    let stored = ledger::update(link.session(), change).await;
     link.close().await;
     stored.ok().map(drop)
 }

@@ -13,6 +13,7 @@ use std::time::Duration;
 
 use memkeeper::database::{Request, Response};
 use treekeeper_core::admission::ServiceRules;
+use treekeeper_core::gate::Expected;
 use treekeeper_core::model::OnDrift;
 use treekeeper_core::promotion::{OnFailure, Stage, StageRecord, WatchRules};
 use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
@@ -53,16 +54,30 @@ pub fn play(random: Random, (setting, mut rates): (Setting, Rates), tracing: Tra
 }
 
 /// Plays a seed of [`on_call`], with one cluster or with stages of two, and returns its world.
-pub fn play_on_call(random: Random, mut setting: Setting, tracing: Tracing) -> World {
+pub fn play_on_call(mut random: Random, mut setting: Setting, tracing: Tracing) -> World {
     // A small commit then has batches, between which a sync can be interrupted.
     setting.operations_max = 8;
+    let has_health = random.below(3) > 0;
+    let has_hosts = random.below(4) > 0;
+    if has_hosts {
+        let gates = [
+            Expected::Live,
+            Expected::Seen { missing_after: None },
+            Expected::Listed(on_call::HOSTS.map(str::to_owned).into()),
+        ];
+        setting.hosts.expected = random.pick(&gates).clone();
+    }
     // The checker expects no deadlines of a run with faults, and this one kills its replica.
     let untimely = Rates {
         per_call: 1,
         ..Rates::default()
     };
     let mut fleet = fleet(random, (setting, untimely), tracing, |random| {
-        stages_of(random, &[&[1], &[2], &[2, 2]])
+        let mut stages = stages_of(random, &[&[1], &[1], &[2], &[2, 2]]);
+        if !has_health {
+            stages.iter_mut().for_each(|stage| stage.required = 0);
+        }
+        stages
     });
     let world = fleet.clusters[0].scene.world.clone();
     if let [only] = &mut fleet.clusters[..] {
@@ -75,6 +90,20 @@ pub fn play_on_call(random: Random, mut setting: Setting, tracing: Tracing) -> W
         fleet.stages = Arc::default();
     }
     for cluster in &mut fleet.clusters {
+        let rules = &mut cluster.rules;
+        rules.hosts = cluster.scene.setting.hosts.clone();
+        if !has_health {
+            // Stages and reloads have verdicts even without a health check.
+            rules.has_probe = false;
+            let watch = rules.watch.take();
+            if rules.is_in_stage || rules.has_steps {
+                rules.watch = watch.map(|watch| WatchRules {
+                    period: Duration::ZERO,
+                    on_failure: OnFailure::Report,
+                    ..watch
+                });
+            }
+        }
         if world.below(3) == 0 {
             cluster.schedule.syncing = Syncing::Manual;
         }
@@ -82,7 +111,8 @@ pub fn play_on_call(random: Random, mut setting: Setting, tracing: Tracing) -> W
             cluster.schedule.drift = Drift::Report;
         }
     }
-    Executor::new(world.clone()).run(on_call::story(Rc::new(fleet)));
+    let hosts: &[&str] = if has_hosts { &on_call::HOSTS } else { &[] };
+    Executor::new(world.clone()).run(on_call::story(Rc::new(fleet), hosts));
     world
 }
 

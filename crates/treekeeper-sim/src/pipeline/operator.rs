@@ -144,7 +144,7 @@ pub(super) async fn approve(fleet: &Rc<Fleet>) {
         .enumerate()
         .filter(|(_, it)| it.stage == Some(stage))
     {
-        change_ledger(fleet, cluster, |ledger| ledger.approve(approval.clone())).await;
+        change_ledger(fleet, cluster, |ledger, _| ledger.approve(approval.clone())).await;
     }
 }
 
@@ -197,7 +197,7 @@ pub(super) async fn submit(fleet: &Rc<Fleet>, cluster: usize, action: Action) ->
 /// A bug's: removes what clusters store about each other.
 pub(super) async fn forget_copies(fleet: &Rc<Fleet>) {
     for cluster in 0..fleet.clusters.len() {
-        let forget = change_ledger(fleet, cluster, |ledger| {
+        let forget = change_ledger(fleet, cluster, |ledger, _| {
             (ledger.rejections, ledger.turns) = Default::default()
         });
         fleet.clusters[cluster].scene.world.crashable(forget).await;

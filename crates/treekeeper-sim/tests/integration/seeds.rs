@@ -137,6 +137,11 @@ fn following_the_first_step_is_safe_and_ends() {
         "decisions",
         "waits",
         "incomplete syncs",
+        "broken hosts",
+        "absent hosts",
+        "holding hosts",
+        "holds during a fetch",
+        "restores",
         "stops over failed trees lifted",
     ] {
         assert!(played.counts.get(&format!("on call: {what}")) >= 10, "{what}");

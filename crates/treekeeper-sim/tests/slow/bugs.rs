@@ -30,6 +30,7 @@ fn find(bug: Bug) -> Option<Violation> {
     let options = Options {
         bug: Some(bug),
         has_stages: bug.needs_stages(),
+        is_on_call: bug.needs_operator(),
         ..Options::default()
     };
     let known = KNOWN_SEEDS.iter().filter(|(it, _)| *it == bug);

@@ -1,8 +1,11 @@
 //! One line and one severity for monitoring systems, worded like zc.zkdeployment's monitors, since alerts depend on the
 //! text.
 
+use std::collections::BTreeSet;
+
 use jiff::Timestamp;
 
+use crate::gate::HostConvergence;
 use crate::model::cluster::ClusterReading;
 use crate::model::{ClusterVersion, printable, utc};
 
@@ -193,7 +196,7 @@ pub fn host(
 }
 
 /// Checks all hosts together, by the time that the slowest host has had to deploy the version.
-pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
+pub fn cluster(cluster: &ClusterReading, hosts: &HostConvergence, now: Timestamp) -> Finding {
     let node = match &cluster.hosts_node {
         Some(node) => node,
         None => return finding(Level::Critical, format!("there is no {}", cluster.hosts_path)),
@@ -208,25 +211,21 @@ pub fn cluster(cluster: &ClusterReading, now: Timestamp) -> Finding {
 
     let since = node.modified_ms.unwrap_or_default();
     let minutes = (now.as_millisecond() - since).max(0) / 60_000;
-    let version = wanted.to_string();
-    // A host is late if it does not run the version, or went offline while deploying it. Hosts whose version
-    // cannot be read are reported separately, as unknown.
-    let late = || {
-        let behind = cluster
-            .hosts
-            .iter()
-            .filter(|host| !host.runs(wanted) && host.version.fault().is_none());
-        behind
-            .map(|host| &host.name)
-            .chain(cluster.vanished_hosts(&version))
-    };
+    // Hosts whose version cannot be read are reported separately, as unknown.
+    let unread = cluster.hosts.iter().filter(|host| host.version.fault().is_some());
+    let unread: BTreeSet<&String> = unread.map(|host| &host.name).collect();
+    let late = || hosts.late().filter(|name| !unread.contains(name));
+    let cause = late()
+        .next()
+        .cloned()
+        .or_else(|| hosts.absences.first().map(ToString::to_string));
     let level = match minutes {
         31.. => Level::Critical,
         16.. => Level::Warning,
         _ => Level::Ok,
     };
 
-    let found = match (late().next(), cluster.host_fault_summary()) {
+    let found = match (cause, cluster.host_fault_summary()) {
         (None, None) => {
             let since = Timestamp::from_millisecond(since).unwrap_or_default();
             let since = utc(since);
@@ -256,6 +255,14 @@ mod tests {
             hosts: vec![Host::new("web-1", Observed::Known(version))],
             ..ClusterReading::never_synced()
         }
+    }
+
+    fn judged(reading: &ClusterReading, now: Timestamp) -> Finding {
+        cluster(
+            reading,
+            &HostConvergence::of(reading, &Default::default(), now),
+            now,
+        )
     }
 
     fn at(seconds: i64) -> Timestamp {
@@ -314,7 +321,7 @@ mod tests {
     #[test]
     fn a_cluster_is_as_late_as_its_slowest_host() {
         let said = |version, minutes: i64| {
-            let found = cluster(&reading(r#"{"version":"a"}"#, version), at(60 + minutes * 60));
+            let found = judged(&reading(r#"{"version":"a"}"#, version), at(60 + minutes * 60));
             format!("{} {}", found.level as u8, found.text)
         };
         let lines = [
@@ -333,12 +340,12 @@ mod tests {
 
     #[test]
     fn nagios_gets_the_level_and_what_was_measured() {
-        let late = cluster(&reading(r#"{"version":"a|b"}"#, Some("a")), at(60 + 16 * 60));
+        let late = judged(&reading(r#"{"version":"a|b"}"#, Some("a")), at(60 + 16 * 60));
         assert_eq!(
             late.to_nagios(),
             "WARNING - Unconverged (web-1 after 16 minutes) | hosts=1 late=1"
         );
-        let fine = cluster(&reading(r#"{"version":"a|b"}"#, Some("a|b")), at(60));
+        let fine = judged(&reading(r#"{"version":"a|b"}"#, Some("a|b")), at(60));
         assert_eq!(
             fine.to_nagios(),
             "OK - Converged (a/b since 1970-01-01T00:01:00Z) | hosts=1 late=0"

@@ -205,6 +205,7 @@ impl ReadCluster {
                 name,
                 version: Observed::Known(version),
                 error: properties.get("error").map(shown),
+                output: properties.get("error_tail").and_then(last_line),
                 repair_error: properties.get("repair_error").map(shown),
                 role: properties.get("role").map(shown),
                 state: properties.get("state").map(shown),
@@ -319,8 +320,7 @@ impl OwnNodes {
             (HISTORY_PATH, Found::Data(..)) | (_, Found::Absent) => {}
             (HISTORY_PATH, Found::Refused(OpFault::NoAuth)) if matches!(read, Read::Data(_)) => {}
             (_, Found::Data(data, stat)) if is_hosts => {
-                let node = HostsNode::new(&data, stat.data_version());
-                self.hosts_node = Some(node.modified(stat.mtime_ms, Zxid(stat.mzxid)));
+                self.hosts_node = Some(super::host_node::hosts_node(&data, &stat));
             }
             (_, Found::Children(names)) if is_hosts => self.names = names,
             (STATE_PATH, Found::Data(data, stat)) => {
@@ -401,6 +401,16 @@ impl Exchange for ReadCluster {
             ))),
         }
     }
+}
+
+/// Returns the last line of a failed command's output, safe to print.
+fn last_line(tail: &Value) -> Option<String> {
+    let Value::String(tail) = tail else {
+        return None;
+    };
+    let tail = tail.to_str_lossy();
+    let masked = SecretNames::built_in().mask(&tail);
+    Some(printable(masked.lines().next_back()?).into_owned())
 }
 
 /// Returns the error that a host reports, safe to print: it may quote a command with its password.

@@ -3,8 +3,8 @@
 
 use super::client::{Client, TRIES_MAX, contended, refusal};
 use super::{Fault, Found, Kind, Mode, ZkReply, ZkRequest};
-use crate::model::cluster::HostsNode;
-use crate::model::{DataVersion, Properties, ZnodePath, decode};
+use crate::model::cluster::{CarriedVersion, HostsNode, STATE_PATH, StateReading};
+use crate::model::{DataVersion, Properties, ZnodePath, Zxid, decode};
 use crate::operation::OpFault;
 
 /// The result of claiming a host's node.
@@ -75,8 +75,24 @@ pub async fn watch_hosts<C: Client>(
     path: &ZnodePath,
 ) -> Result<(Option<HostsNode>, C::Watch), C::Error> {
     match client.watch(path.as_str()).await? {
-        (Found::Data(data, stat), watch) => Ok((Some(HostsNode::new(&data, stat.data_version())), watch)),
+        (Found::Data(data, stat), watch) => Ok((Some(hosts_node(&data, &stat)), watch)),
         (Found::Refused(cause), _) => Err(client.error_of(Fault::refused("reading", path.as_str(), cause))),
         (_, watch) => Ok((None, watch)),
+    }
+}
+
+/// Reads which writes of the hosts' node have chosen no version; `None` also if the state is unreadable.
+pub async fn read_carried<C: Client>(client: &C) -> Result<Option<CarriedVersion>, C::Error> {
+    let Some(node) = client.get_permitted(STATE_PATH).await? else {
+        return Ok(None);
+    };
+    let reading = StateReading::new(&node.data, node.stat.data_version(), Zxid(node.stat.czxid));
+    Ok(reading.state().and_then(|state| state.carried))
+}
+
+pub(super) fn hosts_node(data: &[u8], stat: &super::Stat) -> HostsNode {
+    HostsNode {
+        created_ms: Some(stat.ctime_ms),
+        ..HostsNode::new(data, stat.data_version()).modified(stat.mtime_ms, Zxid(stat.mzxid))
     }
 }

@@ -2,6 +2,7 @@
 //!
 //! An agent writes its own host's entry, and an operator any entry; neither holds the cluster lock.
 
+use super::agent_locks::AgentLock;
 use super::client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
 use super::own_node::{create_directory, update_own};
 use super::{Kind, Mode, Multi, ZkReply, ZkRequest};
@@ -83,6 +84,17 @@ async fn write_entry<C: Client>(
 /// Removes a host from the roster; returns whether it had an entry.
 pub async fn forget_host<C: Client>(client: &C, host: &str) -> Result<bool, C::Error> {
     client.delete(&entry_path(host)).await
+}
+
+/// Releases the role lock that an offline host has kept from a failed or unfinished deploy.
+pub async fn free_role_of<C: Client>(client: &C, host: &str) -> Result<(), C::Error> {
+    let entry = client.get_permitted(&entry_path(host)).await?;
+    if let Some(role) = entry.and_then(|entry| RosterEntry::new(&entry.data, DataVersion::ANY).role)
+        && let Some(lock) = AgentLock::of_role(client, &role, &[host]).await?
+    {
+        lock.release(client).await?;
+    }
+    Ok(())
 }
 
 /// Removes a host from the canaries of the last rollout; returns whether it was one.

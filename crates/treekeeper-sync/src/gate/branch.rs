@@ -5,6 +5,8 @@
 pub struct TargetBranch {
     pub name: String,
     pub choice: BranchChoice,
+    /// Whether it is read from a local clone, which may only lack a pull.
+    pub is_of_clone: bool,
 }
 
 /// Why a sync uses its branch.

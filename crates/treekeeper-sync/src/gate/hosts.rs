@@ -6,7 +6,7 @@ use std::time::Duration;
 use jiff::{SignedDuration, Timestamp};
 
 use crate::model::cluster::{ClusterReading, Fleet, Host, Rollout, RosterEntry};
-use crate::model::{ClusterVersion, NAMED_MAX, Revision, listed, printable};
+use crate::model::{NAMED_MAX, Revision, listed, printable};
 
 /// The configured rules about hosts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -57,6 +57,16 @@ pub struct MissingHost {
     pub absence: String,
     /// Whether the host is on the roster: only then can an operator remove it.
     pub is_remembered: bool,
+}
+
+impl Absence {
+    /// Returns the missing hosts, if it names any.
+    pub fn hosts(&self) -> &[MissingHost] {
+        match self {
+            Absence::Missing(hosts) => hosts,
+            Absence::TooFew { .. } | Absence::NoCanary { .. } => &[],
+        }
+    }
 }
 
 fn missing(hosts: &[MissingHost]) -> String {
@@ -116,12 +126,6 @@ impl HostRules {
             });
         }
         absences
-    }
-
-    /// Returns whether a host went offline while it deployed a commit, so that its result is unknown. The other rules
-    /// already wait for such a host, or have been told not to.
-    pub fn has_unfinished_deploy(&self, reading: &ClusterReading, commit: &Revision) -> bool {
-        self.expected == Expected::Live && reading.vanished_hosts(commit.as_str()).next().is_some()
     }
 
     /// Returns the expected hosts that have no node.
@@ -253,23 +257,10 @@ fn is_given_up(known: &RosterEntry, missing_after: Option<Duration>, now: Timest
     now.duration_since(missed) > SignedDuration::try_from(after).unwrap_or(SignedDuration::MAX)
 }
 
-/// Returns the versions of hosts that a sync waits for and that are not at `expected`.
-pub(super) fn lagging<'a>(
-    reading: &'a ClusterReading,
-    rules: &'a HostRules,
-    expected: &'a ClusterVersion,
-) -> impl Iterator<Item = &'a Host> {
-    let lags = move |host: &&Host| !host.runs(expected);
-    reading
-        .hosts
-        .iter()
-        .filter(lags)
-        .filter(move |host| rules.waits_for(host, reading))
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::model::ClusterVersion;
     use crate::model::Observed;
     use crate::model::cluster::{Drained, HostsNode};
     use crate::model::{DataVersion, Text};

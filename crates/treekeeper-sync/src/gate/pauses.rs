@@ -2,10 +2,8 @@
 
 use jiff::Timestamp;
 
-use super::Withheld;
 use crate::model::cluster::ClusterReading;
 use crate::model::pauses::Pauses;
-use crate::model::remedy::LiftBlocker;
 use crate::model::{Observed, Revision, ZnodePath};
 
 /// An operation that no operator has requested, and that therefore yields to pauses.
@@ -32,7 +30,7 @@ impl Automatic {
         commit: &Revision,
         cluster: &ClusterReading,
         pauses: &Observed<Pauses>,
-    ) -> Option<Withheld> {
+    ) -> Option<&'static str> {
         // A tree that is between two commits is always finished.
         if cluster
             .state
@@ -42,14 +40,6 @@ impl Automatic {
             return None;
         }
 
-        Some(Withheld {
-            commit: commit.clone(),
-            why: self.pause(cluster, pauses)?.to_owned(),
-            lift: LiftBlocker::Pause,
-        })
-    }
-
-    fn pause(&self, cluster: &ClusterReading, pauses: &Observed<Pauses>) -> Option<&'static str> {
         if cluster.are_hosts_paused() {
             return Some("host deploys are paused");
         }

@@ -4,8 +4,8 @@ use jiff::Timestamp;
 
 use super::{Command, Ending, Refusal};
 use crate::code::Code;
-use crate::model::cluster::{ClusterReading, ClusterState, STATE_PATH, StopNote};
-use crate::model::cluster::{FailedDeploy, StateNode};
+use crate::model::cluster::StateNode;
+use crate::model::cluster::{CarriedVersion, ClusterReading, ClusterState, STATE_PATH, StopNote};
 use crate::model::secret::masked_text;
 use crate::model::{
     ClusterVersion, DataVersion, Observed, Properties, Revision, Text, Value, ZnodePath, encode, json_value,
@@ -89,11 +89,16 @@ fn is_stopped(cluster: &ClusterReading) -> bool {
     cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Stop)
 }
 
+/// Returns the state for a write of `/hosts` that chooses no version.
 fn state_of(cluster: &ClusterReading) -> Option<Box<ClusterState>> {
-    match &cluster.state {
-        Observed::Known(StateNode::Present(state, _)) => Some(state.clone()),
-        Observed::Known(StateNode::Absent) | Observed::Unreadable { .. } => None,
-    }
+    let mut state = Box::new(cluster.state.state()?.clone());
+    state.carried = cluster.hosts_node.as_ref().and_then(|node| {
+        Some(CarriedVersion {
+            chosen: node.choosing_write(state.carried)?,
+            through: node.data_version.0.wrapping_add(1),
+        })
+    });
+    Some(state)
 }
 
 /// Raises ALL STOP by setting the version in `/hosts` to null, and records the stop in the state.
@@ -210,8 +215,13 @@ fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool) -> Decisi
         return write(cluster, held, state, Ending::Held { wanted, tree_at });
     }
 
+    if let Some(state) = &mut state
+        && wanted.is_some()
+    {
+        state.carried = None;
+    }
     let ending = Ending::Resumed {
-        failed: FailedDeploy::of(cluster).filter(|failed| resumed.is(&failed.commit)),
+        failed: None,
         is_applying: cluster.state.is_applying(),
         tree_at,
         version: resumed,
@@ -272,6 +282,12 @@ fn unpin(cluster: &ClusterReading) -> Decision {
         return Decision::End(Ending::Unpinned { pin: None });
     };
     state.pinned = None;
+    // The write of `/hosts` must not make the note of a stop look like that of an earlier one.
+    if cluster.stop_note().is_some()
+        && let Some(note) = &mut state.stop
+    {
+        note.hosts_data_version = state.carried.map(|carried| carried.through);
+    }
     let ending = Ending::Unpinned {
         pin: Some((pin, Box::new(cluster.clone()))),
     };

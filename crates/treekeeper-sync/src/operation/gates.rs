@@ -5,8 +5,9 @@ use super::read::Reading;
 use super::run::{End, Run};
 use super::{Event, Mode, Op, Outcome, Receipt, Timestamp};
 use crate::gate;
-use crate::gate::{Absence, Blocker, MissingHost};
+use crate::gate::{Absence, Blocker, MissingHost, Withheld};
 use crate::model::cluster::{ROSTER_PATH, RosterEntry};
+use crate::model::remedy::LiftBlocker;
 use crate::model::{Intent, ZnodePath, utc};
 use crate::plan::TreeDigest;
 
@@ -82,12 +83,14 @@ pub async fn check_pauses(
     };
 
     let pauses = run.shell.read_pauses().await?;
-    match automatic.refusal(
-        &deployment.versions.deployed_revision(),
-        &reading.cluster,
-        &pauses,
-    ) {
-        Some(withheld) => Err(Blocker::Withheld(withheld).into()),
+    let commit = deployment.versions.deployed_revision();
+    match automatic.refusal(&commit, &reading.cluster, &pauses) {
+        Some(why) => Err(Blocker::Withheld(Withheld {
+            commit,
+            why: why.to_owned(),
+            lift: LiftBlocker::Pause,
+        })
+        .into()),
         None => Ok(()),
     }
 }

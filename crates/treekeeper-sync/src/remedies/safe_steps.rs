@@ -2,7 +2,7 @@
 
 use super::command::Command;
 use super::sync_command::CONFLICTS_NAMED_MAX;
-use crate::action::{Action, GrantBody, Step, StepAction, StepKind, Subject};
+use crate::action::{Action, CommitBody, GrantBody, Step, StepAction, StepKind, Subject};
 use crate::model::cluster::{HOSTS_PATH, STATE_PATH};
 use crate::model::pauses::PAUSES_PATH;
 use crate::model::protect::ProtectedBy;
@@ -25,7 +25,7 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         LiftBlocker::Pin => return vec![unpin()],
         LiftBlocker::Drift => return drift(&[]),
         LiftBlocker::Conflict(paths) => return drift(paths),
-        LiftBlocker::FailedCommit => return failed("`--force` deploys it again"),
+        LiftBlocker::FailedCommit => return vec![push_fix()],
         LiftBlocker::Rejected(commit) => {
             return failed(&format!("`retry {commit:.12}` gives it another chance"));
         }
@@ -108,6 +108,15 @@ pub fn push_fix() -> Step {
         "push a fix or a revert, and then see how to deploy it",
     )
     .showing(Subject::NewStatus)
+}
+
+/// Returns the step that clears a commit's failure.
+pub fn retry(kind: StepKind, text: &str, commit: &Revision, stage: Option<String>) -> Step {
+    let body = CommitBody {
+        commit: commit.to_string(),
+        stage,
+    };
+    Step::new(kind, text).of(commit).running(Action::Retry(body))
 }
 
 /// Returns the wait for hosts that have not converged.

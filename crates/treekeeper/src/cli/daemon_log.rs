@@ -167,7 +167,7 @@ impl DaemonLog {
                 say::hint("`treekeeper diff` shows the drift, and how to repair it");
             }
             Drift::Known(_) if !self.quiet => say::say("The tree is in sync."),
-            Drift::Unknown(UnknownDrift::Failed(why)) => {
+            Drift::Unknown(UnknownDrift::Failed(why) | UnknownDrift::Removed(why)) => {
                 say::warning(&format!("the tree cannot be compared: {why}"))
             }
             Drift::Known(_) | Drift::Unknown(_) => {}

@@ -10,7 +10,9 @@ use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 
 use super::action::Reason;
+use super::client::perform;
 use super::global::Global;
+use super::output::{JsonReceipt, print_performed};
 use super::reply::print_ok;
 use super::runtime::block_on;
 use super::say;
@@ -77,6 +79,11 @@ impl CommitArgs {
             return daemon.run(action, self.why.reason.clone(), WaitUntil::Finished);
         }
         let settings = global.fleet()?;
+        if settings.stages.is_empty() && matches!(action, Action::Retry(_)) {
+            let performed = perform(global, global.service()?, action, self.why.reason.clone())?;
+            return print_performed(global, &performed, JsonReceipt::Print);
+        }
+
         let (request, facts) = surveyed(&settings, &action, self.why.reason.as_deref())?;
         // `store` judges the request again, so it also reports a refusal.
         store(global, &settings, &request, &facts)

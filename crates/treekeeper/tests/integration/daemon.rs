@@ -187,7 +187,13 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
     replica.order(Action::Sync(SyncBody::default())).unwrap();
     waiting::wait("the sync", || fixture.version() == second);
     replica.wait_for("in-sync");
-    assert_snapshot!(replica.said(&[&first, &second]), @r#"
+    // The daemon also reports the stop if it reads the cluster before the resume.
+    let said = replica.said(&[&first, &second]);
+    let certain: Vec<&str> = said
+        .lines()
+        .filter(|line| !line.starts_with("ALL STOP, by"))
+        .collect();
+    assert_snapshot!(certain.join("\n"), @r#"
     Stop: ALL STOP: no host deploys and no sync runs.
     Resume: Resumed: hosts should run COMMIT.
     Abort: Aborting the running operation.

@@ -4,10 +4,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::code::Code;
-use treekeeper_core::controller::store::{follow_ups, records};
+use treekeeper_core::controller::store::{follow_ups, records, status};
 use treekeeper_core::layer::Rules;
 use treekeeper_core::model::backup::PartName;
-use treekeeper_core::model::cluster::FailedDeploy;
 use treekeeper_core::model::history::{Entry, HistoryRecord};
 use treekeeper_core::model::remedy::Inspect;
 use treekeeper_core::model::{DesiredTree, Revision};
@@ -27,7 +26,7 @@ use crate::zk::{self, Session, ZkError};
 /// Fails on NoAuth or a lost session.
 pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
     // The history is readable even if the hosts are not.
-    let cluster = async { Ok(zk::read_cluster(session, Depth::Hosts).await.ok()) };
+    let cluster = async { Ok(zk::read_cluster(session, Depth::Permitted).await.ok()) };
     let ((recorded, edits_fault), stored, cluster) =
         tokio::try_join!(recorded(session), stored(session), cluster)?;
     let mut older: BTreeSet<u64> = stored
@@ -36,7 +35,10 @@ pub async fn history(session: &Session) -> Result<HistoryReport, Problem> {
         .map(|it| it.number)
         .collect();
     older.retain(|number| recorded.iter().all(|one| one.number != *number));
-    let on_hosts = cluster.as_ref().and_then(FailedDeploy::of);
+    let on_hosts = match &cluster {
+        Some(cluster) => status::failed_deploy(session, cluster).await?,
+        None => None,
+    };
     let mut report = HistoryReport::of(&recorded, cluster.and_then(|cluster| cluster.converged()));
     report.edits_unknown = edits_fault.map(|fault| fault.to_string());
     report.older_backups = older.into_iter().collect();

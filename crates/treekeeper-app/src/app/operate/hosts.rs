@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_core::action::DrainBody;
 use treekeeper_core::code::Code;
-use treekeeper_core::exchange::{RosterUpdate, forget_host, free_slots_of, leave_rollout, remember_host};
+use treekeeper_core::exchange::{
+    RosterUpdate, forget_host, free_role_of, free_slots_of, leave_rollout, remember_host,
+};
 use treekeeper_core::gate::{Expected, HostRules};
 use treekeeper_core::model::cluster::{Drained, RosterEntry};
 use treekeeper_core::model::printable;
@@ -116,6 +118,7 @@ pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bo
     });
     // `None` leaves the roster as it is: the host is unknown, or already in the requested state.
     let change = |known: Option<RosterEntry>, _| {
+        let known = known.or_else(|| session.lists_host(host).then(RosterEntry::default));
         let known = known.filter(|known| known.drained.is_some() != drained.is_some())?;
         Some(RosterEntry {
             drained: drained.clone(),
@@ -127,11 +130,12 @@ pub async fn drain(session: &Session, host: &str, by: Option<&str>) -> Result<bo
     match remember_host(session, host, change).await? {
         RosterUpdate::Written => {
             // A drained host must not hold up the others. It stops being a canary and, if it is offline,
-            // loses its slots for parallel deploys.
+            // loses its slots for parallel deploys and the lock of its role.
             if by.is_some() {
                 leave_rollout(session, host).await?;
                 if !is_there(session, host).await? {
                     free_slots_of(session, host, None).await?;
+                    free_role_of(session, host).await?;
                 }
             }
             Ok(true)
@@ -157,6 +161,7 @@ pub async fn remove(session: &Session, host: &str) -> Result<(), Problem> {
     // The other hosts must not wait for this host's deploy.
     let was_canary = leave_rollout(session, host).await?;
     free_slots_of(session, host, None).await?;
+    free_role_of(session, host).await?;
     // zc.zkdeployment's agents are not on the roster, but can be canaries.
     if forget_host(session, host).await? || was_canary {
         Ok(())

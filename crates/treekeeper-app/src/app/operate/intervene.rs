@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::code::Code;
+use treekeeper_core::controller::store::status;
 use treekeeper_core::controller::{CANCEL_GRACE, ClusterClient};
 use treekeeper_core::intervention::{Command, Ending, Refusal};
 use treekeeper_core::model::cluster::FailedDeploy;
@@ -200,11 +201,11 @@ pub async fn pause_warning(connection: &Connection) -> Option<Line> {
 
 /// Reads the failed deploy that hosts report, before they retry it; a resume does not depend on this.
 async fn failed_deploy(connection: &Connection, cancel: &CancellationToken) -> Option<FailedDeploy> {
-    let reading = tokio::time::timeout(
-        HOSTS_READ_MAX,
-        zk::read_cluster(connection.session(), Depth::Permitted),
-    );
-    FailedDeploy::of(&cancel.run_until_cancelled(reading).await?.ok()?.ok()?)
+    let reading = tokio::time::timeout(HOSTS_READ_MAX, async {
+        let cluster = zk::read_cluster(connection.session(), Depth::Permitted).await?;
+        status::failed_deploy(connection.session(), &cluster).await
+    });
+    cancel.run_until_cancelled(reading).await?.ok()?.ok()?
 }
 
 async fn once(

@@ -85,7 +85,7 @@ pub fn check_reason(action: CommitAction, reason: Option<&str>) -> Result<(), Pr
 /// Returns a usage error.
 pub fn check_stages(stages: &[Stage]) -> Result<(), Problem> {
     if stages.is_empty() {
-        let hint = "without stages, `treekeeper sync --wait` waits for a commit, and `--force` retries one";
+        let hint = "without stages, `treekeeper sync --wait` waits for a commit";
         return Err(Problem::usage("the configuration has no stages").with_hint(hint));
     }
     Ok(())
@@ -119,12 +119,7 @@ pub fn stage_named(stages: &[Stage], name: &str) -> Result<usize, Problem> {
 /// # Errors
 /// Fails if the text is not a commit id, or does not match exactly one commit of the branch.
 pub fn commit_named(facts: &Facts, id: &str) -> Result<Revision, Problem> {
-    if id.len() < DIGITS_MIN || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
-        return Err(Problem::usage(format!(
-            "{} is not a commit id of at least {DIGITS_MIN} digits",
-            quoted(id)
-        )));
-    }
+    check_commit_id(id)?;
     facts
         .branch
         .find(&id.to_ascii_lowercase())
@@ -133,6 +128,20 @@ pub fn commit_named(facts: &Facts, id: &str) -> Result<Revision, Problem> {
             Problem::absent(format!("{} does not identify a commit of the branch", quoted(id)))
                 .with_code(Code::NO_REVISION)
         })
+}
+
+/// Refuses a text that is no commit id, or too short an abbreviation.
+///
+/// # Errors
+/// Returns a usage error.
+pub fn check_commit_id(id: &str) -> Result<(), Problem> {
+    if id.len() < DIGITS_MIN || !id.bytes().all(|byte| byte.is_ascii_hexdigit()) {
+        return Err(Problem::usage(format!(
+            "{} is not a commit id of at least {DIGITS_MIN} digits",
+            quoted(id)
+        )));
+    }
+    Ok(())
 }
 
 /// Returns the decision that the clusters store for a request.
@@ -325,7 +334,10 @@ async fn store(
     let session = Session::open(connection).await?;
     let stored = async {
         if let Some(ruling) = ruling {
-            ledger::update(&session, |ledger, _| ledger.apply(name, ruling, Timestamp::now())).await?;
+            ledger::update(&session, |ledger, cluster| {
+                ledger.apply(name, ruling, cluster, Timestamp::now())
+            })
+            .await?;
         }
         audit::record_or_warn(&session, entry, &format!("action {}", entry.id)).await;
         Ok(())

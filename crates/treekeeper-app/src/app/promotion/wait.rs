@@ -8,6 +8,7 @@ use treekeeper_core::code::Code;
 use treekeeper_core::controller::Service;
 use treekeeper_core::controller::store::follow_ups;
 use treekeeper_core::controller::watch::Watch;
+use treekeeper_core::gate::HostConvergence;
 use treekeeper_core::model::{ClusterVersion, Phrase, Revision};
 use treekeeper_core::operation::{Depth, Failure, Timestamp};
 use treekeeper_core::promotion::{HostsState, Verdict, VerdictState};
@@ -71,7 +72,11 @@ impl Wait {
                     return Err(Problem::error(due));
                 }
                 let cluster = zk::read_cluster(connection.session(), Depth::Permitted).await?;
-                let hosts = HostsState::of(&cluster, &service.rules().hosts, Timestamp::now());
+                let hosts = HostsState::from(&HostConvergence::of(
+                    &cluster,
+                    &service.rules().hosts,
+                    Timestamp::now(),
+                ));
                 return Ok(Some(DeploymentState {
                     hosts: (cluster.current().as_ref() == Some(&self.commit)).then_some(hosts),
                     verdict: None,
@@ -179,6 +184,12 @@ impl Wait {
             (Some(verdict), _) if verdict.is_rejected() => {
                 failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, verdict.sentence())
             }
+            (_, Some(HostsState::Broken(why))) => {
+                failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, why.clone())
+            }
+            // A commit that has passed earlier still waits for a host that has fallen behind since.
+            (_, Some(HostsState::Converging | HostsState::Unknown(_))) if !seen.is_stopped => return None,
+            (Some(_), Some(HostsState::Failed(_))) => return None,
             (None, Some(HostsState::Failed(why))) => failed(
                 Exit::Unhealthy,
                 Code::DEPLOYMENT_FAILED,

@@ -99,6 +99,11 @@ impl GenerationRecord {
             .unwrap_or_default()
     }
 
+    /// Returns the states that a daemon has stored under any connection string.
+    pub fn all_last_states(&self) -> Vec<LastState> {
+        read(&self.daemon_file()).into_values().collect()
+    }
+
     /// Stores a daemon's last state, so that a restart does not make it forget a stop or a pin.
     pub fn store_last_state(&self, state: &LastState) {
         let mut all = read(&self.daemon_file());

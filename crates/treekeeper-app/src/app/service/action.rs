@@ -194,6 +194,7 @@ impl ClusterService {
             Action::Sync(sync) => return service.deploy(sync, run).await,
             Action::Rollback(rollback) => return service.roll_back(rollback, run).await,
             Action::Restore(restore) => return service.restore(restore, run).await,
+            Action::Retry(retry) => return service.retry(retry, run).await,
             Action::Stop => Intervention::Stop { reason },
             Action::Resume(ResumeBody { version, force }) => Intervention::Resume {
                 version: version.clone(),
@@ -201,12 +202,7 @@ impl ClusterService {
             },
             Action::Pause(PauseBody(Hold::Hosts)) => Intervention::Pause,
             Action::Unpin => Intervention::Unpin,
-            Action::Heal(_)
-            | Action::Abort
-            | Action::Approve(_)
-            | Action::Promote(_)
-            | Action::Reject(_)
-            | Action::Retry(_) => {
+            Action::Heal(_) | Action::Abort | Action::Approve(_) | Action::Promote(_) | Action::Reject(_) => {
                 return Err(Problem::error("only a daemon or a fleet can run this action"));
             }
             // The remaining actions only write treekeeper's own znodes. After a cancellation, they get a

@@ -138,6 +138,12 @@ impl Service for ClusterService {
             .unwrap_or_default()
     }
 
+    fn all_last_states(&self) -> Vec<LastState> {
+        self.memory()
+            .map(GenerationRecord::all_last_states)
+            .unwrap_or_default()
+    }
+
     fn store_last_state(&self, state: &LastState) {
         if let Some(memory) = self.memory() {
             memory.store_last_state(state);

@@ -469,5 +469,5 @@ async fn health(
     if let Some(watch) = &rules.watch {
         observation.judge_hosts(&rules.hosts, watch, Timestamp::now());
     }
-    Ok(observation.health(&rules.hosts, Timestamp::now()))
+    Ok(observation.health(Timestamp::now()))
 }

@@ -15,6 +15,7 @@ mod offline;
 mod own_znodes;
 mod performed;
 mod query;
+mod retry;
 pub mod several;
 
 use std::sync::Arc;

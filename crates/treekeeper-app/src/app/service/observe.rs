@@ -297,7 +297,11 @@ impl ClusterService {
             .cluster
             .as_ref()
             .is_some_and(|(reading, _)| reading.commit.is_none());
-        if tip.is_none() && is_empty && self.stage().is_some() {
+        // So can the successor of a commit that a force push has removed before this machine fetched it.
+        let is_removed = known
+            .reading()
+            .is_some_and(|reading| matches!(reading.drift, Drift::Unknown(UnknownDrift::Removed(_))));
+        if tip.is_none() && (is_removed || (is_empty && self.stage().is_some())) {
             tip = self.resolve(None, run.cancel).await.ok();
         }
         let chosen = self.observe_fleet(tip.as_ref(), known, run.cancel).await;

@@ -193,7 +193,11 @@ impl<P: Process> Daemon<P> {
             self.found(measured.clone()).await;
             self.known.drift_at = Some(self.time());
         }
-        measured.is_found() || matches!(measured, Drift::Unknown(UnknownDrift::Failed(_)))
+        measured.is_found()
+            || matches!(
+                measured,
+                Drift::Unknown(UnknownDrift::Failed(_) | UnknownDrift::Removed(_))
+            )
     }
 
     fn name_drifted(&mut self, measured: &Receipt) {

@@ -87,9 +87,7 @@ impl<P: Process> StatusPublisher<P> {
 
         let mut health = match (&known.outage, known.observation()) {
             (Some(why), _) => Err(why.clone()),
-            (None, Some(observation)) => {
-                Ok(observation.health(&service.rules().hosts, service.runtime().time()))
-            }
+            (None, Some(observation)) => Ok(observation.health(service.runtime().time())),
             (None, None) => return,
         };
         if let Ok(Observed::Known(health)) = &mut health {

@@ -29,6 +29,7 @@ use crate::report::conclusion::{ActionState, Conclusion};
 impl<P: Process> Daemon<P> {
     /// Remembers a state, unless it may be that of a restore; returns whether it was remembered.
     pub(super) fn advance_last_state(&mut self, state: LastState) -> bool {
+        self.recognize(&state);
         if self.is_rewound || state.precedes(&self.last_state) {
             return false;
         }
@@ -36,8 +37,21 @@ impl<P: Process> Daemon<P> {
         true
     }
 
-    /// Remembers a stop that only the observer has seen, during a long task.
-    pub(super) fn adopt_observed_stop(&mut self) {
+    /// Continues from the state that was stored under another address, if the data is that cluster's.
+    fn recognize(&mut self, state: &LastState) {
+        if self.last_state.generation > 0 || state.generation == 0 {
+            return;
+        }
+        let stored = self.service.all_last_states().into_iter();
+        let same = stored.filter(|seen| seen.generation > 0 && state.is_of_same_cluster(seen));
+        if let Some(newest) = same.max_by_key(|seen| (seen.rewound_at, seen.hosts_modified_ms)) {
+            self.last_state = newest;
+            self.service.store_last_state(&self.last_state);
+        }
+    }
+
+    /// Remembers a hold that only the observer has seen, during a long task.
+    pub(super) fn adopt_observed_hold(&mut self) {
         let (published, _) = self.publisher.known();
         if let (Some(observed), Some(own)) = (published.reading(), self.known.reading())
             && !Arc::ptr_eq(&observed.observation, &own.observation)
@@ -45,7 +59,7 @@ impl<P: Process> Daemon<P> {
             let state =
                 self.last_state
                     .updated(observed.reading(), &observed.observation.records, self.time());
-            if state.is_stopped {
+            if state.has_hold() {
                 self.advance_last_state(state);
             }
         }
@@ -60,8 +74,9 @@ impl<P: Process> Daemon<P> {
         connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
     ) -> Result<bool, Problem> {
-        let rewound_at = self.last_state.rewound_at;
         let (mut state, mut records) = self.read_state(connection.session()).await?;
+        self.recognize(&state);
+        let rewound_at = self.last_state.rewound_at;
         if state.precedes(&self.last_state) {
             // A new session can be on a server that lags behind.
             connection.session().await_leader().await?;

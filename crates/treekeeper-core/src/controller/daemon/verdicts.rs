@@ -3,12 +3,21 @@
 use super::process::Process;
 use super::{Daemon, Notice};
 use crate::observation::ClusterObservation;
-use crate::promotion::{Verdict, VerdictState};
-use crate::reconciler::Role;
+use crate::promotion::{HostsState, Verdict, VerdictState};
+use crate::reconciler::{Event, Role};
 
 impl<P: Process> Daemon<P> {
     /// Wakes the watcher if it has work, and logs a verdict that the previous observation did not have.
-    pub(super) async fn note_verdicts(&self, observation: &ClusterObservation) {
+    pub(super) async fn note_verdicts(&mut self, observation: &ClusterObservation) {
+        // A retry may admit the commit that the last poll has refused.
+        if self
+            .known
+            .observation()
+            .is_some_and(|previous| failures(observation) < failures(previous))
+        {
+            self.handle_event(Event::PollBy(self.now()));
+        }
+
         self.is_watch_due
             .set(needs_watcher(observation) && self.reconciler.role() == Some(Role::Leader));
 
@@ -23,6 +32,12 @@ impl<P: Process> Daemon<P> {
     }
 }
 
+fn failures(observation: &ClusterObservation) -> usize {
+    observation
+        .known_verdicts()
+        .map_or(0, |ledger| ledger.failed_trees().count())
+}
+
 fn needs_watcher(observation: &ClusterObservation) -> bool {
     let Some(ledger) = observation.known_verdicts() else {
         return false;
@@ -32,7 +47,12 @@ fn needs_watcher(observation: &ClusterObservation) -> bool {
         .ledger
         .known()
         .is_ok_and(|stored| stored.as_ref() == Some(ledger));
+    let is_refuted = matches!(HostsState::from(&observation.convergence), HostsState::Failed(_))
+        && ledger
+            .current_verdict()
+            .is_some_and(|verdict| verdict.state == VerdictState::Passed);
     !is_stored
+        || is_refuted
         || ledger.is_open()
         || ledger.due_follow_ups(&observation.follow_ups).is_some()
         || observation.follow_ups.known_skipped().is_some()

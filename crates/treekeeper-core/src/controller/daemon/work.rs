@@ -298,7 +298,7 @@ impl<P: Process> Daemon<P> {
         cancel: &CancelOf<P>,
     ) -> Result<ClusterObservation, Problem> {
         self.process.record(Progress::Reading);
-        self.adopt_observed_stop();
+        self.adopt_observed_hold();
         let mut observation =
             Membership::observe(self.membership.as_ref(), connection.session(), &self.rules).await?;
 

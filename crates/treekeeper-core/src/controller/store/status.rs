@@ -8,6 +8,8 @@ use super::{follow_ups, ledger, records};
 use crate::admission::ServiceRules;
 use crate::code::Code;
 use crate::controller::connection::ClusterClient;
+use crate::gate::{Blame, HostConvergence, HostRules};
+use crate::model::cluster::{ClusterReading, FailedDeploy};
 use crate::model::remedy::Inspect;
 use crate::model::{Observed, ZnodePath};
 use crate::observation::{ClusterObservation, Records};
@@ -64,7 +66,12 @@ pub async fn observe_with<C: ClusterClient>(
             Some(Observed::Known(Arc::new(ledger)))
         }
     };
+    let convergence = match &verdicts {
+        Some(Observed::Known(ledger)) => ledger.convergence(&cluster, &rules.hosts, session.time()),
+        _ => HostConvergence::of(&cluster, &rules.hosts, session.time()),
+    };
     Ok(ClusterObservation {
+        convergence,
         cluster,
         contenders,
         records,
@@ -86,4 +93,28 @@ pub async fn deployed(session: &impl ClusterClient) -> Result<Compared, Problem>
         .with_code(Code::NOTHING_TO_COMPARE)
         .with_remedy(Inspect::Plan)
     })
+}
+
+/// Returns the deployed commit if it has failed on hosts, unless the hosts are at fault.
+///
+/// # Errors
+/// Fails on a lost session.
+pub async fn failed_deploy(
+    session: &impl ClusterClient,
+    cluster: &ClusterReading,
+) -> Result<Option<FailedDeploy>, Problem> {
+    let stored = records::read(session).await?.ledger;
+    let ledger = stored
+        .partial()
+        .cloned()
+        .flatten()
+        .filter(|ledger| ledger.current == cluster.current());
+    let hosts = ledger
+        .unwrap_or_default()
+        .convergence(cluster, &HostRules::default(), session.time());
+    let failure = hosts.failure.filter(|failure| failure.blame == Blame::Commit);
+    Ok(failure.map(|failure| FailedDeploy {
+        commit: failure.commit,
+        hosts: failure.hosts,
+    }))
 }

@@ -272,16 +272,18 @@ impl<'a, S: Service> Watch<'a, S> {
         change: impl Fn(&mut Ledger, &HostsState),
     ) -> Result<WatchState, Problem> {
         let hosts_of = |ledger: &Ledger, cluster: &_| {
-            ledger.hosts_state(cluster, &self.settings.hosts, self.service.runtime().time())
+            ledger.convergence(cluster, &self.settings.hosts, self.service.runtime().time())
         };
         let (ledger, cluster) = ledger::update(session, |ledger, cluster| {
-            let hosts = hosts_of(ledger, cluster);
+            let convergence = hosts_of(ledger, cluster);
+            let hosts = HostsState::from(&convergence);
             change(ledger, &hosts);
+            ledger.note_convergence(&convergence);
             ledger.note_hosts(&hosts, &self.rules);
         })
         .await?;
 
-        let hosts = hosts_of(&ledger, &cluster);
+        let hosts = HostsState::from(&hosts_of(&ledger, &cluster));
         let next = match ledger.due(&hosts, &self.rules, self.service.runtime().time()) {
             WatchStep::Nothing => None,
             WatchStep::CheckIn(time) => Some(time),

@@ -16,7 +16,7 @@ fn rule(facts: &mut Facts, action: CommitAction, digit: char) -> Result<(), Comm
     let ruling = facts.ruling(&request, at(0))?;
     for place in 0..facts.members.len() {
         let name = facts.members[place].name.clone();
-        own(facts, place).apply(&name, &ruling, at(0));
+        own(facts, place).apply(&name, &ruling, &ClusterReading::never_synced(), at(0));
     }
     Ok(())
 }

@@ -5,6 +5,7 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 
+use crate::code::Code;
 use crate::model::Revision;
 use crate::model::cluster::{ClusterReading, Meaning};
 use crate::operation::{Outcome, Receipt};
@@ -34,6 +35,8 @@ pub enum UnknownDrift {
     Unplannable,
     /// Reading failed for this reason; safe to print.
     Failed(String),
+    /// The repository does not have the commit, as after a force push; the message is safe to print.
+    Removed(String),
 }
 
 impl fmt::Display for UnknownDrift {
@@ -45,7 +48,7 @@ impl fmt::Display for UnknownDrift {
             UnknownDrift::NothingDeployed => "no commit is deployed",
             UnknownDrift::NoRepository => "no repository is configured (--url)",
             UnknownDrift::Unplannable => "the deployed commit cannot be planned",
-            UnknownDrift::Failed(why) => why,
+            UnknownDrift::Failed(why) | UnknownDrift::Removed(why) => why,
         })
     }
 }
@@ -90,6 +93,9 @@ impl Drift {
                 acl: plan.acls.differing(),
                 ..plan.counts()
             }),
+            (Outcome::Failed(failure), _) if failure.code == Some(Code::NO_REVISION) => {
+                Drift::Unknown(UnknownDrift::Removed(failure.message.clone()))
+            }
             (Outcome::Failed(failure), _) => Drift::Unknown(UnknownDrift::Failed(failure.message.clone())),
             _ => Drift::Unknown(UnknownDrift::Unplannable),
         }

@@ -8,7 +8,7 @@ use serde::Serialize;
 use strum::{IntoStaticStr, VariantArray};
 
 use crate::convergence::rollout::{self, RolloutCondition};
-use crate::model::cluster::{ClusterReading, Fleet, Host, RosterEntry};
+use crate::model::cluster::{ClusterReading, Fleet, HOLDING, Host, RosterEntry};
 use crate::model::{ClusterVersion, NAMED_MAX, listed, printable, whole_seconds};
 use crate::report::counted;
 
@@ -68,7 +68,7 @@ pub enum HostState {
     Failed,
     /// ACLs forbid reading the host's version.
     Unknown,
-    /// The cluster is stopped or paused: no host deploys.
+    /// The cluster is stopped or paused, or the host keeps its version after a restore of ZooKeeper.
     Held,
     Converged,
     /// The host has to wait for canaries, or for other hosts.
@@ -113,6 +113,7 @@ impl HostState {
             _ if host.version.fault().is_some() => HostState::Unknown,
             (Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused), _) => HostState::Held,
             (Ok(wanted), _) if host.runs(wanted) => HostState::Converged,
+            (_, Some(HOLDING)) => HostState::Held,
             (_, Some("waiting")) => HostState::Waiting,
             (_, Some("deploying")) => HostState::Deploying,
             _ => HostState::Behind,

@@ -14,6 +14,7 @@ use super::hosts::HostState;
 use super::hosts::{MissingReport, RolloutReport, missing, skipped_canaries, skipped_text};
 use super::lock::CandidateReport;
 use super::owed::FollowUpReport;
+use crate::gate::HostConvergence;
 use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase};
 use crate::model::lock_queue::Queue;
 use crate::model::pauses::Pause;
@@ -145,23 +146,12 @@ impl Reading {
 
     /// Summarizes the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
     pub(crate) fn sentence(&self) -> String {
-        sentence(self.reading())
+        sentence(self.reading(), self.convergence())
     }
 
-    /// Returns whether an online host is not known to run the version that it should.
-    pub fn has_late_hosts(&self) -> bool {
-        self.reading()
-            .hosts
-            .iter()
-            .any(|host| is_behind(host, self.reading()))
-    }
-
-    /// Returns whether a host went offline while it deployed the current version.
-    pub(crate) fn has_vanished_hosts(&self) -> bool {
-        let Some(version) = &self.version() else {
-            return false;
-        };
-        self.reading().vanished_hosts(version).next().is_some()
+    /// Returns the hosts' progress with the version.
+    pub fn convergence(&self) -> &HostConvergence {
+        &self.observation.convergence
     }
 
     /// Returns the notice of a restore of ZooKeeper, for as long as one of its pauses lasts.
@@ -420,7 +410,9 @@ fn host_line(host: &Host, cluster: &ClusterReading) -> String {
     let version = host
         .known_version()
         .map_or(absent.to_owned(), ClusterVersion::short);
-    let behind = if is_behind(host, cluster) && host.version.fault().is_none() {
+    let behind = if host.is_holding() {
+        "  holding"
+    } else if is_behind(host, cluster) && host.version.fault().is_none() {
         "  behind"
     } else {
         ""
@@ -431,7 +423,16 @@ fn host_line(host: &Host, cluster: &ClusterReading) -> String {
         .unwrap_or_default();
     let repair = host.truncated_repair_error();
     let repair = repair.map_or_else(String::new, |why| format!("  cannot repair its files: {why}"));
-    format!("host      {}  {version}{behind}{error}{repair}", host.name)
+    let entry = cluster.fleet.as_ref().and_then(|fleet| fleet.entry(&host.name));
+    let drained = if entry.is_some_and(|entry| entry.drained.is_some()) {
+        "  drained"
+    } else {
+        ""
+    };
+    format!(
+        "host      {}  {version}{behind}{drained}{error}{repair}",
+        host.name
+    )
 }
 
 #[cfg(test)]

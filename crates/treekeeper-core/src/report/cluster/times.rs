@@ -5,6 +5,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 
 use super::reading::Reading;
+use crate::gate::ConvergenceState;
 use crate::model::{printable, whole_seconds};
 
 /// The times of a commit's milestones, as far as they are known; RFC 3339.
@@ -34,8 +35,7 @@ impl Times {
 }
 
 fn converged_at(cluster: &Reading) -> Option<Timestamp> {
-    let is_unproven = cluster.hosts_unknown.is_some() || cluster.hosts.iter().any(|host| host.behind);
-    if cluster.stopped || cluster.paused || is_unproven {
+    if cluster.convergence().state != ConvergenceState::Converged {
         return None;
     }
     let reports = cluster

@@ -255,6 +255,14 @@ fn hosts_that_follow(cluster: &ClusterReading) -> Vec<String> {
         return vec![format!("It is unknown which hosts must still deploy it: {why}.")];
     }
 
+    let holding = cluster.hosts.iter().filter(|host| host.is_holding()).count();
+    if holding > 0 {
+        let hosts = counted(holding, "host");
+        return vec![format!(
+            "{hosts} held back after a restore of ZooKeeper; `status` shows whether they follow."
+        )];
+    }
+
     let is_behind = |host: &&Host| !host.runs(&expected);
     let behind: Vec<&Host> = cluster.hosts.iter().filter(is_behind).collect();
     let count = counted(cluster.hosts.len(), "host");

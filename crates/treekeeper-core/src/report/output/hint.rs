@@ -16,7 +16,7 @@ const LOCAL: &str = "acl agent apply capture doctor export get import init ln ls
 const READS_GIT: &str = "apply approve blame capture diff doctor fleet history plan promote reject retry \
                          rollback serve status sync";
 /// The commands that act on all clusters.
-const FLEET_ACTIONS: &str = "approve fleet promote reject retry";
+const FLEET_ACTIONS: &str = "approve fleet promote reject";
 /// The options that keep a command from running in a daemon.
 const LOCAL_OPTIONS: [&str; 4] = ["--out", "--worktree", "--against", "--show-secrets"];
 

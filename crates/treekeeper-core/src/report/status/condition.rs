@@ -6,9 +6,11 @@ use strum::{EnumDiscriminants, VariantArray};
 
 use super::attempt::Attempt;
 use super::observations::HeldBack;
+use crate::gate::{Blame, HostConvergence, HostFailure};
 use crate::model::cluster::{Pin, StopNote};
 use crate::model::follow_up::StepFailure;
 use crate::model::pauses::Pause;
+use crate::model::rewind::REWOUND;
 use crate::model::{NAMED_MAX, Revision, listed};
 use crate::plan::Counts;
 use crate::promotion::{Verdict, Wait};
@@ -36,6 +38,8 @@ pub enum Condition {
     FailedOnHosts(FailedTree),
     /// The live commit has failed elsewhere in the stage, or was rejected.
     Suspect(FailedTree),
+    /// Hosts cannot deploy a commit that is not at fault.
+    HostsBroken(BrokenHosts),
     /// The check also fails after the rollback from this commit.
     StillUnhealthy(Box<Verdict>),
     /// An application refuses the live files, which has not failed a commit.
@@ -63,6 +67,8 @@ pub enum Condition {
     Pinned(Pin),
     HostsPaused,
     SyncsPaused(Pause),
+    /// Hosts that are waited for are offline.
+    HostsAbsent(Box<HostConvergence>),
     /// An operator's command was refused, or would be.
     Refused(Arc<Attempt>),
     /// The stage does not let the next commit pass yet.
@@ -87,6 +93,11 @@ pub enum Condition {
     VersionChanged,
     /// The stage has released this commit, which no poll has seen yet.
     Released(Revision),
+    /// These hosts keep their version after a restore of ZooKeeper, whose copy has this commit.
+    HostsHolding {
+        hosts: Vec<String>,
+        commit: Revision,
+    },
     /// The tree cannot be compared with the deployed commit.
     Incomparable(UnknownDrift),
     NoRepository,
@@ -121,6 +132,23 @@ pub struct FailedTree {
     pub orphans: usize,
     /// The plan of the rollback to it, if one was made.
     pub rollback: Option<Arc<Attempt>>,
+    pub hosts: Box<HostConvergence>,
+    /// Whether no earlier deployment is known.
+    pub is_first: bool,
+    /// The name of the cluster's stage.
+    pub stage: Option<String>,
+}
+
+/// Hosts that cannot deploy a commit which has passed, or which a rollback has chosen.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct BrokenHosts {
+    pub failure: HostFailure,
+    /// The failing hosts that are on the roster and not drained.
+    pub enrolled: Vec<String>,
+    /// See [`HostConvergence::is_listed`].
+    pub is_listed: bool,
+    /// Whether the failure is the cause of ALL STOP.
+    pub has_stopped: bool,
 }
 
 /// The evidence against a commit.
@@ -212,6 +240,14 @@ impl Condition {
             Self::Released(commit) => format!("{commit:.12} is not deployed yet"),
             Self::Incomparable(why) => format!("the tree cannot be compared: {why}"),
             Self::NoRepository => Self::Incomparable(UnknownDrift::NoRepository).message(),
+            Self::HostsBroken(broken) => broken.failure.of_hosts(),
+            Self::HostsAbsent(_) => "hosts are offline".to_owned(),
+            Self::HostsHolding { hosts, commit } => {
+                format!(
+                    "{REWOUND}, so its version {commit:.12} is not deployed on {}",
+                    listed(hosts, NAMED_MAX)
+                )
+            }
             Self::HostsConverging => "hosts have not converged".to_owned(),
             Self::Observing => "a comparison is due".to_owned(),
             Self::HeldBack(HeldBack { commit, wait, .. }) => match wait {
@@ -229,7 +265,7 @@ impl Condition {
 
 impl FailedTree {
     fn message(&self) -> String {
-        match &self.cause {
+        let message = match &self.cause {
             Cause::Verdict(verdict) => verdict.sentence(),
             Cause::Hosts(hosts) => format!(
                 "the hosts were to deploy {:.12}, which failed on {}",
@@ -237,12 +273,20 @@ impl FailedTree {
                 listed(hosts, NAMED_MAX)
             ),
             Cause::Stage(warning) => warning.clone(),
+        };
+        self.with_successes(message)
+    }
+
+    fn with_successes(&self, text: String) -> String {
+        match &self.hosts.failure {
+            Some(failure) if failure.blame == Blame::Commit => format!("{text}; {}", failure.successes()),
+            _ => text,
         }
     }
 
     /// Returns why the commit has failed, such as the output of the health check.
     pub fn reason(&self) -> String {
-        match &self.cause {
+        let reason = match &self.cause {
             Cause::Verdict(verdict) => {
                 let reason = verdict.reason.clone().unwrap_or_default();
                 match &verdict.no_rollback {
@@ -252,7 +296,8 @@ impl FailedTree {
             }
             Cause::Hosts(hosts) => format!("the deploy failed on {}", listed(hosts, NAMED_MAX)),
             Cause::Stage(warning) => warning.clone(),
-        }
+        };
+        self.with_successes(reason)
     }
 }
 

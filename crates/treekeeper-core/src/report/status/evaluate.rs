@@ -5,14 +5,15 @@ use std::sync::Arc;
 use super::condition::{Cause, Condition, FailedTree, NextCommit};
 use super::observations::Observations;
 use crate::code::Code;
-use crate::gate::Blocker;
-use crate::model::Revision;
-use crate::model::cluster::FailedDeploy;
+use crate::gate::{Blame, Blocker};
+use crate::model::cluster::ClusterReading;
 use crate::model::pauses::Hold;
+use crate::model::{ClusterVersion, Revision};
 use crate::promotion::{Verdict, VerdictState};
 use crate::report::drift::{Drift, UnknownDrift};
 use crate::report::reading::Reading;
 use crate::report::reply::OutcomeWord;
+use crate::report::status::condition::BrokenHosts;
 
 /// Returns every condition that holds, in the order of their kinds.
 pub(super) fn conditions(known: &Observations) -> Vec<Condition> {
@@ -22,6 +23,7 @@ pub(super) fn conditions(known: &Observations) -> Vec<Condition> {
         (None, Some(reading)) => [
             holds(reading),
             failures(known, reading),
+            hosts(reading),
             progress(known, reading),
             commits(known, reading),
             tree(known, reading),
@@ -88,7 +90,11 @@ fn holds(reading: &Reading) -> Vec<Condition> {
 /// Returns the failures of the live commit, and of a newer one that was rolled back.
 fn failures(known: &Observations, reading: &Reading) -> Vec<Condition> {
     let current = reading.reading().current();
-    let on_hosts = FailedDeploy::of(reading.reading());
+    let on_hosts = reading
+        .convergence()
+        .failure
+        .as_ref()
+        .filter(|failure| failure.blame == Blame::Commit);
     let is_suspect = |commit: &Revision| known.suspects.iter().any(|(suspect, _)| suspect == commit);
     let live = |commit: &Revision, cause| {
         let passed = reading
@@ -103,8 +109,7 @@ fn failures(known: &Observations, reading: &Reading) -> Vec<Condition> {
                     .is_some_and(Verdict::is_rejected)
         };
         let last_good = passed.or_else(|| {
-            on_hosts
-                .as_ref()?
+            on_hosts?
                 .last_good
                 .clone()
                 .filter(|running| !is_rejected(running))
@@ -119,6 +124,11 @@ fn failures(known: &Observations, reading: &Reading) -> Vec<Condition> {
                 .filter(|plan| plan.attempt.commit == last_good && plan.holds_for(reading))
                 .map(|plan| Arc::clone(&plan.attempt)),
             last_good,
+            is_first: is_first_deployment(reading.reading(), commit),
+            hosts: Box::new(reading.convergence().clone()),
+            stage: reading
+                .ledger()
+                .and_then(|ledger| Some(ledger.stage.as_ref()?.name.clone())),
         }
     };
 
@@ -164,14 +174,59 @@ fn failures(known: &Observations, reading: &Reading) -> Vec<Condition> {
     all
 }
 
+/// Returns whether neither the history nor a host shows a deployment before this one.
+fn is_first_deployment(cluster: &ClusterReading, commit: &Revision) -> bool {
+    let mut running = cluster.hosts.iter().filter_map(|host| host.known_version());
+    cluster.history.as_ref().is_some_and(|entries| entries.len() <= 1)
+        && running.all(|version| version.is(commit) || *version == ClusterVersion::Stop)
+}
+
+/// Returns why the hosts have not converged, unless the commit is at fault.
+fn hosts(reading: &Reading) -> Vec<Condition> {
+    let hosts = reading.convergence();
+    let mut all = Vec::from_iter(broken_hosts(reading).map(Condition::HostsBroken));
+    if hosts.is_waiting() {
+        all.push(Condition::HostsConverging);
+    }
+    if !hosts.absences.is_empty() || !hosts.vanished.is_empty() {
+        all.push(Condition::HostsAbsent(Box::new(hosts.clone())));
+    }
+    if let Some(commit) = reading.commit.clone()
+        && !hosts.holding.is_empty()
+    {
+        all.push(Condition::HostsHolding {
+            hosts: hosts.holding.clone(),
+            commit,
+        });
+    }
+    all
+}
+
+/// Returns the hosts whose failure is their own.
+fn broken_hosts(reading: &Reading) -> Option<BrokenHosts> {
+    let cluster = reading.reading();
+    let hosts = reading.convergence();
+    let failure = hosts
+        .failure
+        .clone()
+        .filter(|failure| failure.blame == Blame::Host)?;
+    let is_enrolled = |name: &&String| {
+        let entry = cluster.fleet.as_ref().and_then(|fleet| fleet.entry(name));
+        entry.is_some_and(|entry| entry.drained.is_none())
+    };
+    Some(BrokenHosts {
+        enrolled: failure.hosts.iter().filter(is_enrolled).cloned().collect(),
+        is_listed: hosts.is_listed,
+        has_stopped: reading.stopped && cluster.stop_note().is_none_or(|note| note.is_failure),
+        failure,
+    })
+}
+
 /// Returns what the deployment still waits for, and the evidence that cannot be read.
 fn progress(known: &Observations, reading: &Reading) -> Vec<Condition> {
     let mut all = Vec::from_iter(known.unread().map(Condition::UnreadRecord));
     if reading.is_broken() {
         all.push(Condition::Broken);
-    }
-    if reading.has_late_hosts() || reading.has_vanished_hosts() {
-        all.push(Condition::HostsConverging);
     }
     if let Some(owed) = reading.after_sync.owed.clone() {
         all.push(if reading.after_sync.is_delayed {
@@ -275,9 +330,9 @@ fn tree(known: &Observations, reading: &Reading) -> Vec<Condition> {
             });
         }
         Drift::Unknown(UnknownDrift::NoRepository) => all.push(Condition::NoRepository),
-        Drift::Unknown(why @ (UnknownDrift::Failed(_) | UnknownDrift::Unplannable)) => {
-            all.push(Condition::Incomparable(why.clone()))
-        }
+        Drift::Unknown(
+            why @ (UnknownDrift::Failed(_) | UnknownDrift::Removed(_) | UnknownDrift::Unplannable),
+        ) => all.push(Condition::Incomparable(why.clone())),
         Drift::Known(_) | Drift::Unknown(_) => {}
     }
 

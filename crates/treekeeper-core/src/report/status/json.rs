@@ -13,6 +13,7 @@ use super::observations::{Busy, HeldBack};
 use super::parts::{ClusterCondition, Health, Summary, SyncStatus};
 use crate::action::{Step, StepAction, StepKind, Subject};
 use crate::code::Code;
+use crate::gate::HostConvergence;
 use crate::model::cluster::ClusterState;
 use crate::model::pauses::{Hold, Pause};
 use crate::model::{CommandLine, Phrase, Revision, printable, short_version};
@@ -75,6 +76,8 @@ pub struct StatusReport {
     /// Why it is unknown whether the hosts have converged, if ACLs hide a host or the roster.
     #[serde(skip_serializing_if = "Option::is_none")]
     hosts_unknown: Option<String>,
+    /// Whether the hosts have converged, by the rules of `[hosts]`; null while the cluster cannot be read.
+    convergence: Option<HostConvergence>,
     /// Whether this replica deploys, heals and notifies.
     is_leader: bool,
     /// The leader, if known; safe to print.
@@ -199,6 +202,8 @@ struct ReadingReport {
     /// The canaries that were offline when the version was synced.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     skipped_canaries: Vec<String>,
+    /// Whether the hosts have converged, by the rules of `[hosts]`.
+    convergence: HostConvergence,
     /// The holder of the lock.
     holder: Option<CandidateReport>,
     /// The candidates that wait for the lock.
@@ -307,6 +312,11 @@ impl ClusterStatus {
             codes: self.codes().to_vec(),
             hosts: self.hosts().to_vec(),
             hosts_unknown: self.hosts_unknown().map(str::to_owned),
+            convergence: if known.outage.is_none() {
+                self.convergence().cloned()
+            } else {
+                None
+            },
             is_leader: self.is_leader(),
             leader: known.leader.clone(),
             pauses: known.pauses().to_vec(),
@@ -399,6 +409,7 @@ impl ClusterStatus {
             missing: reading.missing.clone(),
             rollout: RolloutReport::of(cluster),
             skipped_canaries: skipped_canaries(cluster),
+            convergence: reading.convergence().clone(),
             holder: lock.first().cloned(),
             waiters: lock.iter().skip(1).cloned().collect(),
             lock,

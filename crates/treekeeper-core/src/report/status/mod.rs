@@ -5,6 +5,7 @@
 mod attempt;
 mod condition;
 mod evaluate;
+mod host_steps;
 mod json;
 mod monitoring;
 pub mod next;
@@ -30,10 +31,11 @@ use jiff::Timestamp;
 
 use crate::action::Step;
 use crate::code::Code;
+use crate::gate::HostConvergence;
 use crate::model::Revision;
 use crate::promotion::Verdict;
 use crate::report::drift::{Drift, UnknownDrift};
-use crate::report::hosts::{HostState, MissingReport};
+use crate::report::hosts::MissingReport;
 use crate::report::reading::{HostReport, Reading};
 
 /// The status of a cluster.
@@ -154,15 +156,9 @@ impl ClusterStatus {
         !self.known.is_standby && !self.has(Kind::Unreachable)
     }
 
-    /// Returns whether there are hosts, and all of them have the deployed commit.
-    pub fn has_converged(&self) -> bool {
-        let has_it = |host: &HostReport| !host.behind && host.state != HostState::Held;
-        let is_held =
-            self.has(Kind::Stopped) || matches!(self.summary(), Summary::Paused | Summary::Applying);
-        !is_held
-            && self.hosts_unknown().is_none()
-            && !self.hosts().is_empty()
-            && self.hosts().iter().all(has_it)
+    /// Returns the hosts' progress with the version.
+    pub fn convergence(&self) -> Option<&HostConvergence> {
+        self.reading().map(Reading::convergence)
     }
 
     /// Returns the daemon's current failures; safe to print.
@@ -180,9 +176,9 @@ impl ClusterStatus {
             .cluster
             .as_ref()
             .and_then(|(cluster, _)| match &cluster.drift {
-                Drift::Unknown(why @ (UnknownDrift::Failed(_) | UnknownDrift::Unplannable)) => {
-                    Some(format!("the tree cannot be compared: {why}"))
-                }
+                Drift::Unknown(
+                    why @ (UnknownDrift::Failed(_) | UnknownDrift::Removed(_) | UnknownDrift::Unplannable),
+                ) => Some(format!("the tree cannot be compared: {why}")),
                 _ => None,
             });
 

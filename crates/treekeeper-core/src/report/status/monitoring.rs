@@ -53,10 +53,12 @@ impl ClusterStatus {
         };
 
         // Start from the finding about the version and the hosts. A problem with `Level::Ok` only adds text to it.
-        let found = monitor::cluster(reading.reading(), now);
+        let found = monitor::cluster(reading.reading(), reading.convergence(), now);
         let mut found = match (self.health_condition().map(Kind::from), health.reason) {
             // The level of a host's failure grows with the time that the host is late.
-            (Some(Kind::FailedOnHosts), _) => found.with_problem(Level::Ok, &health.message),
+            (Some(Kind::FailedOnHosts | Kind::HostsBroken), _) => {
+                found.with_problem(Level::Ok, &health.message)
+            }
             (_, Some(HealthReason::Failed)) => {
                 found.replaced(Level::Critical, &format!("Unhealthy: {}", health.message))
             }

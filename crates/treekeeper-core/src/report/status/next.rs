@@ -4,21 +4,24 @@ use std::sync::Arc;
 
 use super::attempt::Attempt;
 use super::condition::{Cause, Condition, FailedTree, Kind, NextCommit};
+use super::host_steps;
 use super::observations::HeldBack;
 use crate::action::StepKind::{Act, Decide};
 use crate::action::{
     Action, AfterInterruption, Deployer, Override, Overrides, PauseBody, ResumeBody, RollbackBody, Step,
     StepAction, StepKind, Subject, SyncBody,
 };
-use crate::gate::Blocker;
+use crate::gate::{Blocker, ConvergenceState};
 use crate::model::pauses::{Hold, Pause};
 use crate::model::remedy::LiftBlocker;
 use crate::model::{NAMED_BRIEF_MAX, Revision, printable, shell_word};
 use crate::operation::{Receipt, Timestamp};
-use crate::promotion::Wait;
+use crate::promotion::{Verdict, Wait};
+use crate::report::drift::UnknownDrift;
 use crate::report::remedies::safe_steps::{self, push_fix, safe_steps};
 use crate::report::remedies::{Command, SyncCommand, consequence, overrides_of};
 
+const FALSE_ALARM: &str = "if it was a false alarm, retry";
 const OVERWRITES: &str = "overwrites data that is not in git (with a backup)";
 
 /// The conditions of a cluster, since the steps of each depend on the others.
@@ -41,7 +44,8 @@ pub fn steps(conditions: &[Condition]) -> Vec<Step> {
     };
 
     // After a restore, any step that syncs may deploy a commit that had failed, so the review comes first.
-    let has_urgent_step = situation.failed.is_some() || situation.has(Kind::Unreachable);
+    let has_urgent_step = (situation.failed.is_some() && !situation.has(Kind::HostsHolding))
+        || situation.has(Kind::Unreachable);
     let review = if has_urgent_step {
         None
     } else {
@@ -58,7 +62,11 @@ pub fn steps(conditions: &[Condition]) -> Vec<Step> {
 /// Returns the steps after a refusal, given the conditions of its cluster as far as they are known.
 pub fn after_refusal(attempt: Attempt, conditions: &[Condition]) -> Vec<Step> {
     let is_relevant = |condition: &&Condition| {
-        condition.failed_tree().is_some() || matches!(condition.kind(), Kind::UnreadRecord | Kind::Stopped)
+        condition.failed_tree().is_some()
+            || matches!(
+                condition.kind(),
+                Kind::UnreadRecord | Kind::Stopped | Kind::HostsBroken
+            )
     };
     let mut relevant: Vec<Condition> = conditions.iter().filter(is_relevant).cloned().collect();
     relevant.push(Condition::Refused(Arc::new(attempt)));
@@ -190,19 +198,17 @@ impl Situation<'_> {
             {
                 Vec::new()
             }
+            // A force push has removed the deployed commit, and the steps for that blocker replace it.
+            Is::Incomparable(UnknownDrift::Removed(_)) if self.next_commit().is_some() => Vec::new(),
             Is::Stalled(_) | Is::Incomparable(_) => diagnose("check the repository and the servers"),
             Is::GitDown(_) => vec![wait("wait until git can be fetched again")],
             Is::OtherFiles(_) => safe_steps(&LiftBlocker::Takeover, Command::Sync),
 
             Is::Failed(_) | Is::FailedOnHosts(_) | Is::Suspect(_) => self.recovery(),
-            Is::StillUnhealthy(verdict) if !verdict.left.is_empty() => vec![Step::new(
-                Decide,
-                "check the znodes that the rollback has left; `--prune-roots` deletes them",
-            )],
-            Is::StillUnhealthy(_) => vec![Step::new(
-                Decide,
-                "look for a cause outside the tree: the rollback has not helped",
-            )],
+            Is::HostsBroken(_) | Is::HostsAbsent(_) | Is::HostsHolding { .. } | Is::HostsConverging => {
+                self.of_hosts(condition)
+            }
+            Is::StillUnhealthy(verdict) => still_unhealthy(verdict),
             Is::RolledBack(verdict) if self.may_have_fix() => {
                 Vec::from_iter(self.review_of_fix(&verdict.commit))
             }
@@ -210,6 +216,7 @@ impl Situation<'_> {
             Is::Unloaded(_) | Is::RolledBack(_) => vec![push_fix()],
 
             Is::Stopped(_) if self.failed.is_some() => Vec::from_iter(self.resume_despite_failure()),
+            Is::Stopped(_) if self.is_stopped_by_broken_host() => Vec::new(),
             Is::Stopped(_) | Is::Pinned(_) => self
                 .before_lifting()
                 .into_iter()
@@ -227,7 +234,9 @@ impl Situation<'_> {
             Is::StopDue => vec![wait("wait until a daemon or a sync has applied the stored stop")],
 
             // The steps for the conflict cover its drift.
-            Is::Drifted { .. } if self.has_conflict() => Vec::new(),
+            Is::Drifted { .. } if self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Conflict(_))) => {
+                Vec::new()
+            }
             // Over a failed tree, drift may be the hotfix.
             Is::Drifted { .. } if self.failed.is_some() => for_drift(None),
             Is::Drifted { repairable, .. } => for_drift(repairable.as_ref().map(SyncCommand::repair)),
@@ -275,7 +284,6 @@ impl Situation<'_> {
                 "wait until a daemon or the next sync has repeated the reload",
             )],
             Is::Reloading(_) => vec![wait("wait for the reload")],
-            Is::HostsConverging => vec![safe_steps::await_hosts()],
             Is::Watching(_) | Is::Overdue(_) => vec![wait(
                 "wait for the verdict, which a daemon or `sync --wait` gives",
             )],
@@ -285,6 +293,33 @@ impl Situation<'_> {
             Is::Ungated(_) => vec![wait("wait for the next commit that passes the stages")],
             Is::BetweenBatches | Is::NeverSynced | Is::NoRepository | Is::Locked | Is::Standby => Vec::new(),
         }
+    }
+
+    /// Returns the steps of a condition of the hosts. Over a failed tree, they would only spread it.
+    fn of_hosts(&self, condition: &Condition) -> Vec<Step> {
+        if self.failed.is_some() {
+            return Vec::new();
+        }
+        let has_any = |kinds: &[Kind]| kinds.iter().any(|kind| self.has(*kind));
+        match condition {
+            Condition::HostsBroken(broken) => host_steps::for_broken(broken),
+            Condition::HostsAbsent(hosts) => host_steps::for_absent(hosts),
+            Condition::HostsHolding { commit, .. } if has_any(&[Kind::Stopped, Kind::HostsPaused]) => {
+                vec![host_steps::release(StepKind::Override, commit).which("lifts the stop or the pause")]
+            }
+            Condition::HostsHolding { commit, .. }
+                if self.next_commit().is_some() || has_any(&[Kind::Released, Kind::HeldBack]) =>
+            {
+                vec![host_steps::release(StepKind::Override, commit)]
+            }
+            Condition::HostsHolding { commit, .. } => vec![host_steps::release(Decide, commit)],
+            _ if has_any(&[Kind::HostsBroken, Kind::HostsAbsent, Kind::HostsHolding]) => Vec::new(),
+            _ => vec![safe_steps::await_hosts()],
+        }
+    }
+
+    fn is_stopped_by_broken_host(&self) -> bool {
+        matches!(self.conditions.iter().find(|it| it.kind() == Kind::HostsBroken), Some(Condition::HostsBroken(broken)) if broken.has_stopped)
     }
 
     fn next_commit(&self) -> Option<&NextCommit> {
@@ -367,14 +402,9 @@ impl Situation<'_> {
         }
     }
 
-    fn has_conflict(&self) -> bool {
+    fn is_blocked_by(&self, is_cause: impl Fn(&LiftBlocker) -> bool) -> bool {
         let attempt = self.next_commit().and_then(|next| next.attempt.as_ref());
-        attempt.is_some_and(|attempt| {
-            attempt
-                .blockers
-                .iter()
-                .any(|blocker| matches!(blocker.lift(), LiftBlocker::Conflict(_)))
-        })
+        attempt.is_some_and(|attempt| attempt.blockers.iter().any(|blocker| is_cause(&blocker.lift())))
     }
 
     /// Returns the ways to replace the failed tree that is live.
@@ -393,6 +423,20 @@ impl Situation<'_> {
         if !self.may_have_fix() {
             steps.push(push_fix());
         }
+
+        if let Some(failed) = self.failed
+            && let Cause::Verdict(verdict) = &failed.cause
+        {
+            let retry = |kind, text| safe_steps::retry(kind, text, &failed.commit, failed.stage.clone());
+            if verdict.has_failed_on_hosts()
+                && failed.hosts.state == ConvergenceState::Converged
+                && failed.hosts.converged > 0
+            {
+                steps.insert(0, retry(Decide, "the hosts have deployed it since, so retry"));
+            } else {
+                steps.push(retry(StepKind::Override, FALSE_ALARM).which("checks it again"));
+            }
+        }
         steps
     }
 
@@ -401,6 +445,7 @@ impl Situation<'_> {
         let Some(target) = &failed.last_good else {
             return match failed.cause {
                 // The failing hosts are gone or have never deployed, so only the history knows a commit.
+                Cause::Hosts(_) if failed.is_first => Vec::new(),
                 Cause::Hosts(_) => vec![Step::inspect(
                     "preview the rollback to the previous deployment",
                     self.preview("1", []),
@@ -420,6 +465,15 @@ impl Situation<'_> {
         let Some(command) = attempt.accepted() else {
             return vec![preview.which("is blocked")];
         };
+
+        // The failure is that of a restored copy, and the hosts may already run its fix.
+        if self.has(Kind::HostsHolding) {
+            return vec![
+                command
+                    .step(StepKind::Override, "or roll back to")
+                    .which("may downgrade the hosts"),
+            ];
+        }
 
         // A plain rollback keeps the top-level znodes that the failed commit has added, which may be the cause.
         if plan.orphans > failed.orphans {
@@ -498,7 +552,8 @@ impl Situation<'_> {
                     self.has(Kind::HeldBack)
                 }
                 // Hosts that cannot deploy the commit will not converge.
-                LiftBlocker::Convergence => self.has(Kind::FailedOnHosts),
+                LiftBlocker::Convergence => self.has(Kind::FailedOnHosts) || self.has(Kind::HostsBroken),
+                LiftBlocker::MissingHosts(_) => self.has(Kind::HostsAbsent) && self.failed.is_none(),
                 _ => false,
             };
             if matches!(lift, LiftBlocker::DeleteBudget(_)) && !self.has(Kind::Refused) {
@@ -513,6 +568,18 @@ impl Situation<'_> {
             steps.retain(|step| step.action != Some(StepAction::Show(Subject::Plan)));
         } else {
             steps.retain(|step| step.kind != StepKind::Override);
+        }
+        if let Some(commit) = &attempt.commit
+            && self.failed.is_none()
+            && attempt
+                .blockers
+                .iter()
+                .any(|blocker| blocker.lift() == LiftBlocker::FailedCommit)
+        {
+            steps.push(
+                safe_steps::retry(StepKind::Override, FALSE_ALARM, commit, None)
+                    .which("lets the next sync deploy it"),
+            );
         }
         steps.extend(self.overriding(attempt));
         steps
@@ -602,6 +669,10 @@ impl Situation<'_> {
             Some(attempt) if !self.may_fix(attempt) => None,
             Some(attempt) if attempt.plan.is_some() && !attempt.is_of_other_branch && !is_held => {
                 let mut step = plain_sync("deploy the newest commit");
+                if self.has(Kind::HostsHolding) {
+                    step = step.which("may have failed before the restore");
+                    step.kind = Decide;
+                }
                 if self.has(Kind::HostsPaused) {
                     step = step.which("ends the pause of the hosts");
                 }
@@ -640,6 +711,16 @@ impl Situation<'_> {
 /// Returns the sync of the newest commit. It passes every gate, and naming the commit would need a higher role.
 fn plain_sync(text: &str) -> Step {
     Step::new(Act, text).running(Action::Sync(SyncBody::default()))
+}
+
+/// Returns the steps after a rollback that has not made the cluster healthy.
+fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
+    let text = if verdict.left.is_empty() {
+        "look for a cause outside the tree: the rollback has not helped"
+    } else {
+        "check the znodes that the rollback has left; `--prune-roots` deletes them"
+    };
+    vec![Step::new(Decide, text)]
 }
 
 fn held_back(HeldBack { commit, wait, .. }: &HeldBack) -> Step {

@@ -93,7 +93,7 @@ impl RollbackPlan {
                 reading.reading().current(),
                 reading.reading().version().ok(),
                 reading.drift.clone(),
-                reading.has_late_hosts(),
+                reading.convergence().passes_gate(),
             )
         };
         basis(&self.reading) == basis(now)
@@ -191,7 +191,7 @@ impl Observations {
         let is_gone = |code: &Code| match *code {
             Code::STOPPED => !cluster.stopped,
             Code::PINNED => cluster.reading().pin().is_none(),
-            Code::NOT_CONVERGED => cluster.denied().is_empty() && !cluster.has_late_hosts(),
+            Code::NOT_CONVERGED => cluster.denied().is_empty() && cluster.convergence().passes_gate(),
             Code::LOCK_HELD => cluster.observation.contenders.is_empty() && cluster.denied().is_empty(),
             _ => false,
         };

@@ -22,6 +22,12 @@ impl ClusterStatus {
             return "The daemon is starting.".to_owned();
         };
 
+        if let Some(Condition::HostsBroken(broken)) = self.find(Kind::HostsBroken)
+            && broken.has_stopped
+        {
+            return format!("ALL STOP: {}.", broken.failure.of_hosts().trim_end_matches('.'));
+        }
+
         // This sentence describes only the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
         let own = reading.sentence();
         // An unreadable record is also the likely reason why the tree cannot be compared.

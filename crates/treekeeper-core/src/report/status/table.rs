@@ -28,6 +28,7 @@ fn meaning(kind: Kind) -> Meaning {
         UnreadRecord    => (None,                  Some(H::NoVerdict),   W::Unknown,     Some((C::Unknown, X::Unknown))),
         Failed          => (None,                  Some(H::Failed),      W::Failed,      Some((C::Unhealthy, X::Differences))),
         FailedOnHosts   => (None,                  Some(H::Failed),      W::Failed,      None),
+        HostsBroken     => (None,                  Some(H::Failed),      W::Failed,      None),
         Suspect         => (None,                  None,                 W::Suspect,     None),
         StillUnhealthy  => (None,                  Some(H::Failed),      W::Failed,      Some((C::Unhealthy, X::Differences))),
         Unloaded        => (None,                  Some(H::Failed),      W::Failed,      Some((C::Unhealthy, X::Differences))),
@@ -60,6 +61,8 @@ fn meaning(kind: Kind) -> Meaning {
         ReloadDelayed   => (None,                  Some(H::NoVerdict),   W::Unknown,     Some((C::Unknown, X::Unknown))),
         Overdue         => (None,                  Some(H::NoVerdict),   W::Unknown,     Some((C::Unknown, X::Unknown))),
         HostsConverging => (None,                  Some(H::Converging),  W::Converging,  Some((C::Converging, X::NotConverged))),
+        HostsAbsent     => (None,                  None,                 W::Converging,  None),
+        HostsHolding    => (None,                  Some(H::Converging),  W::Converging,  Some((C::Converging, X::NotConverged))),
         Reloading       => (None,                  Some(H::Converging),  W::Converging,  Some((C::Converging, X::Unknown))),
         Watching        => (None,                  Some(H::Watching),    W::Watching,    None),
         Observing       => (Some(S::Observing),    None,                 W::Waiting,     Some((C::Observing, X::Unknown))),
@@ -81,8 +84,8 @@ const SYNC_RANKING: &[Kind] = &[
 ];
 #[rustfmt::skip]
 const HEALTH_RANKING: &[Kind] = &[
-    Unreachable, Starting, Failed, StillUnhealthy, Unloaded, FailedOnHosts, Stopped, Broken, UnreadRecord,
-    ReloadDelayed, Overdue, RolledBack, Applying, HostsPaused, SyncsPaused, NeverSynced, HostsConverging,
+    Unreachable, Starting, Failed, StillUnhealthy, Unloaded, FailedOnHosts, HostsBroken, Stopped, Broken, UnreadRecord,
+    ReloadDelayed, Overdue, RolledBack, Applying, HostsPaused, SyncsPaused, NeverSynced, HostsHolding, HostsConverging,
     Reloading, Watching,
 ];
 #[rustfmt::skip]
@@ -90,7 +93,7 @@ const SUMMARY_RANKING: &[Kind] = &[
     Unreachable, Starting, Stopped, HostsPaused, BetweenBatches, SyncsPaused, Applying, Failed, StillUnhealthy,
     Unloaded, Broken, Withheld, BlockedByPin, Blocked, BlockedByStop, BlockedByHosts, OtherFiles, Stalled, Behind,
     Undeployed, VersionChanged, Drifted, Incomparable, Released, Overdue, ReloadDelayed, UnreadRecord,
-    HostsConverging, Reloading, NoRepository, Observing, HeldBack, Standby,
+    HostsHolding, HostsConverging, Reloading, NoRepository, Observing, HeldBack, Standby,
 ];
 
 impl Condition {

@@ -144,7 +144,7 @@ impl ClusterStatus {
 
     /// Returns the facts that neither the sync status nor the health shows.
     pub fn notes(&self) -> Vec<String> {
-        let unranked = [Kind::StopDue, Kind::OffPin, Kind::Ungated]
+        let unranked = [Kind::StopDue, Kind::OffPin, Kind::Ungated, Kind::HostsHolding]
             .into_iter()
             .filter_map(|kind| self.find(kind));
         unranked

@@ -150,7 +150,8 @@ pub(crate) async fn history(
                 .max()
                 .unwrap_or(0)
                 .max(1),
-            is_converging: status.hosts_unknown().is_none() && status.hosts().iter().any(|host| host.behind),
+            is_converging: status.hosts_unknown().is_none()
+                && status.has(treekeeper_core::report::status::Kind::HostsConverging),
             rows,
             unreadable,
             may_go_back: may(&context, &caller, ActionKind::Rollback.role()),

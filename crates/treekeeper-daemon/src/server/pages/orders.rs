@@ -78,7 +78,7 @@ const fn grave(
 }
 
 /// All forms.
-pub(crate) const ACTION_FORMS: [ActionForm; 9] = [
+pub(crate) const ACTION_FORMS: [ActionForm; 12] = [
     act(
         "sync",
         "/orders/sync",
@@ -136,6 +136,27 @@ pub(crate) const ACTION_FORMS: [ActionForm; 9] = [
         "Heal",
         "Reverts drift to the deployed commit, including znodes that self-healing skips.",
     ),
+    act(
+        "retry",
+        "/orders/retry",
+        ActionKind::Retry,
+        "Retry",
+        "Gives a failed commit another chance. It lifts no stop, pause or pin.",
+    ),
+    act(
+        "drain",
+        "/orders/drain",
+        ActionKind::Drain,
+        "Drain",
+        "Takes a host out of service, so that nothing waits for it. Stop its agent first.",
+    ),
+    act(
+        "remove-host",
+        "/orders/remove-host",
+        ActionKind::RemoveHost,
+        "Remove",
+        "Removes a host from the roster. Stop its agent first.",
+    ),
     grave(
         "abort",
         "/orders/abort",
@@ -172,6 +193,11 @@ impl ActionForm {
             "heal" if path.is_none() => {
                 CommandLine::new("sync --repair --revision").with(short_version(deployed?.as_str()))
             }
+            "retry" | "resume" if !params.commit.is_empty() => {
+                CommandLine::new(self.name).with(short_version(&params.commit))
+            }
+            "drain" => CommandLine::new("hosts drain").with(&params.host),
+            "remove-host" => CommandLine::new("hosts remove").with(&params.host),
             "heal" | "abort" => return None,
             name => CommandLine::new(name),
         };
@@ -195,8 +221,10 @@ impl ActionForm {
 pub(crate) struct FormParams {
     /// The commit of a rollback.
     target: String,
-    /// The commit whose plan was shown, for a sync or a heal.
+    /// The commit whose plan was shown, for a sync or a heal; the commit of a retry; the version of a resume.
     commit: String,
+    /// The host to drain or remove.
+    host: String,
     /// The znode of a heal or a pause.
     path: String,
     /// The kind of pause to end.
@@ -304,7 +332,7 @@ pub(crate) async fn show_form(
     let report = context.handle.snapshot().report;
     // Choose the commit that the action would deploy or revert to.
     let id = match act.name {
-        "sync" | "heal" if !params.commit.is_empty() => Some(params.commit.as_str()),
+        "sync" | "heal" | "retry" | "resume" if !params.commit.is_empty() => Some(params.commit.as_str()),
         "sync" | "unpin" => report.target().map(Revision::as_str),
         "heal" => report.commit().map(Revision::as_str),
         "rollback" => Some(params.target.as_str()),
@@ -380,7 +408,13 @@ pub(crate) async fn submit(
         return answer::refusal(StatusCode::NOT_FOUND, "not found", None);
     };
     let response = match body_of(&body, Timestamp::now()) {
-        Ok(body) => actions::take(&context, &caller, act.kind, body).await,
+        Ok(mut body) => {
+            // The caller was authorized only for this cluster's stage.
+            if act.kind == ActionKind::Retry {
+                body.insert("stage".to_owned(), context.cluster.stage.clone().into());
+            }
+            actions::take(&context, &caller, act.kind, body).await
+        }
         Err(problem) => answer::problem(&problem),
     };
     match response.extensions().get::<actions::ActionId>() {

@@ -88,7 +88,25 @@ fn form(action: &Action) -> Option<(&'static str, String)> {
             "Roll back",
             address("/orders/rollback", &[("target", &rollback.target), force]),
         ),
-        Action::Resume(_) => ("Resume", "/orders/resume".to_owned()),
+        Action::Resume(resume) => (
+            "Resume",
+            address(
+                "/orders/resume",
+                &[("commit", resume.version.as_deref().unwrap_or_default())],
+            ),
+        ),
+        Action::Retry(retry) => match &retry.stage {
+            Some(stage) => (
+                "Retry",
+                address("/fleet/retry", &[("stage", stage), ("commit", &retry.commit)]),
+            ),
+            None => ("Retry", address("/orders/retry", &[("commit", &retry.commit)])),
+        },
+        Action::Drain(drain) => ("Drain", address("/orders/drain", &[("host", &drain.host)])),
+        Action::RemoveHost(removal) => (
+            "Remove",
+            address("/orders/remove-host", &[("host", &removal.host)]),
+        ),
         Action::Unpin => ("Unpin", "/orders/unpin".to_owned()),
         Action::Pause(PauseBody(hold)) => {
             let (what, path) = match hold {

@@ -4,6 +4,7 @@
 
 mod fleet;
 mod hosts_path;
+mod hosts_write;
 mod meaning;
 mod roots;
 mod state;
@@ -20,13 +21,16 @@ use crate::model::{
     ZnodePath, Zxid, decode, encode,
 };
 
-pub use fleet::{Deploying, Drained, Fleet, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry, SLOTS_PATH};
+pub use fleet::{
+    Deploying, Drained, Fleet, LastDeploy, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry, SLOTS_PATH,
+};
 pub use hosts_path::HostsPath;
+pub use hosts_write::{CarriedVersion, HostsWrite};
 pub use meaning::Meaning;
 pub use roots::RootNames;
 pub use state::{
-    ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, Phase, Pin, STATE_SCHEMA, StateNode,
-    StateReading,
+    ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, Phase, Pin, RanBefore, STATE_SCHEMA,
+    StateNode, StateReading,
 };
 pub use stop::{ERRORS_SHOWN_MAX, FailedDeploy, FailingHost, StopNote};
 
@@ -44,6 +48,8 @@ pub const HOSTS_PATH: &str = "/hosts";
 pub const OWN_NODE_BYTES_MAX: usize = 64 * 1024;
 /// The version that a cluster has before its first sync.
 pub const INITIAL_VERSION: &str = "initial";
+/// The `state` of a host that keeps its version, because ZooKeeper was restored from an older copy.
+pub const HOLDING: &str = "holding";
 
 /// Why the hosts' znode has no usable version. The message completes a sentence that begins with the znode's path.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
@@ -70,6 +76,8 @@ pub struct HostsNode {
     pub bytes: usize,
     /// The data version that a write must expect.
     pub data_version: DataVersion,
+    /// The creation time, in milliseconds since 1970 by the server's clock, if it was read.
+    pub created_ms: Option<i64>,
     /// The modification time, in milliseconds since 1970 by the server's clock, if it was read.
     pub modified_ms: Option<i64>,
     /// The transaction that last wrote the znode, if known. The rest of the reading is at least as recent.
@@ -85,6 +93,7 @@ impl HostsNode {
                 version: Err(HostsFault::NotProperties),
                 bytes: data.len(),
                 data_version,
+                created_ms: None,
                 modified_ms: None,
                 zxid: None,
             },
@@ -99,6 +108,7 @@ impl HostsNode {
                     version,
                     bytes: data.len(),
                     data_version,
+                    created_ms: None,
                     modified_ms: None,
                     zxid: None,
                 }
@@ -133,6 +143,8 @@ pub struct Host {
     pub version: Observed<Option<ClusterVersion>>,
     /// The error that the host reports, if any.
     pub error: Option<String>,
+    /// The last line that the failed command has printed; safe to print.
+    pub output: Option<String>,
     /// Why the host's agent cannot repair the deployed files.
     pub repair_error: Option<String>,
     /// The role that the host reports; safe to print.
@@ -152,6 +164,7 @@ impl Host {
             name: name.into(),
             version,
             error: None,
+            output: None,
             repair_error: None,
             role: None,
             state: None,
@@ -168,6 +181,11 @@ impl Host {
     /// Returns whether ACLs forbid reading the host's znode, or the znode that its version links to.
     pub fn is_denied(&self) -> bool {
         self.version.fault().is_some_and(RecordFault::is_denied)
+    }
+
+    /// Returns whether the host keeps its version after a restore of ZooKeeper.
+    pub fn is_holding(&self) -> bool {
+        self.state.as_deref() == Some(HOLDING)
     }
 
     /// Returns whether the host has converged on a version. During a deploy, the reported version is being replaced.
@@ -296,6 +314,16 @@ impl ClusterReading {
     /// Returns the pin, if the cluster is pinned.
     pub fn pin(&self) -> Option<&Pin> {
         self.state.state()?.pinned.as_ref()
+    }
+
+    /// Returns whether a rollback has chosen the deployed commit.
+    pub fn is_rolled_back(&self) -> bool {
+        self.state.state().is_some_and(|state| {
+            let pinned = state.pinned.iter().map(|pin| &pin.commit);
+            pinned
+                .chain(&state.rollback_target)
+                .any(|target| Some(target) == state.commit.as_ref())
+        })
     }
 
     /// Returns the note of the current stop. A stop that an agent or another tool raised has no note, even if the state

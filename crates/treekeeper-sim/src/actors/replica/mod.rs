@@ -14,6 +14,7 @@ use std::time::Duration;
 use futures_util::future::join;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use treekeeper_core::admission::ServiceRules;
+use treekeeper_core::controller::LastState;
 use treekeeper_core::controller::daemon::{Controls, Daemon, Settings};
 use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::controller::{Membership, Promoter, Runtime, Source};
@@ -51,6 +52,8 @@ pub struct Daemons {
     pub promoter: RefCell<Option<Arc<Promoter>>>,
     /// The last status that a leader has published, by cluster.
     pub statuses: RefCell<BTreeMap<usize, ClusterStatus>>,
+    /// The last state of each cluster, if the only replica keeps its directory across restarts.
+    pub last_states: RefCell<Option<BTreeMap<usize, LastState>>>,
 }
 
 /// The configuration of all replicas.

@@ -123,7 +123,7 @@ impl Service {
                 reverts,
             })
         };
-        let ask = match task {
+        let mut ask = match task {
             Task::Restore(_) => Ask::default(),
             Task::Compare(deployed, within) => Ask {
                 mode: Some(Mode::Plan),
@@ -155,6 +155,9 @@ impl Service {
                 ..Ask::default()
             },
         };
+        if self.has_bug(Bug::PauseUnchecked) {
+            ask.admission.automatic = None;
+        }
         Ask {
             daemon: self.daemon,
             action: self.action.clone(),
@@ -288,6 +291,24 @@ impl controller::Service for Service {
     }
 
     fn remember(&self, _: &mut Receipt) {}
+
+    fn last_state(&self) -> controller::LastState {
+        let kept = self.scene().daemons.last_states.borrow();
+        kept.as_ref()
+            .and_then(|kept| kept.get(&self.cluster))
+            .cloned()
+            .unwrap_or_default()
+    }
+
+    fn store_last_state(&self, state: &controller::LastState) {
+        if let Some(kept) = &mut *self.scene().daemons.last_states.borrow_mut() {
+            let mut state = state.clone();
+            if self.has_bug(Bug::DaemonForgetsHosts) {
+                state.hosts_data_version = None;
+            }
+            kept.insert(self.cluster, state);
+        }
+    }
 
     async fn run_action(
         &self,

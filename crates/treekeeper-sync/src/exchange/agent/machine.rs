@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 
+use crate::convergence::restore::SeenWrites;
 use crate::convergence::rollout::Parallel;
 use crate::convergence::{Convergence, Failed};
 use crate::exchange::Client;
@@ -118,6 +119,8 @@ pub trait Machine {
     /// Remembers the version that runs here.
     fn write_version(&self, version: &Value) -> Result<(), Self::Problem>;
 
+    /// Remembers the newest writes of `/hosts`.
+    fn write_seen(&self, seen: SeenWrites) -> Result<(), Self::Problem>;
     /// Terminates a command that a killed agent has left running.
     async fn end_leftover(&self);
     /// Renders the files of the version that `/hosts` has at this data version; `None` if a sync has written meanwhile.

@@ -13,8 +13,9 @@ mod twin;
 use std::time::Duration;
 
 use super::Client;
-use super::host_node::watch_hosts;
+use super::host_node::{read_carried, watch_hosts};
 use crate::convergence::{AgentStep, Rest, WAITING};
+use crate::model::cluster::{HOLDING, HostsNode};
 use crate::model::{DataVersion, Value};
 use state::{OrHalt, POLL_INTERVAL, any};
 
@@ -90,7 +91,7 @@ impl<M: Machine> Agent<M> {
         }
         if self.record.state == "error" {
             // On a new node, the error of an earlier version would look like a failure of the present one.
-            let (hosts, _) = watch_hosts(client, &self.machine.rules().hosts).await.or_halt()?;
+            let (hosts, _) = self.read_hosts(client).await?;
             if matches!(self.convergence.next(hosts.as_ref()), AgentStep::Deploy(_)) {
                 self.record.state = WAITING;
             }
@@ -107,7 +108,7 @@ impl<M: Machine> Agent<M> {
         let mut may_hold_role = true;
         let mut may_hold_slot = true;
         while !self.machine.is_cancelled() {
-            let (hosts, change) = watch_hosts(client, &self.machine.rules().hosts).await.or_halt()?;
+            let (hosts, change) = self.read_hosts(client).await?;
             let at = hosts.as_ref().map_or(DataVersion(0), |node| node.data_version);
             let step = self.convergence.next(hosts.as_ref());
             // The next holder of the slot must not begin with a version that failed here.
@@ -133,6 +134,9 @@ impl<M: Machine> Agent<M> {
                     if may_hold_role && why == Rest::Converged {
                         may_hold_role = !self.release_role(client).await?;
                     }
+                    if !once {
+                        self.report_rest(client, why).await?;
+                    }
                     // `synced` is a watch for the next sync or heal, if this host needs one.
                     let synced = self.maintain_while_idle(client, why, at).await?;
                     if once {
@@ -154,6 +158,38 @@ impl<M: Machine> Agent<M> {
             }
         }
         Ok(())
+    }
+
+    /// Reads and watches `/hosts`, and remembers its newest writes.
+    async fn read_hosts(&mut self, client: &M::Client) -> Result<(Option<HostsNode>, Watch<M>), Halt<M>> {
+        let (hosts, change) = watch_hosts(client, &self.machine.rules().hosts).await.or_halt()?;
+        let carried = read_carried(client).await.or_halt()?;
+        if let Some(seen) = self.convergence.observe(hosts.as_ref(), carried)
+            && let Err(problem) = self.machine.write_seen(seen)
+        {
+            self.warn(problem.to_string());
+        }
+        Ok((hosts, change))
+    }
+
+    /// Reports that a hold after a restore begins or ends, and withdraws the error of a version that was replaced.
+    async fn report_rest(&mut self, client: &M::Client, why: Rest) -> Result<(), Halt<M>> {
+        let is_holding = match why {
+            Rest::Stopped | Rest::Paused => self.convergence.is_holding() && self.record.state != "error",
+            _ => why == Rest::Restored,
+        };
+        match (self.record.state, is_holding) {
+            (HOLDING, true) => return Ok(()),
+            (_, true) => self.warn(Rest::Restored.hindrance().unwrap_or_default().to_owned()),
+            (HOLDING, false) => {}
+            ("error", false) if why == Rest::Converged => {}
+            (_, false) => return Ok(()),
+        }
+
+        self.record.state = if is_holding { HOLDING } else { "done" };
+        self.record.error = None;
+        self.record.error_tail = None;
+        self.report(client).await
     }
 
     /// Keeps the host's znode and the files up to date while there is nothing to deploy; returns a watch for the next

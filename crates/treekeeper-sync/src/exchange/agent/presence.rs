@@ -8,7 +8,7 @@ use super::state::{Agent, Halt, OrHalt, POLL_INTERVAL, first};
 use crate::exchange::host_node::{Claim, claim_host, watch_hosts};
 use crate::exchange::{Client, Fault};
 use crate::model::cluster::INITIAL_VERSION;
-use crate::model::{DataVersion, Value, printable};
+use crate::model::{ClusterVersion, DataVersion, Value, printable};
 use crate::operation::OpFault;
 
 /// The polling interval for another session's release of the host's znode, and for the end of our session during a
@@ -64,6 +64,7 @@ impl<M: Machine> Agent<M> {
                 && (node.properties.get("version") != Some(&placeholder)
                     || self.convergence.own() == Some(&placeholder))
             {
+                self.joined_at = node.version.as_ref().ok().and_then(ClusterVersion::revision);
                 return Ok(());
             }
 

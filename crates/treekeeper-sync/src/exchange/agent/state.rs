@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use super::machine::{Machine, Note, SessionError};
 use crate::convergence::{Convergence, HostRecord};
-use crate::model::ZnodePath;
+use crate::model::{Revision, ZnodePath};
 
 /// The interval at which a waiting agent polls, even if no watch has fired.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(30);
@@ -21,6 +21,8 @@ pub struct Agent<M: Machine> {
     pub(super) record: HostRecord,
     /// Whether the roster may say that this agent deploys.
     pub(super) is_entered: bool,
+    /// The commit that the cluster had when this session began.
+    pub(super) joined_at: Option<Revision>,
     /// A session that was opened during a deploy, after the last one had ended.
     pub(super) successor: Option<M::Client>,
 }
@@ -73,6 +75,7 @@ impl<M: Machine> Agent<M> {
             convergence,
             machine,
             is_entered: false,
+            joined_at: None,
             successor: None,
         }
     }

@@ -9,8 +9,8 @@ use crate::convergence::slot::{self, Holder};
 use crate::exchange::Client;
 use crate::exchange::agent_locks::AgentLock;
 use crate::exchange::roster::{entry_path, remember_host};
-use crate::model::cluster::{Deploying, RosterEntry};
-use crate::model::{DataVersion, Revision, utc};
+use crate::model::cluster::{Deploying, LastDeploy, RosterEntry};
+use crate::model::{ClusterVersion, DataVersion, Revision, utc};
 
 impl<M: Machine> Agent<M> {
     /// Writes to the roster that this host is in service and deploys nothing now. A failure is only logged.
@@ -19,6 +19,13 @@ impl<M: Machine> Agent<M> {
         let renew = |known, _| {
             let mut known = self.renewed(known);
             known.deploying = known.deploying.filter(|other| other.at != rules.place);
+            let own = self
+                .convergence
+                .own()
+                .and_then(|own| ClusterVersion::from_value(own).revision());
+            if let Some(last) = &mut known.last_deploy {
+                last.has_succeeded |= own.is_some_and(|own| own.as_str() == last.commit);
+            }
             Some(known)
         };
         match remember_host(client, &rules.host, renew).await {
@@ -41,6 +48,7 @@ impl<M: Machine> Agent<M> {
         let mut twin = None;
         let renew = |known, since_ms| {
             let mut known = self.renewed(known);
+            known.last_deploy = commit.map(|commit| self.last_deploy(&known, commit));
             let ours = Deploying {
                 at: holder.at.clone(),
                 seconds: holder.seconds,
@@ -89,6 +97,22 @@ impl<M: Machine> Agent<M> {
         }
         lock.release(client).await.or_halt()?;
         Ok(true)
+    }
+
+    /// Returns the record of a deploy that begins now. A restart does not make a host a latecomer to a commit that it
+    /// has tried before.
+    fn last_deploy(&self, known: &RosterEntry, commit: &Revision) -> LastDeploy {
+        let earlier = known
+            .last_deploy
+            .clone()
+            .filter(|last| last.commit == commit.as_str());
+        let mut last = earlier.unwrap_or_else(|| LastDeploy {
+            commit: commit.to_string(),
+            has_joined_later: self.joined_at.as_ref() == Some(commit),
+            has_succeeded: false,
+        });
+        last.has_joined_later |= known.drained.is_some() || self.convergence.own().is_none();
+        last
     }
 
     fn renewed(&self, known: Option<RosterEntry>) -> RosterEntry {

@@ -212,7 +212,7 @@ fn a_rollback_to_what_is_deployed_pins_it_once() {
     insta::assert_snapshot!(last(&first), @r#"
     transaction 0
       check /lock/ours @0
-      check /hosts @3
+      set /hosts {"version":"NEW"} @3
       set /treekeeper/state Clean 0/0 at NEW from none to none, outcomes ["earlier", "5555"] @5
       create /treekeeper/history/0000000005 rollback of NEW from NEW: 0 created, 0 changed, 0 deleted, can be undone
       delete /lock/ours @0

@@ -215,7 +215,10 @@ impl<'a> Assembler<'a> {
             .batches(plan, &single_head, &whole)
             .is_ok_and(|batches| batches.len() <= 1);
         if is_one && plan.acls.changes.is_empty() {
-            let same_version = cluster.version().is_ok_and(|version| version.is(&revision));
+            // After a restore of ZooKeeper, a rollback takes the hosts back only if it writes the version.
+            let releases_hosts = state.pinned != finished.pinned;
+            let same_version =
+                cluster.version().is_ok_and(|version| version.is(&revision)) && !releases_hosts;
             let nothing = plan.changes.is_empty()
                 && same_version
                 && !cluster.state.is_applying()

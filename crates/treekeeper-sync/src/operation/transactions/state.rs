@@ -3,9 +3,9 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use crate::model::cluster::{ClusterState, HostsNode, KeptGrants, Phase, Pin};
+use crate::model::cluster::{ClusterState, HostsNode, KeptGrants, Phase, Pin, RanBefore};
 use crate::model::protect::Glob;
-use crate::model::{Bump, Intent, RootScope, utc};
+use crate::model::{Bump, Intent, Revision, RootScope, utc};
 use crate::operation::Timestamp;
 use crate::operation::evaluate::Deployment;
 use crate::operation::fetch::versions::is_pinned_at;
@@ -41,6 +41,21 @@ impl Deployment<'_> {
         state.generation = state.generation.saturating_add(1);
         state.phase = Phase::Clean;
         state.commit = Some(revision.clone());
+        state.rollback_target.take_if(|target| *target != revision);
+        if self.policy.intent == Intent::Rollback || is_pinned_at(read, &revision) {
+            state.rollback_target = Some(revision.clone());
+        }
+        if read.commit != state.commit {
+            let commit = if state.rollback_target.is_none() {
+                self.last_run(read)
+            } else {
+                None
+            };
+            state.ran_before = commit.map(|commit| RanBefore {
+                at: revision.clone(),
+                commit,
+            });
+        }
         state.from = None;
         state.to = None;
         state.interrupted.clear();
@@ -136,6 +151,23 @@ impl Deployment<'_> {
         self.pin(&mut state, now);
         self.sign(&mut state, now);
         state
+    }
+
+    /// Returns the last commit that the hosts have run: the deployed one, unless a host has not got past its predecessor.
+    fn last_run(&self, read: &ClusterState) -> Option<Revision> {
+        let awaited = self
+            .cluster
+            .hosts
+            .iter()
+            .filter(|host| self.context.hosts.waits_for(host, self.cluster));
+        let running: Vec<Revision> = awaited
+            .filter_map(|host| host.known_version()?.revision())
+            .collect();
+        read.last_run()
+            .into_iter()
+            .chain(&read.commit)
+            .find(|commit| running.contains(commit))
+            .cloned()
     }
 
     /// Records the identities of `self` and the secret znodes, no later than their data are written.

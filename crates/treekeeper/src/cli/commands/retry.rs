@@ -10,8 +10,8 @@ use crate::cli::grant::CommitArgs;
 
 /// Give a failed or rejected commit another chance
 ///
-/// The commit is deployed and watched again. Unlike `promote`, it still needs its approval, its window and the earlier
-/// stages. It lifts no stop and no pin. With --server, it requires the operator role.
+/// The commit is watched again, and first deployed again if it was rolled back. In a stage it still needs its approval,
+/// its window and the earlier stages. A retry lifts no stop, pause or pin. With --server, it requires the operator role.
 #[derive(Debug, Args)]
 pub struct RetryArgs {
     #[command(flatten)]

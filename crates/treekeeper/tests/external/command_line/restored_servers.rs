@@ -5,6 +5,7 @@ use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::repository::text_of;
 use treekeeper_testkit::waiting::wait;
 
+use crate::support::commands::machine::machine;
 use crate::support::fixture::{APP_FILES, Cluster, Fixture};
 use crate::support::foreground::Foreground;
 use crate::support::requests::state;
@@ -294,4 +295,57 @@ fn an_empty_server_is_a_new_cluster_if_nothing_was_held_back() {
     let _daemon = cluster.replica("only");
     cluster.fixture.wait_for_commit(&commit);
     assert!(cluster.holds().is_empty());
+}
+
+#[test]
+fn a_restore_that_lost_only_a_pause_of_the_hosts_is_noticed() {
+    let mut cluster = BackedUp::new();
+    cluster.run(&["pause"]);
+    cluster.visit("only");
+    cluster.restore();
+    cluster.visit("only");
+    assert_eq!(cluster.holds(), ["sync", "heal"]);
+}
+
+#[test]
+fn a_cluster_at_a_new_address_is_recognized_by_its_data() {
+    let mut cluster = BackedUp::new();
+    cluster.run(&["stop"]);
+    cluster.visit("only");
+    cluster.restore();
+
+    let visit = |connect: &str| {
+        let (mut daemon, address) =
+            cluster
+                .fixture
+                .serve(&["--tree-directory", "only", "--zookeeper", connect]);
+        wait("the first poll", || !state(&address)["target"].is_null());
+        daemon.messages_until_ended("-TERM")
+    };
+    assert!(!visit(&cluster.server.chroot()).contains("restored"));
+    assert!(visit(&cluster.fixture.connect().replace("127.0.0.1", "localhost")).contains("restored"));
+    assert_eq!(cluster.holds(), ["stop", "sync", "heal"]);
+}
+
+#[test]
+fn only_a_named_version_takes_a_host_back_to_the_copy() {
+    let mut cluster = BackedUp::new();
+    let old = cluster.fixture.version().as_str().unwrap().to_owned();
+    let new = cluster.fixture.push(2);
+    let web = machine(&cluster.fixture, "web-1", "true");
+    let runs = || {
+        web.run(&["agent", "--once"]).expect(0);
+        text_of(&web.home().join("run/host_version"))
+    };
+
+    for release in ["resume", "rollback"] {
+        cluster.run(&["sync"]);
+        assert!(runs().contains(&new));
+        cluster.restore();
+        cluster.run(&["stop", "resume", "pause", "resume"]);
+        assert!(runs().contains(&new));
+
+        cluster.run(&[&format!("{release} {old}")]);
+        assert!(runs().contains(&old), "{release}");
+    }
 }

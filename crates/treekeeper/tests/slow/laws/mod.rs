@@ -3,6 +3,7 @@
 mod backup_laws;
 mod bad_input;
 mod first_steps;
+mod host_steps;
 mod one_answer;
 mod plan_laws;
 mod remembering;

@@ -1,13 +1,13 @@
 //! The one-sentence summary of a cluster's state.
 
-use crate::gate::{self, Blocker, Policy};
+use crate::gate::{self, Blocker, HostConvergence, Policy};
 use crate::model::cluster::{ClusterReading, Host, Phase};
 use crate::model::{ClusterVersion, printable};
 use crate::report::hosts::missing;
 
 /// Summarizes the state of a cluster in one sentence.
-pub(super) fn sentence(cluster: &ClusterReading) -> String {
-    let condition = condition(cluster);
+pub(super) fn sentence(cluster: &ClusterReading, convergence: &HostConvergence) -> String {
+    let condition = condition(cluster, convergence);
     let is_stopped = cluster.version() == Ok(ClusterVersion::Stop);
     match cluster.pin() {
         Some(pin) if !is_stopped => {
@@ -23,7 +23,7 @@ pub(super) fn sentence(cluster: &ClusterReading) -> String {
 }
 
 /// Describes the cluster's most serious condition, or else how far its hosts have converged.
-fn condition(cluster: &ClusterReading) -> String {
+fn condition(cluster: &ClusterReading, convergence: &HostConvergence) -> String {
     if cluster.hosts_node.is_none() {
         return format!("Never synced: {} does not exist.", cluster.hosts_path);
     }
@@ -55,31 +55,25 @@ fn condition(cluster: &ClusterReading) -> String {
         return format!("Convergence is unknown: {why}.");
     }
 
-    // A host that went offline while it deployed this version counts as lagging.
-    let vanished = cluster.vanished_hosts(&version.to_string()).count();
-    let hosts = cluster.hosts.len() + vanished;
+    let converged = convergence.converged;
+    let hosts = converged + convergence.late().count();
     let missing = match missing(cluster).len() {
         0 => String::new(),
         missing => format!(", {missing} missing"),
     };
-    match cluster
-        .hosts
-        .iter()
-        .filter(|host| is_behind(host, cluster))
-        .count()
-        + vanished
-    {
-        _ if hosts == 0 && missing.is_empty() => format!("At version {}.", version.short()),
-        _ if hosts == 0 => format!("At version {} (no hosts online{missing}).", version.short()),
-        0 => format!(
-            "Converged: {hosts} of {hosts} hosts at {}{missing}.",
-            version.short()
-        ),
-        lagging => format!(
-            "Converging: {} of {hosts} hosts at {}{missing}.",
-            hosts - lagging,
-            version.short()
-        ),
+    let version = version.short();
+    if convergence.is_waiting() {
+        let unmet = convergence
+            .absences
+            .iter()
+            .find(|absence| absence.hosts().is_empty());
+        let unmet = unmet.map(|rule| format!("; {rule}")).unwrap_or_default();
+        return format!("Converging: {converged} of {hosts} hosts at {version}{missing}{unmet}.");
+    }
+    match hosts {
+        0 if missing.is_empty() || !cluster.hosts.is_empty() => format!("At version {version}."),
+        0 => format!("At version {version} (no hosts online{missing})."),
+        _ => format!("Converged: {hosts} of {hosts} hosts at {version}{missing}."),
     }
 }
 

@@ -30,7 +30,10 @@ fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {
 
 #[test]
 fn one_sentence_says_how_the_cluster_is() {
-    let said = |version, hosts: &[_]| sentence(&cluster(version, hosts));
+    let said = |version, hosts: &[_]| {
+        let observed = ClusterObservation::without_records(cluster(version, hosts));
+        sentence(&observed.cluster, &observed.convergence)
+    };
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1")), ("b", None)]), @"Converging: 1 of 2 hosts at v1.");
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1"))]), @"Converged: 1 of 1 hosts at v1.");
     insta::assert_snapshot!(said("null", &[]), @"ALL STOP, by a host or by hand.");

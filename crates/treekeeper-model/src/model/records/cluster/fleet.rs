@@ -36,6 +36,8 @@ pub struct RosterEntry {
     /// A deploy that has begun and is not known to have ended: its agent may have lost its session since.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub deploying: Option<Deploying>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub last_deploy: Option<LastDeploy>,
     /// The data version that a write must expect.
     #[serde(skip)]
     pub data_version: Option<DataVersion>,
@@ -52,6 +54,17 @@ pub struct Deploying {
     /// The commit that is being deployed; agents of 0.3.0 record none.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub commit: Option<String>,
+}
+
+/// The last commit that a host has tried to deploy. It shows whether a failure is the host's or the commit's.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct LastDeploy {
+    pub commit: String,
+    /// Whether the host was offline or drained when the cluster got the commit.
+    pub has_joined_later: bool,
+    /// Whether any attempt has succeeded.
+    pub has_succeeded: bool,
 }
 
 /// The actor that took a host out of service, and the time.

@@ -92,6 +92,14 @@ pub struct LeftCommits {
     pub commits: Vec<Revision>,
 }
 
+/// The commit to return to if the deployed one fails on a host, and there are no verdicts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct RanBefore {
+    /// The deployed commit; an earlier release keeps this field when it deploys another commit.
+    pub at: Revision,
+    pub commit: Revision,
+}
+
 /// How an earlier transaction of a sync ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PastOutcome {
@@ -144,6 +152,15 @@ pub struct ClusterState {
     /// The commit that the cluster is held at, from the first transaction of a rollback until `unpin`.
     #[serde(default)]
     pub pinned: Option<Pin>,
+    /// The deployed commit, if a rollback has chosen it; an earlier release keeps this field when it deploys another one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub rollback_target: Option<Revision>,
+    /// The last commit that the hosts ran before the deployed one.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub ran_before: Option<RanBefore>,
+    /// Which writes of `/hosts` have chosen no version.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub carried: Option<super::CarriedVersion>,
     /// Globs of znodes that are never deleted, as set by the commit and the configuration of the last
     /// complete sync.
     #[serde(default, skip_serializing_if = "Vec::is_empty")]
@@ -227,6 +244,9 @@ impl ClusterState {
             step: 0,
             steps: 0,
             pinned: None,
+            rollback_target: None,
+            ran_before: None,
+            carried: None,
             protected: Vec::new(),
             identities: Vec::new(),
             decrypted: SecretPaths::default(),
@@ -261,6 +281,12 @@ impl ClusterState {
     /// Returns the bytes of the node at [`ROOTS_PATH`].
     pub fn roots_bytes(&self) -> Vec<u8> {
         roots::to_bytes(&self.roots, &self.orphans)
+    }
+
+    /// Returns the last commit that the hosts ran before the deployed one, if that is recorded.
+    pub fn last_run(&self) -> Option<&Revision> {
+        let record = self.ran_before.as_ref()?;
+        (self.commit.as_ref() == Some(&record.at)).then_some(&record.commit)
     }
 
     /// Returns the commit that is being applied, or `a commit`.

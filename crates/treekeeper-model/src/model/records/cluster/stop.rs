@@ -82,45 +82,18 @@ pub struct FailedDeploy {
     pub commit: Revision,
     /// Safe to print.
     pub hosts: Vec<String>,
-    /// The commit that those hosts still run, if they report one.
-    pub last_good: Option<Revision>,
-}
-
-impl FailedDeploy {
-    /// Returns a cluster's failed deploy: a host has raised ALL STOP for a failure, or reports an error and lacks the
-    /// commit.
-    pub fn of(cluster: &ClusterReading) -> Option<FailedDeploy> {
-        let commit = cluster.deployed()?;
-        if cluster.state.is_applying() {
-            return None;
-        }
-
-        let lacks_it = |host: &&Host| !host.known_version().is_some_and(|version| version.is(&commit));
-        let lagging: Vec<&Host> = cluster.hosts.iter().filter(lacks_it).collect();
-        let is_retrying = |host: &Host| matches!(host.state.as_deref(), Some("deploying" | "waiting"));
-        let failing = lagging
-            .iter()
-            .filter(|host| host.error.is_some() && !is_retrying(host));
-        let mut hosts: Vec<String> = failing.clone().map(|host| host.name.clone()).collect();
-        if hosts.is_empty() {
-            // A host's znode disappears with its agent, but the stop's note still names the failed host.
-            let note = cluster.stop_note().filter(|note| note.is_failure)?;
-            hosts.push(printable(&note.by).into_owned());
-        }
-
-        // The last good commit is one that a failed host still runs, or else any host that is behind.
-        let last_good = failing
-            .chain(&lagging)
-            .find_map(|host| host.known_version()?.revision());
-        Some(FailedDeploy {
-            commit,
-            hosts,
-            last_good,
-        })
-    }
 }
 
 impl Host {
+    /// Returns the host's error with the last line of its output, each truncated if it is long.
+    pub fn error_with_output(&self) -> Option<String> {
+        let error = self.truncated_error()?;
+        Some(match &self.output {
+            Some(output) => format!("{error}: {}", shortened(output)),
+            None => error,
+        })
+    }
+
     /// Returns the host's error, truncated if it is long.
     pub fn truncated_error(&self) -> Option<String> {
         self.error.as_deref().map(shortened)

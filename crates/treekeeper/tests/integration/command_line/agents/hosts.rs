@@ -80,10 +80,12 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     "#);
     fixture.said(&["hosts", "drain", "web-1", "--end"]);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    At version <second short> (no hosts online, 1 missing).
-    state     ok
+    Converging: 0 of 1 hosts at <second short>, 1 missing.
+    state     converging
+    next      start the agent of web-1 again, or else drain it: `treekeeper hosts drain web-1`
+    next      if web-1 is gone for good, remove it instead: `treekeeper hosts remove web-1`
     sync      synced
-    health    healthy
+    health    progressing: hosts have not converged
     version   <second>
     deployed  <second short> "Edit" by MACHINE at TIME
     drift     none

@@ -43,7 +43,7 @@ fn status_shows_hosts_and_what_ails_them() {
     The deployed commit has failed, and is still live.
     state     failed
     failed    <first short> "Edit"
-    cause     the deploy failed on web-2
+    cause     the deploy failed on web-2; 2 hosts succeeded
     next      preview the rollback to the previous deployment: `treekeeper rollback 1 --dry-run --force`
     next      push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
     sync      synced
@@ -71,6 +71,28 @@ fn status_shows_hosts_and_what_ails_them() {
       "codes": [],
       "commit": "<first>",
       "condition": "converging",
+      "convergence": {
+        "behind": [
+          "web-2",
+          "web-3"
+        ],
+        "converged": 2,
+        "failure": {
+          "blame": "commit",
+          "commit": "<first>",
+          "error": "no space\\u{1b}[31m",
+          "hosts": [
+            "web-2"
+          ],
+          "succeeded": 2
+        },
+        "holding": [],
+        "is_of_deployed_commit": true,
+        "missing": [],
+        "state": "failed",
+        "unknown": null,
+        "vanished": []
+      },
       "denied": [],
       "drift": {
         "changed": 0,
@@ -115,7 +137,7 @@ fn status_shows_hosts_and_what_ails_them() {
       },
       "files": null,
       "health": {
-        "message": "the hosts were to deploy <first short>, which failed on web-2",
+        "message": "the hosts were to deploy <first short>, which failed on web-2; 2 hosts succeeded",
         "reason": "failed",
         "status": "degraded"
       },
@@ -285,6 +307,17 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
       "codes": [],
       "commit": null,
       "condition": "pending",
+      "convergence": {
+        "behind": [],
+        "converged": 0,
+        "failure": null,
+        "holding": [],
+        "is_of_deployed_commit": false,
+        "missing": [],
+        "state": "held",
+        "unknown": null,
+        "vanished": []
+      },
       "denied": [],
       "drift": null,
       "failed_deploy": null,

@@ -85,7 +85,7 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     ALL STOP: the deployed commit has failed, and is still live.
     state     stopped
     failed    <first short> "Edit"
-    cause     the deploy failed on web-1, web-3
+    cause     the deploy failed on web-1, web-3; 0 hosts succeeded
     stopped   by MACHINE since TIME: two hosts are down
     next      preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
     next      if it is the fix, deploy <next short> "Edit", which lifts ALL STOP: `treekeeper sync --revision <next short> --force`

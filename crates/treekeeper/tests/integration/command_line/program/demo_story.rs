@@ -161,7 +161,7 @@ fn the_whole_story() {
        state     stopped
        failed    741c0bc6c378 "No workers"
        changed   /shop (since the last good commit)
-       cause     the deploy failed on web-1
+       cause     the deploy failed on web-1; 0 hosts succeeded
        stopped   by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers
        next      roll back to a8bcc9df25be "Revert "A bigger pool"", which lifts ALL STOP and pins the cluster until you unpin it:
            `treekeeper rollback a8bcc9df25be --force`

@@ -138,7 +138,7 @@ const STORY: &[(&str, i32, &str)] = &[
     ("error", 64, "approve prod 0123456"),
     ("error", 64, "promote prod 0123456 --reason why"),
     ("error", 64, "reject 0123456"),
-    ("error", 64, "retry 0123456"),
+    ("error", 3, "retry 0123456"),
     ("error", 1, "hosts drain nobody"),
     ("error", 64, "demo"),
     ("error", 64, "sync --nonsense"),

@@ -3,6 +3,7 @@
 pub(super) mod after_sync;
 pub(super) mod configsets;
 pub(super) mod health;
+mod retry;
 mod rollbacks;
 pub(super) mod solr;
 mod solr_collections;

@@ -1,74 +1,83 @@
-//! The law of next steps: after any sequence of ordinary events, an operator who does what the screen says is safe.
-//!
-//! - N1: the status and the fleet show the same word and the same first step.
-//! - N2: every state but `ok` has a step, and at most five steps lead to `ok`, a wait or a decision.
-//! - N3: no step deploys a value that has failed in the cluster.
-//! - N4: a step with an override names its commit and a consequence.
-//! - N5: no step lifts a stop and leaves a failed value live.
-//! - N6: with the decisions taken and git back, every cluster ends at `ok`.
+//! The operator who follows the steps, and checks N1 to N7 on the way.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
+use std::sync::Arc;
 
 use treekeeper_core::action::{
-    Action, HealBody, PauseBody, RollbackBody, Step, StepAction, StepKind, Subject,
+    Action, Deployer, HealBody, Overrides, PauseBody, RollbackBody, Step, StepAction, StepKind, Subject,
+    SyncBody,
 };
 use treekeeper_core::controller::store::pauses;
-use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _};
+use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _, rollback};
+use treekeeper_core::exchange::remember_host;
+use treekeeper_core::gate::Blame;
 use treekeeper_core::intervention::Command;
 use treekeeper_core::model::Revision;
+use treekeeper_core::model::cluster::{Drained, RosterEntry};
 use treekeeper_core::model::pauses::{Hold, Pause};
-use treekeeper_core::promotion::VerdictState;
+use treekeeper_core::promotion::{LedgerChange, VerdictState};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::hint::Invocation;
+use treekeeper_core::report::remedies::SyncCommand;
 use treekeeper_core::report::status::{ClusterCondition, ClusterStatus, Kind};
 
-use super::{author, operator};
-use crate::actors::{self, Fleet, Plain, Scene, Service};
+use crate::actors::{self, Fleet, Hardware, Scene, Service};
 use crate::checker::Who;
-use crate::planted::{Harm, Planted};
+use crate::pipeline::incident::change_ledger;
+use crate::pipeline::{author, operator};
+use crate::planted::Planted;
 use crate::process::Clock;
+use crate::repository::Ancestry;
+use crate::sabotage::Bug;
 use crate::time::{MILLISECOND, Micros, SECOND};
 
 /// The time in which a deployment gets its verdict and its response.
-const SETTLE: Micros = 4 * SECOND;
+pub(super) const SETTLE: Micros = 4 * SECOND;
 const ACTS_MAX: usize = 5;
 const ROUNDS_MAX: usize = 15;
 
 /// The operator, and what has been seen to fail.
-struct OnCall {
-    fleet: Rc<Fleet>,
+pub(super) struct OnCall {
+    pub fleet: Rc<Fleet>,
     /// The clusters and the numbers of the bad values that have failed in them.
     failed: BTreeSet<(usize, u64)>,
-}
-
-/// Deploys a first commit, causes a few events, and follows the steps.
-pub(super) async fn story(fleet: Rc<Fleet>) {
-    let world = fleet.clusters[0].scene.world.clone();
-    world.spawn("replica", actors::replica(Rc::clone(&fleet), 0));
-    let mut on_call = OnCall {
-        fleet,
-        failed: BTreeSet::new(),
-    };
-
-    on_call.follow_to_the_end().await;
-    for _ in 0..world.between(1, 6) {
-        Box::pin(on_call.cause_event()).await;
-        on_call.settle().await;
-    }
-    on_call.follow_to_the_end().await;
+    /// The commits that have failed in any cluster, and are therefore suspect in the others.
+    suspects: BTreeSet<Revision>,
+    /// By cluster: the last commit with which it was `ok`, unless an operator or a restore has gone back since.
+    pub proven: BTreeMap<usize, Revision>,
 }
 
 impl OnCall {
-    fn scene(&self, cluster: usize) -> Rc<Scene> {
+    /// Returns an operator who has seen nothing yet.
+    pub(super) fn new(fleet: Rc<Fleet>) -> OnCall {
+        OnCall {
+            fleet,
+            failed: BTreeSet::new(),
+            suspects: BTreeSet::new(),
+            proven: BTreeMap::new(),
+        }
+    }
+
+    pub(super) fn scene(&self, cluster: usize) -> Rc<Scene> {
         Rc::clone(&self.fleet.clusters[cluster].scene)
     }
 
-    fn status(&self, cluster: usize) -> ClusterStatus {
-        self.scene(0).daemons.statuses.borrow()[&cluster].clone()
+    pub(super) fn status(&self, cluster: usize) -> ClusterStatus {
+        let status = self.scene(0).daemons.statuses.borrow()[&cluster].clone();
+        if self.scene(0).setting.bug != Some(Bug::CommitBlamedForHost) {
+            return status;
+        }
+        status.amended(|known| {
+            if let Some((reading, _)) = &mut known.cluster
+                && let Some(failure) = &mut Arc::make_mut(&mut reading.observation).convergence.failure
+            {
+                failure.blame = Blame::Commit;
+            }
+        })
     }
 
-    fn blame(&self, invariant: &'static str, cluster: usize, what: &str) {
+    pub(super) fn blame(&self, invariant: &'static str, cluster: usize, what: &str) {
         let status = self.status(cluster);
         let kinds: Vec<Kind> = status.conditions.iter().map(Kind::from).collect();
         let steps: Vec<String> = status
@@ -96,15 +105,20 @@ impl OnCall {
     }
 
     /// Waits for the daemon, and then notes the failures and checks N1.
-    async fn settle(&mut self) {
+    pub(super) async fn settle(&mut self) {
         let scene = self.scene(0);
         scene.world.sleep(SETTLE).await;
         for cluster in 0..self.fleet.clusters.len() {
             let status = self.status(cluster);
+            if status.word() == ClusterCondition::Ok {
+                self.proven
+                    .extend(status.commit().map(|commit| (cluster, commit.clone())));
+            }
             if let Some(verdict) = status
                 .verdict()
                 .filter(|verdict| verdict.state == VerdictState::Failed)
             {
+                self.suspects.insert(verdict.commit.clone());
                 self.failed.extend(
                     self.bad_values(verdict.commit.as_str())
                         .into_iter()
@@ -147,71 +161,53 @@ impl OnCall {
             .position(|member| member.name == differing.name)
     }
 
-    async fn cause_event(&self) {
-        let fleet = &self.fleet;
-        let cluster = self.scene(0).world.below(fleet.clusters.len() as u64) as usize;
-        let scene = &self.scene(cluster);
-        match scene.world.below(12) {
-            0 => drop(author::push_good(scene)),
-            1..=3 => author::push_bad(fleet, Harm::Unhealthy),
-            4 => author::push_quiet(scene),
-            5 => {
-                let client = Plain::open(scene, Who::OtherClient, SECOND).await;
-                client.set(author::PATHS[0], br#"{"value":"by hand"}"#, -1).await;
-                client.close().await;
-            }
-            6 => drop(actors::act(scene, Who::Operator, Command::Stop { reason: None }, false).await),
-            7 => self.pause_syncs(cluster).await,
-            8 => {
-                self.run(
-                    cluster,
-                    Action::Rollback(RollbackBody::new("1".to_owned(), Default::default())),
-                )
-                .await
-            }
-            9 => self.run(cluster, Action::Sync(Default::default())).await,
-            10 => scene.world.with(|inner| inner.rates.git = 1_000),
-            _ => self.interrupt_sync(cluster).await,
-        }
-    }
-
-    /// Kills the daemon between two batches, and keeps its successor from finishing them.
-    async fn interrupt_sync(&self, cluster: usize) {
-        let scene = self.scene(cluster);
-        author::push_large(&scene);
-        for _ in 0..1_000 {
-            scene.world.sleep(MILLISECOND).await;
-            if scene.world.with_checker(|checker| checker.is_held()) {
-                scene.daemons.kills.set(Some(0));
-                self.pause_syncs(cluster).await;
-                // The sessions of the old process have to expire.
-                return scene.world.sleep(2 * SETTLE).await;
-            }
-        }
-    }
-
-    async fn pause_syncs(&self, cluster: usize) {
-        let until = Clock::of(&self.scene(0).world).time() + std::time::Duration::from_secs(24 * 60 * 60);
-        self.run(cluster, Action::Pause(PauseBody(Hold::Sync { until })))
-            .await;
-    }
-
     /// Runs an action as the API would.
-    async fn run(&self, cluster: usize, action: Action) {
+    pub(super) async fn run(&self, cluster: usize, action: Action) {
         let scene = self.scene(cluster);
         match action {
-            Action::Resume(_) => drop(
-                actors::act(
-                    &scene,
-                    Who::Resume,
-                    Command::Resume {
-                        version: None,
-                        force: false,
-                    },
-                    false,
-                )
-                .await,
-            ),
+            Action::Stop => {
+                drop(actors::act(&scene, Who::Operator, Command::Stop { reason: None }, false).await)
+            }
+            Action::Pause(PauseBody(Hold::Hosts)) => {
+                drop(actors::act(&scene, Who::Operator, Command::Pause, false).await)
+            }
+            Action::Resume(body) => {
+                let resume = Command::Resume {
+                    version: body.version,
+                    force: body.force,
+                };
+                actors::act(&scene, Who::Resume, resume, false).await;
+            }
+            Action::Drain(body) => {
+                // The operator first stops the agent, also before replacing its machine.
+                scene.machines.set(&body.host, Hardware::Off);
+                scene.world.sleep(2 * SECOND).await;
+                if let Ok(connection) = Service::of_command(&self.fleet, cluster).connect().await {
+                    let drain = |entry: Option<RosterEntry>, _| {
+                        Some(RosterEntry {
+                            drained: (!body.end).then(Drained::default),
+                            ..entry?
+                        })
+                    };
+                    let _ = remember_host(connection.session(), &body.host, drain).await;
+                    connection.close().await;
+                }
+            }
+            Action::Retry(body) => {
+                let retry = LedgerChange::Retry(vec![crate::git::revision(&body.commit)]);
+                let now = Clock::of(&scene.world).time();
+                let stage = |cluster: usize| Some(&self.fleet.clusters[cluster].rules.stage.as_ref()?.name);
+                self.fleet
+                    .checker
+                    .iter()
+                    .for_each(|checker| checker.borrow_mut().retry(&body.commit));
+                for member in (0..self.fleet.clusters.len()).filter(|other| stage(*other) == stage(cluster)) {
+                    change_ledger(&self.fleet, member, |ledger, reading| {
+                        ledger.apply("", &retry, reading, now)
+                    })
+                    .await;
+                }
+            }
             Action::Unpin => {
                 // The step says to unpin once the branch has a fix.
                 author::push_good(&scene);
@@ -237,7 +233,7 @@ impl OnCall {
     }
 
     /// Follows each cluster's steps, and takes its decisions, until all are `ok`.
-    async fn follow_to_the_end(&mut self) {
+    pub(super) async fn follow_to_the_end(&mut self) {
         let world = self.scene(0).world.clone();
         let mut open = 0;
         for round in 0..ROUNDS_MAX {
@@ -253,6 +249,10 @@ impl OnCall {
             }
             if round == 1 {
                 world.with(|inner| inner.rates.git = 0);
+                self.fleet
+                    .clusters
+                    .iter()
+                    .for_each(|cluster| cluster.scene.machines.repair());
             }
         }
         self.blame("N6", open, "the steps do not lead to ok");
@@ -264,10 +264,17 @@ impl OnCall {
         for _ in 0..=ACTS_MAX {
             let status = self.status(cluster);
             let steps = status.steps();
-            if status.has(Kind::Applying) {
-                scene.world.count("on call: incomplete syncs");
+            for (kind, count) in [
+                (Kind::Applying, "on call: incomplete syncs"),
+                (Kind::HostsBroken, "on call: broken hosts"),
+                (Kind::HostsAbsent, "on call: absent hosts"),
+                (Kind::HostsHolding, "on call: holding hosts"),
+            ] {
+                if status.has(kind) {
+                    scene.world.count(count);
+                }
             }
-            let Some(step) = steps.iter().find_map(after_looking) else {
+            let Some(mut step) = steps.iter().find_map(after_looking) else {
                 if steps.is_empty() && status.word() != ClusterCondition::Ok {
                     self.blame("N2", cluster, "there is no step");
                 }
@@ -277,6 +284,7 @@ impl OnCall {
             scene
                 .world
                 .trace(|| format!("cluster {cluster} follows: {}", step.phrase()));
+            self.name_target(cluster, &mut step).await;
             match (step.kind, &step.action) {
                 (StepKind::Override, _) => return self.blame("N2", cluster, "an override comes first"),
                 (_, Some(StepAction::Run(action))) => self.take(cluster, &step, action).await,
@@ -284,6 +292,21 @@ impl OnCall {
                     self.run(cluster, Action::Heal(HealBody::default())).await
                 }
                 (_, Some(StepAction::Show(Subject::NewStatus))) => drop(author::push_good(&scene)),
+                // The simulated repository has no merges, so the operator accepts a force push.
+                (StepKind::Decide, None) if steps.iter().any(|step| step.text.contains("--allow-rewind")) => {
+                    let overrides = Overrides {
+                        allow_rewind: true,
+                        ..Overrides::default()
+                    };
+                    self.run(
+                        cluster,
+                        Action::Sync(SyncBody {
+                            overrides,
+                            ..SyncBody::default()
+                        }),
+                    )
+                    .await
+                }
                 // A step outside treekeeper names the znodes that a rollback has left.
                 (StepKind::Decide, None) => drop(operator::recover(&self.fleet, false).await),
                 _ => scene.world.count("on call: waits"),
@@ -295,7 +318,25 @@ impl OnCall {
         self.blame("N2", cluster, "five steps were not enough");
     }
 
-    /// Runs the action of a step, and checks N3 to N5.
+    /// Replaces the number in a rollback by its commit, as its preview does.
+    async fn name_target(&self, cluster: usize, step: &mut Step) {
+        if let Some(Action::Rollback(body)) = step.run().cloned()
+            && step.commit.is_none()
+            && let Ok(connection) = Service::of_command(&self.fleet, cluster).connect().await
+        {
+            if let Ok((commit, _)) = rollback::resolve(&body.target, connection.session()).await {
+                let command = SyncCommand::new(
+                    Deployer::Rollback,
+                    &crate::git::revision(&commit),
+                    body.overrides(),
+                );
+                *step = command.step(step.kind, "roll back to");
+            }
+            connection.close().await;
+        }
+    }
+
+    /// Runs the action of a step, and checks N3 to N5, and N7.
     async fn take(&mut self, cluster: usize, step: &Step, action: &Action) {
         let world = self.scene(cluster).world.clone();
         let before = self.status(cluster);
@@ -316,6 +357,17 @@ impl OnCall {
                 .is_some_and(has_failed)
         {
             self.blame("N3", cluster, "the step deploys a failed value");
+        }
+        if let Action::Rollback(rollback) = action
+            && let Some(proven) = self.proven.get(&cluster)
+            && !self.suspects.contains(proven)
+            && self
+                .scene(0)
+                .repository
+                .ancestry(&rollback.target, proven.as_str())
+                == Ancestry::Ancestor
+        {
+            self.blame("N7", cluster, "the step goes behind a commit that has passed");
         }
         let is_bound = named.is_some()
             && named == step.commit.as_ref().map(Revision::as_str)
@@ -342,10 +394,13 @@ impl OnCall {
     }
 }
 
-/// Returns a step unless it only shows something. The preview of a rollback that prunes ends in that rollback.
+/// Returns a step unless it only shows something. The preview of a rollback that no other step offers ends in that
+/// rollback: it prunes, or only the history knows its target.
 fn after_looking(step: &Step) -> Option<Step> {
     match &step.action {
-        Some(StepAction::Show(Subject::Rollback(rollback))) if rollback.prune_roots => {
+        Some(StepAction::Show(Subject::Rollback(rollback)))
+            if rollback.prune_roots || step.commit.is_none() =>
+        {
             let rollback = RollbackBody {
                 allow_delete: Some(1_000),
                 ..RollbackBody::clone(rollback)

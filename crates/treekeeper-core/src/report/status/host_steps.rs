@@ -1,0 +1,87 @@
+//! The next steps for hosts that are broken, offline, or holding their version after a restore of ZooKeeper.
+
+use super::condition::BrokenHosts;
+use crate::action::StepKind::Decide;
+use crate::action::{Action, DrainBody, HostBody, ResumeBody, Step, StepKind};
+use crate::gate::{Blocker, HostConvergence};
+use crate::model::{NAMED_MAX, Revision, listed};
+use crate::report::remedies::Command;
+use crate::report::remedies::safe_steps::safe_steps;
+
+/// Returns the steps that repair broken hosts, or take the first of them out of service.
+pub(super) fn for_broken(broken: &BrokenHosts) -> Vec<Step> {
+    let names = listed(&broken.failure.hosts, NAMED_MAX);
+    let resume = |text| Step::new(Decide, text).running(Action::Resume(ResumeBody::default()));
+    let mut steps = vec![match (broken.has_stopped, broken.enrolled.is_empty()) {
+        (true, false) => resume(format!("repair {names}, and then lift the stop")),
+        (true, true) => resume(format!(
+            "once {names} is repaired or its agent is stopped, lift the stop"
+        )),
+        (false, _) => Step::new(Decide, format!("repair {names}, and then restart its agent")),
+    }];
+
+    if let Some(host) = broken.enrolled.first() {
+        let then = if broken.has_stopped {
+            " before you resume"
+        } else {
+            ""
+        };
+        steps.push(drain(
+            format!("or stop the agent of {host}, and drain it{then}"),
+            host,
+        ));
+        steps.extend((!broken.is_listed).then(|| remove(host)));
+    }
+    steps
+}
+
+/// Returns the steps that end the wait for the first offline host, or else for the other unmet rules.
+pub(super) fn for_absent(hosts: &HostConvergence) -> Vec<Step> {
+    let enrolled = hosts
+        .missing_hosts()
+        .filter(|host| host.is_remembered || hosts.is_listed);
+    let Some(host) = enrolled.map(|host| &host.name).chain(&hosts.vanished).next() else {
+        let lifts = hosts
+            .absences
+            .iter()
+            .map(|absence| Blocker::Absent(absence.clone()).lift());
+        return lifts.flat_map(|lift| safe_steps(&lift, Command::Sync)).collect();
+    };
+
+    let mut steps = vec![drain(
+        format!("start the agent of {host} again, or else drain it"),
+        host,
+    )];
+    steps.extend((!hosts.is_listed).then(|| remove(host)));
+    steps
+}
+
+/// Returns the step that lets holding hosts deploy the version of a restored copy.
+pub(super) fn release(kind: StepKind, commit: &Revision) -> Step {
+    let resume = ResumeBody {
+        version: Some(commit.to_string()),
+        force: false,
+    };
+    Step::new(
+        kind,
+        "a sync of a newer commit or a rollback releases the hosts; or let them deploy",
+    )
+    .of(commit)
+    .running(Action::Resume(resume))
+    .which("may downgrade them")
+}
+
+fn drain(text: String, host: &str) -> Step {
+    Step::new(Decide, text).running(Action::Drain(DrainBody {
+        host: host.to_owned(),
+        end: false,
+    }))
+}
+
+fn remove(host: &str) -> Step {
+    Step::new(Decide, format!("if {host} is gone for good, remove it instead")).running(Action::RemoveHost(
+        HostBody {
+            host: host.to_owned(),
+        },
+    ))
+}

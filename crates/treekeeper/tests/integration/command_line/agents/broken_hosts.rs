@@ -1,0 +1,175 @@
+//! Whose failure a failed deploy is, and the one meaning of "converged".
+
+use insta::assert_snapshot;
+use serde_json::{Value, json};
+use treekeeper_testkit::waiting::wait;
+
+use crate::support::commands::machine::{host, machine};
+use crate::support::fixture::{APP_FILES, Fixture};
+use crate::support::foreground::Foreground;
+use crate::support::treekeeper::Treekeeper;
+
+const DEPLOY: &str =
+    "while [ -e ~/hang ]; do sleep 0.05; done; if [ -e ~/full ]; then echo disk full; exit 1; fi";
+
+fn start(fixture: &Fixture, name: &str) -> (Foreground, Treekeeper) {
+    let machine = machine(fixture, name, DEPLOY);
+    let agent = Foreground::start_with_messages(&machine, &["agent"]);
+    wait("the deploy", || {
+        host(fixture, name)["version"] == fixture.version()
+    });
+    (agent, machine)
+}
+
+/// Lets a host fail once, and leave.
+fn join_broken(fixture: &Fixture) {
+    let broken = machine(fixture, "new", DEPLOY);
+    broken.file("full", "");
+    broken.run(&["agent", "--once"]).expect(1);
+}
+
+fn status(fixture: &Fixture) -> Value {
+    serde_json::from_str(&fixture.run("status --json").stdout).unwrap()
+}
+
+/// Returns the headline, the cause and the steps of the status.
+fn advice(fixture: &Fixture) -> String {
+    let text = fixture.printed(&["status"]);
+    let rows = text
+        .lines()
+        .filter(|line| line.starts_with("next") || line.starts_with("cause"));
+    Vec::from_iter(text.lines().take(1).chain(rows)).join("\n")
+}
+
+#[test]
+fn a_host_that_joins_broken_is_drained_and_holds_up_no_host_of_its_role() {
+    let fixture = Fixture::synced(APP_FILES);
+    fixture.session().create("/role-locks", b"");
+    fixture.session().create("/role-locks/web", b"");
+    let _healthy = start(&fixture, "web-1");
+    join_broken(&fixture);
+
+    assert_snapshot!(advice(&fixture), @"
+    ALL STOP: host new cannot deploy <first short>: /bin/sh exited with code 1: disk full.
+    next      repair new, and then lift the stop: `treekeeper resume`
+    next      or stop the agent of new, and drain it before you resume: `treekeeper hosts drain new`
+    next      if new is gone for good, remove it instead: `treekeeper hosts remove new`
+    ");
+    assert!(!fixture.printed(&["history"]).contains("failed"));
+
+    fixture.run("hosts drain new").expect(0);
+    assert!(!fixture.said(&["resume"]).contains("failed"));
+    fixture.push(2);
+    fixture.run("sync --wait --wait-timeout 60s").expect(0);
+}
+
+#[test]
+fn a_commit_that_passed_without_any_host_is_rolled_back() {
+    let fixture = Fixture::new();
+    fixture.configure(&fixture.health("0s", "report"));
+    let commits = [1, 2].map(|workers| {
+        let commit = fixture.push(workers);
+        fixture.run("sync --wait").expect(0);
+        commit
+    });
+    join_broken(&fixture);
+
+    assert_eq!(status(&fixture)["verdict"]["state"], "failed");
+    let step = &status(&fixture)["next_steps"][0];
+    assert_eq!(
+        (&step["action"], &step["commit"]),
+        (&json!("rollback"), &json!(commits[0]))
+    );
+}
+
+#[test]
+fn a_new_commit_is_rolled_back_once_and_then_the_host_is_at_fault() {
+    let fixture = Fixture::synced(APP_FILES);
+    let _healthy = start(&fixture, "web-1");
+    let (mut agent, broken) = start(&fixture, "web-2");
+    broken.file("full", "");
+    let hang = broken.file("hang", "");
+    let commit = fixture.commit_value("second");
+    fixture.run("sync").expect(0);
+    wait("the healthy host", || {
+        host(&fixture, "web-1")["version"] == commit
+    });
+    std::fs::remove_file(hang).unwrap();
+    wait("the stop", || fixture.version().is_null());
+    assert_snapshot!(advice(&fixture), @r#"
+    ALL STOP: the deployed commit has failed, and is still live.
+    cause     the deploy failed on web-2; 1 host succeeded
+    next      roll back to <first short> "Edit", which lifts ALL STOP and pins the cluster until you unpin it: `treekeeper rollback <first short> --force`
+    next      push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
+    next      only if the commit is not the cause, lift the stop, which leaves the failed commit live: `treekeeper resume`
+    "#);
+
+    // The target does not depend on the hosts that happen to be online.
+    let before = advice(&fixture);
+    agent.messages_until_ended("-TERM");
+    assert_eq!(advice(&fixture), before);
+
+    fixture.run("rollback 1 --force").expect(0);
+    broken.run(&["agent", "--once"]).expect(1);
+    wait("the stop", || fixture.version().is_null());
+    fixture.run("unpin").expect(0);
+    assert_eq!(status(&fixture)["next_steps"][0]["action"], "resume");
+}
+
+#[test]
+fn a_retry_clears_the_failure_on_a_host_and_leaves_the_stop() {
+    let fixture = Fixture::new();
+    fixture.configure(&fixture.health("0s", "report"));
+    fixture.push(1);
+    fixture.run("sync --wait").expect(0);
+    let (_agent, broken) = start(&fixture, "web-1");
+    let full = broken.file("full", "");
+    let commit = fixture.push(2);
+    fixture.run("sync --wait").expect(9);
+    wait("the stop", || fixture.version().is_null());
+
+    fixture.run(&format!("retry {commit}")).expect(0);
+    let retried = status(&fixture);
+    assert_eq!(retried["verdict"]["state"], "watching");
+    assert_eq!(retried["word"], "stopped");
+
+    std::fs::remove_file(full).unwrap();
+    fixture.run("resume").expect(0);
+    fixture.run("sync --wait").expect(0);
+    assert_eq!(status(&fixture)["word"], "ok");
+}
+
+#[test]
+fn every_view_waits_for_a_missing_host_until_it_is_drained() {
+    let fixture = Fixture::synced(APP_FILES);
+    fixture.configure("hosts.gate = 'seen'");
+    machine(&fixture, "gone", "true")
+        .run(&["agent", "--once"])
+        .expect(0);
+    fixture
+        .treekeeper
+        .file("token", fixture.token("ops --role admin"));
+    let (_daemon, address) = fixture.serve(&["--tokens", "tokens"]);
+    let remote = format!("sync --wait --server http://{address} --token-file token");
+
+    assert_eq!(status(&fixture)["convergence"]["missing"], json!(["gone"]));
+    fixture.run("sync --wait --wait-timeout 1s").expect(4);
+    fixture.run(&format!("{remote} --wait-timeout 1s")).expect(4);
+    fixture.run("status --exit-code").expect(4);
+    assert!(
+        fixture
+            .run("monitor --cluster")
+            .stdout
+            .starts_with("Unconverged (gone")
+    );
+    assert_snapshot!(advice(&fixture), @"
+    Converging: 0 of 1 hosts at <first short>, 1 missing.
+    next      start the agent of gone again, or else drain it: `treekeeper hosts drain gone`
+    next      if gone is gone for good, remove it instead: `treekeeper hosts remove gone`
+    ");
+
+    fixture.run("hosts drain gone").expect(0);
+    for command in ["sync --wait", &remote, "status --exit-code"] {
+        fixture.run(command).expect(0);
+    }
+}

@@ -11,6 +11,7 @@ mod convergence;
 mod host_failure;
 mod hosts;
 mod pauses;
+mod undone;
 
 use std::collections::BTreeSet;
 
@@ -32,6 +33,8 @@ pub use convergence::{ConvergenceState, HostConvergence};
 pub use host_failure::{Blame, HostFailure};
 pub use hosts::{Absence, Expected, HostRules, MissingHost};
 pub use pauses::{Automatic, AutomaticWork};
+pub(crate) use undone::differing;
+pub use undone::{Recurrence, UndoneChange};
 
 /// How the commit to deploy relates to the deployed one.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -189,6 +189,11 @@ pub fn new_branch(former: &str, branch: &TargetBranch) -> String {
     .into_owned()
 }
 
+/// Returns the warning for a pruning sync that a pin refuses.
+pub fn pruning_under_pin(pinned: &Revision) -> String {
+    format!("this is not the pinned commit; to prune that, add `--revision {pinned:.12}`")
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

@@ -579,6 +579,19 @@ impl RepositorySource {
         mirror.count_between(older, newer).map_err(failure)
     }
 
+    /// See [`Mirror::parents_between`].
+    ///
+    /// # Errors
+    /// Fails if the mirror lacks one of the commits.
+    pub fn parents_between(
+        &mut self,
+        older: &Revision,
+        newer: &Revision,
+    ) -> Result<Vec<(Revision, Vec<Revision>)>, Failure> {
+        let mirror = self.mirror()?;
+        mirror.parents_between(older, newer).map_err(failure)
+    }
+
     /// Returns the metadata of these commits, skipping commits that the mirror lacks.
     ///
     /// # Errors

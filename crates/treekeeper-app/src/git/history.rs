@@ -118,6 +118,30 @@ impl Mirror {
             .collect())
     }
 
+    /// Returns the commits that `newer` has and `older` lacks, oldest first, each with its parents.
+    ///
+    /// # Errors
+    /// A git that can't be run, a commit that the mirror lacks.
+    pub fn parents_between(
+        &self,
+        older: &Revision,
+        newer: &Revision,
+    ) -> Result<Vec<(Revision, Vec<Revision>)>, GitError> {
+        let range = format!("{older}..{newer}");
+        let output = self.git(
+            ["rev-list", "--topo-order", "--reverse", "--parents", &range, "--"],
+            Input::Empty,
+        )?;
+        let with_parents = |line: &str| {
+            let mut ids = line.split(' ').filter_map(Revision::parse);
+            Some((ids.next()?, ids.collect()))
+        };
+        Ok(String::from_utf8_lossy(&output)
+            .lines()
+            .filter_map(with_parents)
+            .collect())
+    }
+
     /// Returns how many commits `newer` has that `older` lacks; `None` if the mirror lacks one of the two.
     ///
     /// # Errors

@@ -246,7 +246,7 @@ fn is_blocked(request: &SyncRequest, clearance: &Clearance) -> bool {
     clearance.gates.stored_stop.is_some()
         || clearance
             .gates
-            .refusal(&cluster, &target, request.intent, || None)
+            .refusal(&cluster, &target, request.intent, &[], || None)
             .is_some()
 }
 

@@ -18,6 +18,13 @@ pub(super) fn check_recorded_stage(
 ) -> Result<Option<Write>, Problem> {
     // The plan of a working tree has the stage's configuration, but not its gates.
     let knows_stage = rules.stage.is_some() || (rules.is_in_stage && request.mode != Mode::Apply);
+    // The job that plans a pull request rarely has the cluster's health check.
+    if *trigger == Trigger::PullRequest
+        && rules.watch.is_none()
+        && let Ok(Some(ledger)) = records.ledger.known()
+    {
+        withhold_undone(ledger, gates);
+    }
     if knows_stage || *trigger == Trigger::PullRequest {
         return Ok(None);
     }
@@ -85,7 +92,10 @@ pub(super) fn add_gates(
             withhold_rejected(&ledger, gates);
         }
         (_, Some(_)) if request.intent == Intent::Rollback => restrict_rollback_targets(&ledger, gates),
-        (_, Some(_)) => withhold_rejected(&ledger, gates),
+        (_, Some(_)) => {
+            withhold_rejected(&ledger, gates);
+            withhold_undone(&ledger, gates);
+        }
         // Without stages, an operator can deploy a failed commit by forcing the sync or naming its id.
         (_, None) if overrides.force || request.intent == Intent::Rollback => return Ok(()),
         (Trigger::PullRequest, None) => withhold_failed(&ledger, gates),
@@ -100,6 +110,7 @@ pub(super) fn add_gates(
     }
 
     // The cluster's commit can fail and be rolled back before this sync has the lock.
+    gates.admitted_at.clone_from(&evidence.written.replaced);
     if let Some(commit) = &evidence.written.replaced
         && (evidence.rules.stage.is_some() || !request.names(commit))
     {
@@ -141,6 +152,13 @@ fn withhold_failed(ledger: &Ledger, gates: &mut Admission) {
         .failed_trees()
         .filter_map(|(commit, tree)| Some((commit.clone(), tree?.to_owned())));
     gates.failed_trees = trees.collect();
+    withhold_undone(ledger, gates);
+}
+
+/// Withholds the commits that would bring a failed change back.
+fn withhold_undone(ledger: &Ledger, gates: &mut Admission) {
+    gates.undone = ledger.undone_changes().collect();
+    gates.retried = ledger.admitted_despite_failures().cloned().collect();
 }
 
 /// Restricts the rollback of a cluster in a stage to commits that the cluster has deployed and not rejected.

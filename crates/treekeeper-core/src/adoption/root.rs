@@ -8,7 +8,7 @@ use crate::document::Format;
 use crate::layer::{Rules, export_files, print_leaves};
 use crate::model::protect::Glob;
 use crate::model::secret::{Neighbors, first_secret, has_secrets};
-use crate::model::{Layout, LiveTree, NodeData, NodeId, SharedBytes, ZnodePath, decode};
+use crate::model::{Layout, LiveTree, NodeData, NodeId, SharedBytes, ZnodePath, decode, json_layout};
 use crate::solr::layout;
 use crate::treefile::{PrintOptions, export};
 
@@ -117,6 +117,9 @@ impl Adopter<'_> {
         if let Some(keys) = system.owned_keys() {
             let node = tree.content_mut(top);
             node.data = keys.merge(&node.data, b"");
+            if let Some(text) = json_layout::indented(&node.data) {
+                node.data = text.into_bytes().into();
+            }
         }
         adopted.write(tree, top, self.rules)?;
         adopted.znodes = tree.walk_from(top).count();

@@ -1,6 +1,7 @@
 //! The reads before the admission's decision, and the writes that it asks for.
 
 use std::mem::discriminant;
+use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use futures_util::future::join;
@@ -13,10 +14,11 @@ use super::{fleet_stop, turn};
 use crate::admission::{
     self, Clearance, Evidence, FleetRead, StopResult, SyncRequest, Trigger, Write, WriteResults,
 };
+use crate::model::history::{HistoryRecord, Kind};
 use crate::model::{Intent, Observed, Revision};
 use crate::operation::{Depth, Failure, Mode};
 use crate::problem::Problem;
-use crate::promotion::Facts;
+use crate::promotion::{Facts, Ledger};
 
 /// The result of an admission.
 pub(super) struct Admitted {
@@ -129,6 +131,37 @@ async fn survey<S: Service>(
     Ok((facts, resolved))
 }
 
+/// Returns the times of the syncs whose additions a manual rollback removes: the latest deployment and the failed ones.
+fn undone_by_hand(history: &[HistoryRecord], ledger: Option<&Ledger>) -> Vec<RangeInclusive<i64>> {
+    let failed: Vec<&str> = ledger
+        .into_iter()
+        .flat_map(Ledger::unresolved_failures)
+        .map(Revision::as_str)
+        .collect();
+    let readable = history
+        .iter()
+        .rev()
+        .map_while(|record| Some((record.entry.as_ref().ok()?, record.created_ms)));
+    let deployments = readable.filter(|(entry, _)| entry.kind.is_deployment() && !entry.interrupted);
+
+    let mut times = Vec::new();
+    for (entry, ended_ms) in deployments {
+        let is_latest = times.is_empty();
+        if is_latest {
+            // An interrupted sync has no entry yet.
+            times.push(ended_ms.saturating_add(1)..=i64::MAX);
+        }
+        // The roots that a rollback has brought back are established ones.
+        if entry.kind != Kind::Rollback
+            && entry.locked_ms > 0
+            && (is_latest || failed.contains(&entry.commit.as_str()))
+        {
+            times.push(entry.locked_ms..=ended_ms);
+        }
+    }
+    times
+}
+
 /// Returns the facts that need no git, which include the stored stops.
 async fn stops<S: Service>(service: &S, cancel: &Cancel<S>) -> Facts {
     Facts {
@@ -173,6 +206,12 @@ impl<S: Service> Admitting<'_, S> {
                     .filter_map(|record| record.entry.clone().ok())
                     .collect();
                 clearance.gates.history_fault = history.fault().cloned();
+                if clearance.gates.undoes.is_none()
+                    && let Ok(history) = history.known()
+                {
+                    let ledger = evidence.records.ledger.known().ok().and_then(Option::as_deref);
+                    clearance.gates.undone_syncs = undone_by_hand(history, ledger);
+                }
                 return Ok(clearance);
             };
 
@@ -240,7 +279,7 @@ impl<S: Service> Admitting<'_, S> {
                 may_lift_stop,
             } => {
                 let session = run.connection.session();
-                let stored = ledger::update(session, |ledger, reading| {
+                let stored = ledger::update_verdicts(self.service, session, |ledger, reading| {
                     // Record a host's failed deploy now, because this sync may lift the stop that reports it.
                     if may_lift_stop && let Some(watch) = &rules.watch {
                         ledger.note_failed_hosts(reading, &rules.hosts, watch, session.time());

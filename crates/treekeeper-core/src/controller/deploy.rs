@@ -12,6 +12,7 @@ use super::turn;
 use super::watch::Watch;
 use crate::admission::{Clearance, SyncRequest, Trigger, check_reviewed};
 use crate::code::Code;
+use crate::gate::Blocker;
 use crate::model::{Intent, Revision, history};
 use crate::operation::{Mode, Outcome, Receipt};
 use crate::problem::Problem;
@@ -36,7 +37,7 @@ pub async fn sync<S: Service>(
     let Admitted { clearance, facts } = Box::pin(admit(service, request, trigger, run)).await?;
     let task = Task::Sync(request, &clearance);
     if request.intent == Intent::Rollback {
-        let mut receipt = Box::pin(roll_back(service, task, run)).await;
+        let mut receipt = Box::pin(roll_back(service, request, &clearance, run)).await;
         receipt
             .warnings
             .extend(idle_rollback_warning(&receipt, &clearance.gates.history));
@@ -47,6 +48,15 @@ pub async fn sync<S: Service>(
     let mut receipt = Box::pin(service.drive(task, run)).await;
     if let Some((former, branch)) = &receipt.branch_change {
         receipt.warnings.push(remedies::new_branch(former, branch));
+    }
+
+    if request.overrides.prune_roots
+        && let Some(Blocker::Pinned { pin }) = receipt
+            .found_blockers()
+            .iter()
+            .find(|it| it.code() == Code::PINNED)
+    {
+        receipt.warnings.push(remedies::pruning_under_pin(&pin.commit));
     }
 
     // 3. The owed reloads and commands run. Outside a stage, `--force` gives a failed commit a new verdict.
@@ -91,10 +101,27 @@ pub async fn sync<S: Service>(
 }
 
 /// Runs an admitted rollback with its steps, and warns if its target has failed anywhere.
-async fn roll_back<S: Service>(service: &S, task: Task<'_>, run: &mut Run<'_, S>) -> Receipt {
+async fn roll_back<S: Service>(
+    service: &S,
+    request: &SyncRequest,
+    clearance: &Clearance,
+    run: &mut Run<'_, S>,
+) -> Receipt {
+    let task = Task::Sync(request, clearance);
     let session = run.connection.session().clone();
     let verdicts = verdicts(service, &session, run.cancel);
     let (mut receipt, verdicts) = join(operate(service, task, Backlog::Run, run), verdicts).await;
+    if receipt.may_work_without_removals() {
+        let mut clearance = clearance.clone();
+        clearance.gates.undone_syncs.clear();
+        receipt = Box::pin(operate(
+            service,
+            Task::Sync(request, &clearance),
+            Backlog::Run,
+            run,
+        ))
+        .await;
+    }
 
     let warning = receipt
         .revision

@@ -11,6 +11,7 @@ use crate::admission::{SyncRequest, Trigger};
 use crate::exchange::agent::first;
 use crate::model::Intent;
 use crate::operation::{Mode, Receipt};
+use crate::promotion::FailedChange;
 use crate::report::Command;
 use crate::report::status::{Attempt, ClusterStatus, RollbackPlan};
 
@@ -50,6 +51,15 @@ pub async fn plan<S: Service>(
         pending().await
     };
     first(planning, timer).await
+}
+
+/// Returns the commits behind the cluster's failure, and asks git if no verdict has them.
+pub async fn failed_change(service: &impl Service, status: &ClusterStatus) -> Option<FailedChange> {
+    if let Some(known) = status.failed_change() {
+        return Some(known.clone());
+    }
+    let (since, failed) = status.failed_range()?;
+    service.failed_change(since, failed).await
 }
 
 /// Plans the rollback from a failed tree that is live; `None` if there is no such tree, or no commit to return to.

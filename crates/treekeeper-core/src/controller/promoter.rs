@@ -10,13 +10,14 @@ use super::connection::ClusterClient;
 use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
 use super::store::records;
+use crate::gate::Recurrence;
 use crate::model::{Observed, Revision};
 use crate::observation::Records;
 use crate::operation::Timestamp;
 use crate::problem::Problem;
 use crate::promotion::{
-    Backlog, Branch, ClusterDecision, ClusterHealth, Facts, Member, Stage, StageEvents, StageView,
-    Unavailable,
+    Backlog, Branch, ClusterDecision, ClusterHealth, Comparison, Facts, Member, Stage, StageEvents,
+    StageView, Unavailable,
 };
 use crate::reconciler::Moment;
 
@@ -138,6 +139,18 @@ impl Promoter {
         });
     }
 
+    /// Records how much of a cluster's failed change a commit would bring back.
+    pub(super) fn note_recurrence(&self, name: &str, comparison: Comparison, recurrence: Option<Recurrence>) {
+        self.state.modify(|state| {
+            if let Some(member) = state.facts.members.iter_mut().find(|member| member.name == name) {
+                if member.recurrences.len() > TREES_MAX {
+                    member.recurrences = Arc::default();
+                }
+                Arc::make_mut(&mut member.recurrences).insert(comparison, recurrence);
+            }
+        });
+    }
+
     /// Returns whether the facts are incomplete because a new cluster is still being read.
     pub(super) fn is_starting(&self) -> bool {
         !self.state.get().unread.is_empty()
@@ -253,6 +266,7 @@ impl Promoter {
                 has_stage_work: view.is_some_and(|view| {
                     facts.has_unstored(member, &rejections[view.index])
                         || !facts.missing_trees(member).is_empty()
+                        || !facts.missing_comparisons(member).is_empty()
                 }),
                 is_stop_due: has_stops && facts.stop_due(member).is_some(),
                 news: view.map(|view| StageEvents {

@@ -12,7 +12,7 @@ use super::runtime::Runtime;
 use super::written::Written;
 use crate::action::ActionRequest;
 use crate::admission::{Clearance, ServiceRules, SyncRequest};
-use crate::gate::Automatic;
+use crate::gate::{Automatic, Recurrence};
 use crate::intervention;
 use crate::model::cluster::{ClusterReading, Meaning};
 use crate::model::follow_up::{FollowUpStep, Owed, StepResult};
@@ -21,7 +21,7 @@ use crate::model::{OnDrift, Revision, ZnodePath};
 use crate::operation::{Event, Receipt, Restore};
 use crate::plan::DriftFingerprint;
 use crate::problem::Problem;
-use crate::promotion::{Facts, Member};
+use crate::promotion::{Comparison, Facts, FailedChange, Member};
 use crate::report::conclusion::Conclusion;
 use crate::report::drift::Compared;
 use crate::solr::{CatchUp, ReloadResults};
@@ -122,6 +122,10 @@ pub trait Service: Clone {
     fn has_git_failed(receipt: &Receipt) -> bool;
     /// Returns the digests of trees, with `None` for files with errors; a commit that cannot be read now is left out.
     async fn digests(&self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>>;
+    /// Returns how much of a failed change a commit would bring back; nothing if the change cannot be read.
+    async fn recurrence(&self, comparison: &Comparison) -> Result<Option<Recurrence>, Problem>;
+    /// Finds the commits behind a failure in the mirror, within a few seconds.
+    async fn failed_change(&self, since: &Revision, failed: &Revision) -> Option<FailedChange>;
     /// Returns the znodes in which a commit differs from an earlier one.
     async fn written(&self, commit: &Revision, before: Option<&Revision>) -> Result<Arc<Written>, Problem>;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use super::connection::ClusterClient;
-use crate::model::{DesiredTree, Revision, SecretPaths, ZnodePath};
+use crate::model::{DesiredTree, KeyMerge, Properties, Revision, SecretPaths, ZnodePath, json_object};
 use crate::plan::{Change, Plan, between};
 
 /// The most znodes that are read individually.
@@ -17,6 +17,8 @@ pub struct Written {
     pub has_decrypted: bool,
     /// The paths, with their data if there are few. A deleted znode has no data.
     paths: BTreeMap<ZnodePath, Option<Vec<u8>>>,
+    /// The earlier data of the shared JSON znodes, in which only the changed keys count.
+    shared: BTreeMap<ZnodePath, Properties>,
 }
 
 impl Written {
@@ -38,8 +40,15 @@ impl Written {
             .changes
             .iter()
             .any(|it| after.encrypted.contains_key(it.path()));
+        let shared = plan.changes.iter().filter_map(|change| match change {
+            Change::Set { path, old, .. } if after.ownership.keys_at(path).is_some() => {
+                Some((path.clone(), json_object(old)?))
+            }
+            _ => None,
+        });
         Written {
             commit,
+            shared: shared.collect(),
             has_decrypted,
             paths,
         }
@@ -69,11 +78,27 @@ impl Written {
         true
     }
 
+    /// Returns whether a drifted znode still has the keys that were written; `None` unless it is shared JSON.
+    fn has_written_keys(&self, drift: &Change) -> Option<bool> {
+        let Change::Set { path, data, old, .. } = drift else {
+            return None;
+        };
+        let merge = KeyMerge {
+            earlier: vec![self.shared.get(path)?.clone()],
+            between: Vec::new(),
+            new: json_object(data)?,
+            live: json_object(old)?,
+            is_rollback: false,
+        };
+        Some(merge.merged().0 == merge.live)
+    }
+
     /// Returns the written znodes that a plan of the same commit would change.
     pub(super) fn differing(&self, drift: &Plan) -> Vec<String> {
         let paths = drift
             .changes
             .iter()
+            .filter(|change| self.has_written_keys(change) != Some(true))
             .map(Change::path)
             .filter(|path| self.paths.contains_key(path));
         paths.map(|path| path.as_str().to_owned()).collect()

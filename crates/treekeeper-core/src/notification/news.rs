@@ -81,6 +81,17 @@ impl News {
             text = shown(&text, TEXT_MAX).into();
         }
         let is_live = status.failed_tree().map(|failed| &failed.commit) == commit;
+        if matches!(
+            event,
+            Event::Stopped | Event::HostFailed | Event::DeploymentFailed | Event::RolledBack
+        ) && let Some(change) = status
+            .failed_change()
+            .filter(|change| Some(&change.failed) == commit)
+            && let Some(origin) = change.origin()
+            && !text.contains(&origin)
+        {
+            text = text.words(&format!(" The change comes from {origin}."));
+        }
         if (event == Event::Stopped || (event == Event::DeploymentFailed && is_live))
             && let Some(step) = status.steps().first()
         {
@@ -339,7 +350,7 @@ fn refusal(report: &ClusterStatus) -> Option<(String, Vec<String>)> {
     // A failed commit has an event of its own.
     let is_refused = report.summary() == Summary::Blocked
         && !report.has(Kind::BlockedByHosts)
-        && report.codes() != [Code::FAILED_COMMIT];
+        && (report.codes() != [Code::FAILED_COMMIT] || report.holds_successor());
     if !is_refused {
         return None;
     }

@@ -7,7 +7,7 @@ use std::time::Duration;
 use super::branch::Branch;
 use super::calendar::Calendar;
 use super::ledger::{Ledger, Verdict, VerdictState};
-use crate::gate::{self, HostConvergence};
+use crate::gate::{self, HostConvergence, Recurrence, UndoneChange};
 use crate::model::cluster::ClusterReading;
 use crate::model::fleet_stop::FleetStop;
 use crate::model::pauses::Pauses;
@@ -54,8 +54,17 @@ pub struct Member {
     pub stops: Option<Observed<Arc<[FleetStop]>>>,
     /// The digests of some commits' trees for this cluster; `None` for files with errors.
     pub trees: Arc<BTreeMap<Revision, Option<String>>>,
+    /// How much of the cluster's failed changes some commits would bring back.
+    pub recurrences: Arc<BTreeMap<Comparison, Option<Recurrence>>>,
     /// A number shared by the clusters that notify the same recipients.
     pub audience: usize,
+}
+
+/// A commit, and a failed change that it may bring back.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Comparison {
+    pub commit: Revision,
+    pub change: UndoneChange,
 }
 
 /// The reason why a cluster cannot be read now; `Display` is safe to print.

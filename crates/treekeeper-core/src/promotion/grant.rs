@@ -55,7 +55,7 @@ pub enum CommitActionError {
     #[error("it is not newer than the deployed commit")]
     NotNewer,
     #[error("{0}")]
-    Gate(Wait),
+    Gate(Box<Wait>),
     #[error("every cluster already has it or a newer commit")]
     Everywhere,
     #[error("it has neither failed nor been rejected")]
@@ -63,20 +63,28 @@ pub enum CommitActionError {
     #[error("the newer commit {0:.12} has failed or was rolled back after it")]
     Replaced(Revision),
     #[error("only a new commit can help: it {0}")]
-    Final(Rejection),
+    Final(Box<Rejection>),
 }
 
 impl Ledger {
     /// Returns the retry of a commit in a cluster without a stage. It also covers the failed commits with the same tree.
     ///
     /// # Errors
-    /// Fails unless the commit has failed.
+    /// Fails unless the commit has failed, or another failure may hold it back.
     pub fn retry_of(&self, commit: &Revision) -> Result<LedgerChange, CommitActionError> {
         let failed = || {
             self.verdicts
                 .iter()
                 .filter(|verdict| verdict.state == VerdictState::Failed)
         };
+        if self
+            .verdict(commit)
+            .is_none_or(|verdict| verdict.state == VerdictState::RolledBack)
+            && self.failed_trees().next().is_some()
+        {
+            return Ok(LedgerChange::Retry(vec![commit.clone()]));
+        }
+
         let retried = failed()
             .find(|verdict| verdict.commit == *commit)
             .ok_or(CommitActionError::NotRejected)?;
@@ -107,6 +115,7 @@ impl Ledger {
                     cluster: cluster.to_owned(),
                     cause: cause.clone(),
                     tree: None,
+                    since: None,
                 });
             }
             // A retry lifts the rejections and drops any promotion, so the commits must pass the gates again.
@@ -114,6 +123,7 @@ impl Ledger {
                 self.approvals
                     .retain(|it| it.grant != Grant::Promote || !commits.contains(&it.commit));
                 commits.iter().for_each(|commit| self.forgive(commit, now));
+                self.retried.clone_from(commits);
                 if let Some(verdict) = self.watched().filter(|verdict| commits.contains(&verdict.commit)) {
                     verdict.watch.retried_at = reading.hosts_node.as_ref().and_then(HostsNode::last_write);
                 }
@@ -147,7 +157,7 @@ impl Facts {
         };
 
         match request.action {
-            _ if self.branch.age(commit).is_none() => Err(CommitActionError::Gate(Wait::OffBranch)),
+            _ if self.branch.age(commit).is_none() => Err(CommitActionError::Gate(Box::new(Wait::OffBranch))),
             CommitAction::Approve => approval(Grant::Approve),
             CommitAction::Promote => approval(Grant::Promote),
             CommitAction::Retry => self.retried(&stages, commit).map(LedgerChange::Retry),
@@ -182,13 +192,13 @@ impl Facts {
             match &rejection.cause {
                 // Invalid files and a revert in git need a new commit.
                 Cause::Invalid { .. } | Cause::Reverted { .. } => {
-                    return Err(CommitActionError::Final(rejection));
+                    return Err(CommitActionError::Final(Box::new(rejection)));
                 }
                 // An inherited rejection ends only with that of the commit that caused it.
                 Cause::SameTree { failed: cause } | Cause::SameAsWithdrawn { withdrawn: cause } => {
                     commits.push(cause.clone());
                 }
-                Cause::Failed | Cause::RolledBack | Cause::Withdrawn { .. } => {}
+                Cause::Failed | Cause::RolledBack | Cause::Withdrawn { .. } | Cause::SameChange { .. } => {}
             }
 
             // Only the newest rejected commit on the branch can be retried.
@@ -258,7 +268,7 @@ impl Facts {
             Grant::Promote => None,
         };
         if let Some(wait) = fault {
-            return Err(CommitActionError::Gate(wait));
+            return Err(CommitActionError::Gate(Box::new(wait)));
         }
 
         let is_needed = self

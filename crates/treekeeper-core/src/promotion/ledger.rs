@@ -8,6 +8,7 @@ use super::checks::{CHECKED_VERDICTS_MAX, CheckRun};
 use super::records::{Rejection, Turn, short_digest};
 use crate::model::cluster::{ClusterReading, HostsWrite};
 use crate::model::{Revision, printable};
+use crate::promotion::FailedChange;
 
 /// The znode of the ledger.
 pub const LEDGER_PATH: &str = "/treekeeper/promotion";
@@ -43,6 +44,9 @@ pub struct Ledger {
     /// The last commits that the stage's gates have admitted.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub admitted: Vec<Revision>,
+    /// The commits that an operator has retried since the cluster's commit last changed.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub retried: Vec<Revision>,
     /// The claims on turns of `max_parallel` that the cluster stores as a witness.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub turns: Vec<Turn>,
@@ -75,6 +79,9 @@ pub struct Verdict {
     /// Why the commit failed, or why the last check failed.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub reason: Option<String>,
+    /// The commits behind the failure.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub change: Option<Box<FailedChange>>,
     /// The commit that the cluster returned to.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub rolled_back_to: Option<Revision>,
@@ -247,6 +254,7 @@ impl Verdict {
             required_ms: 0,
             failures: 0,
             reason: None,
+            change: None,
             rolled_back_to: None,
             no_rollback: None,
             owed: None,
@@ -384,6 +392,8 @@ impl Ledger {
         };
         let tree = state.and_then(|state| state.tree_sha256.as_deref());
         let mut new = Verdict::new(commit.clone(), tree.map(short_digest), now);
+        self.retried.clear();
+
         // Orphans are top-level znodes that no file defines. A rollback compares them to find those it left
         // behind.
         let orphans = state.iter().flat_map(|state| &state.orphans).take(ORPHANS_MAX);

@@ -20,6 +20,11 @@ impl Rejection {
         };
         Some(Rejection {
             tree: verdict.watch.tree.clone(),
+            since: member
+                .health
+                .ledger
+                .undone_change(verdict)
+                .map(|change| change.since),
             ..Rejection::new(member, &verdict.commit, cause)
         })
     }
@@ -30,6 +35,7 @@ impl Rejection {
             cluster: member.name.clone(),
             cause,
             tree: None,
+            since: None,
         }
     }
 
@@ -37,7 +43,7 @@ impl Rejection {
     pub fn is_failure(&self) -> bool {
         matches!(
             self.cause,
-            Cause::Failed | Cause::Invalid { .. } | Cause::SameTree { .. }
+            Cause::Failed | Cause::Invalid { .. } | Cause::SameTree { .. } | Cause::SameChange { .. }
         )
     }
 
@@ -95,6 +101,10 @@ impl Facts {
             .min_by_key(|it| !it.is_failure())
             .or_else(copy)
             .or_else(inherited)
+            .or_else(|| {
+                self.members_of(stage)
+                    .find_map(|member| self.recurrence_in(member, commit))
+            })
     }
 
     /// Returns the warning for the clusters of a stage that have a failed or rejected commit.
@@ -305,6 +315,7 @@ impl Ledger {
                     at,
                 },
                 tree: None,
+                since: None,
             }),
         }
     }

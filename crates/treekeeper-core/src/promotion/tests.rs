@@ -74,6 +74,7 @@ fn fleet(tip: char, dev: &[&str], prod: &[&str]) -> Facts {
         ..Stage::default()
     };
     let member = |stage: usize, (index, story): (usize, &&str)| Member {
+        recurrences: Default::default(),
         has_section: true,
         stops: None,
         name: format!("{}-{}", ["dev", "prod"][stage], index + 1),
@@ -125,7 +126,11 @@ fn a_stage_keeps_its_commit_until_it_passes_fails_or_times_out() {
     assert_eq!(aims(&fleet('3', &["1+ 2"], &["1+"]), 899), "");
     assert_eq!(aims(&fleet('3', &["1+ 2"], &["1+"]), 900), "dev-1: 3");
     assert_eq!(aims(&fleet('3', &["1+ 2+"], &["1+"]), 0), "dev-1: 3; prod-1: 2");
-    assert_eq!(aims(&fleet('3', &["1+ 2! 1"], &["1+"]), 0), "dev-1: 3");
+    let mut rolled_back = fleet('3', &["1+ 2! 1"], &["1+"]);
+    assert_eq!(aims(&rolled_back, 0), "", "it may bring the failed change back");
+    let comparisons = rolled_back.missing_comparisons(&rolled_back.members[0]);
+    rolled_back.members[0].recurrences = Arc::new(comparisons.into_iter().map(|it| (it, None)).collect());
+    assert_eq!(aims(&rolled_back, 0), "dev-1: 3");
     assert_eq!(aims(&fleet('3', &["1+ 2+", "1+"], &["1+"]), 0), "dev-2: 2");
     assert_eq!(
         fleet('3', &["1+ 2"], &["1+"]).decide(0, at(0)).expires_at,

@@ -3,12 +3,16 @@
 //! The digests come from git. [`Facts::missing_trees`] lists the needed digests, and a commit waits until they are
 //! known.
 
+use std::collections::BTreeSet;
+
 use super::decide::StageEvaluator;
 use super::facts::{ClusterBlocker, Facts, Member};
 use super::ledger::{Ledger, Verdict, VerdictState};
 use super::records::{Cause, Rejection};
 use super::wait::Wait;
+use crate::gate::UndoneChange;
 use crate::model::Revision;
+use crate::promotion::Comparison;
 
 /// The most candidates of a stage, and the most commits after a watched one, whose trees are compared.
 const COMPARED_MAX: usize = 20;
@@ -131,6 +135,79 @@ impl Facts {
         missing
     }
 
+    /// Returns the comparisons that are needed for a cluster, and are not in [`Member::recurrences`].
+    pub fn missing_comparisons(&self, member: &Member) -> Vec<Comparison> {
+        let Some(stage) = member.stage.filter(|_| !self.undone_in(member).is_empty()) else {
+            return Vec::new();
+        };
+        let candidates = StageEvaluator::new(self, stage, jiff::Timestamp::MIN).candidates();
+        let newest: BTreeSet<&Revision> = candidates
+            .into_iter()
+            .take(COMPARED_MAX)
+            .chain(self.branch.tip())
+            .collect();
+        let needed = newest
+            .into_iter()
+            .flat_map(|commit| self.comparisons(member, commit));
+        needed
+            .filter(|comparison| !member.recurrences.contains_key(comparison))
+            .collect()
+    }
+
+    /// Returns the rejection of a commit that would bring back the whole of a change that has failed in a cluster.
+    pub(super) fn recurrence_in(&self, member: &Member, commit: &Revision) -> Option<Rejection> {
+        let comparisons = self.comparisons(member, commit);
+        let mut found = comparisons
+            .iter()
+            .filter_map(|comparison| member.recurrences.get(comparison)?.as_ref());
+        let description = found.find(|recurrence| recurrence.is_whole)?.description.clone();
+        Some(Rejection::new(member, commit, Cause::SameChange { description }))
+    }
+
+    fn comparisons(&self, member: &Member, commit: &Revision) -> Vec<Comparison> {
+        let changes = self.undone_in(member);
+        let is_retried =
+            |other: &Member| other.stage == member.stage && other.health.ledger.retried.contains(commit);
+        if changes.is_empty() || self.is_judged_alone(member, commit) || self.members.iter().any(is_retried) {
+            return Vec::new();
+        }
+        changes
+            .into_iter()
+            .map(|change| Comparison {
+                commit: commit.clone(),
+                change,
+            })
+            .collect()
+    }
+
+    fn undone_in(&self, member: &Member) -> Vec<UndoneChange> {
+        let mut changes: Vec<UndoneChange> = member.health.ledger.undone_changes().collect();
+        for copy in self.copied_failures(member) {
+            if let Some(since) = copy.since.clone()
+                && changes.iter().all(|change| change.failed != copy.commit)
+            {
+                let origin = format!("{since:.12}..{:.12}", copy.commit);
+                changes.push(UndoneChange {
+                    since,
+                    failed: copy.commit.clone(),
+                    origin,
+                });
+            }
+        }
+        changes
+    }
+
+    /// Returns the copies that the other clusters keep of the failures of a cluster that cannot be read.
+    fn copied_failures<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = &'a Rejection> {
+        let stage = if member.unavailable.is_some() {
+            member.stage
+        } else {
+            None
+        };
+        let copies = stage.into_iter().flat_map(|stage| self.copies(stage));
+        copies.filter(|it| it.cluster == member.name && it.cause == Cause::Failed)
+    }
+
     /// Returns the failure that a commit inherits from a commit with the same tree.
     pub(super) fn inherited(&self, member: &Member, commit: &Revision) -> Option<Rejection> {
         if !member.trees.contains_key(commit) || self.is_judged_alone(member, commit) {
@@ -177,6 +254,13 @@ impl Facts {
     /// Returns the wait for a commit whose tree has not yet been compared with the trees that could hold it back.
     pub(super) fn comparison_in(&self, stage: usize, commit: &Revision) -> Option<Wait> {
         let is_due = |member: &&Member| {
+            if self
+                .comparisons(member, commit)
+                .iter()
+                .any(|comparison| !member.recurrences.contains_key(comparison))
+            {
+                return true;
+            }
             let suspects = self.suspects(member);
             !suspects.is_empty()
                 && suspects
@@ -196,14 +280,7 @@ impl Facts {
     }
 
     fn failed_in<'a>(&'a self, member: &'a Member) -> impl Iterator<Item = Stored<'a>> {
-        // The other clusters keep copies of the failures of a cluster that cannot be read.
-        let stage = if member.unavailable.is_some() {
-            member.stage
-        } else {
-            None
-        };
-        let copies = stage.into_iter().flat_map(|stage| self.copies(stage));
-        let copies = copies.filter(|it| it.cluster == member.name && it.cause == Cause::Failed);
+        let copies = self.copied_failures(member);
         let all = member
             .health
             .ledger

@@ -318,6 +318,12 @@ impl Verdict {
             (VerdictState::Watching, ..) => format!("{commit:.12} is waiting for hosts to converge"),
         };
 
+        let text = text
+            + &self
+                .change
+                .as_ref()
+                .map(|change| change.clause())
+                .unwrap_or_default();
         let text = match &self.still_unhealthy {
             Some(why) => format!("{text}; the cluster is still unhealthy: {why}"),
             None if self.overdue && self.state == VerdictState::Watching => {

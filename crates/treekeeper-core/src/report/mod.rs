@@ -21,9 +21,10 @@ pub use checks::{acl_rules, capture, collections, diagnostics, exposure, files, 
 pub use cluster::{activity, blame, drift, history, hosts, lock, owed, reading, snapshot, times, znode};
 pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, summary};
 pub use output::line::{Line, Word};
-pub use output::{exit, hint, line, page, reply, shapes, subjects};
+pub use output::{exit, hint, line, page, reply, shapes};
 pub use plans::{markdown, masked_plan, plan};
 pub use stages::{fleet, fleet_action, fleet_plan, progress};
+pub use treekeeper_model::model::subjects;
 pub use treekeeper_sync::remedies::{self, Command};
 
 /// Returns `1 file`, `2 files`.

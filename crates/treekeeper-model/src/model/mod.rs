@@ -33,12 +33,14 @@ pub use strings::spelling::{
     whole_seconds,
 };
 pub use strings::text::Text;
-pub use strings::{file_path, text_file};
+pub use strings::{file_path, subjects, text_file};
 pub use values::codec::json;
 pub use values::codec::{
     EncodeError, JSON_DEPTH_MAX, decode, encode, encode_entries, json_value, write_json,
 };
 pub use values::data::{NodeData, Properties};
+pub use values::json_layout;
+pub use values::key_merge::{KeyConflicts, KeyMerge};
 pub use values::python;
 pub use values::shared::{Chunk, ChunkBuilder, SharedBytes, Span};
 pub use values::value::Value;
@@ -51,7 +53,7 @@ pub use znodes::mount::{
 };
 pub use znodes::ownership::{Ownership, OwnershipCursor, OwnershipRule, RuleSource, Share};
 pub use znodes::path::{PathError, RESERVED_ROOTS, ZnodePath, check_name};
-pub use znodes::shared_json::{JsonRule, OwnedKeys, json_fault, json_object};
+pub use znodes::shared_json::{JsonRule, OwnedKeys, json_bytes, json_fault, json_object};
 pub use znodes::subtrees::Subtrees;
 pub use znodes::tree::{Children, NodeId, Pair, Stamp, Tree};
 pub use znodes::{acl, links, protect};

@@ -35,6 +35,7 @@ pub fn save(scene: &Rc<Scene>, receipt: &Receipt, prune_roots: bool, on_drift: O
         revision,
         base,
         options: SavedOptions {
+            only_prunes: false,
             path: ".".to_owned(),
             overlay: Overlay::Merge,
             prune_roots,

@@ -300,13 +300,40 @@ impl Checker {
         }
     }
 
+    /// Returns whether a node is as the deployed commit, an interrupted one or a failed one has created it.
+    fn is_newly_added(&self, path: &str) -> bool {
+        let Some(commit) = self.added.get(path).map(|commit| Value::from(commit.as_str())) else {
+            return false;
+        };
+        let list = |path, key| {
+            self.mirror
+                .property(path, key)
+                .and_then(Value::as_array)
+                .into_iter()
+                .flatten()
+        };
+        let named = ["commit", "to"]
+            .into_iter()
+            .filter_map(|key| self.mirror.property(STATE, key));
+        let mut later = list(super::promotion::LEDGER, "verdicts")
+            .skip_while(|it| it["commit"] != commit)
+            .take_while(|it| it["state"] != "passed");
+        self.mirror.nodes.get(path).is_some_and(|node| node.version == 0)
+            && (named.chain(list(STATE, "interrupted")).any(|it| *it == commit)
+                || later.any(|it| it["state"] == "failed"))
+    }
+
     /// I8, I7: a change is what the commit calls for, and the node differed.
     fn judge_change(&mut self, operation: Operation, change: &Applied, said: &Said) {
         let path = path_of(change).to_owned();
         self.judge_blind(operation, change);
         self.judge_heal(operation, change);
         self.judge_owner(operation, change, &said.revision);
+        if matches!(change, Applied::Created(..)) {
+            self.added.insert(path.clone(), said.revision.clone());
+        }
         let prunes = self.records[operation.0].permit.prune_roots
+            || (self.records[operation.0].permit.is_rollback && self.is_newly_added(&path))
             || (self.granted.prune_roots && self.is_granted_to(&said.revision));
         let is_meant = self.records[operation.0].permit.only.as_ref();
         if is_meant.is_some_and(|only| !only.contains(&path)) {

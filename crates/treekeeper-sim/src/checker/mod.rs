@@ -128,6 +128,8 @@ pub struct Checker {
     /// The commit that others' changes are reverted to.
     wish: Option<String>,
     granted: Granted,
+    /// The commit whose sync has last created each node.
+    added: BTreeMap<String, String>,
     /// The commit that a treekeeper last set the version to, until the state is deleted.
     deployed: Option<String>,
     /// The commit with the deployed tree to which an operator has moved the branch against history.
@@ -173,6 +175,7 @@ impl Checker {
             leaders: Vec::new(),
             wish: None,
             granted: Granted::default(),
+            added: BTreeMap::new(),
             deployed: None,
             rewound: None,
             named: None,

@@ -17,7 +17,7 @@ use crate::planted::{DAMAGED, Harm, Planted, SOLR_CORES, SOLR_FILE};
 use crate::repository::Repository;
 use crate::time::{MILLISECOND, Micros};
 
-const LEDGER: &str = "/treekeeper/promotion";
+pub(super) const LEDGER: &str = "/treekeeper/promotion";
 const PAUSES: &str = "/treekeeper/pauses";
 
 /// Without faults, every daemon acts on a stop or a push within this time.

@@ -1,6 +1,6 @@
 //! Pushes the commits of a fleet: good ones, ones with a bad value, ones that change no file, broken ones and reverts.
 //!
-//! A commit that changes the tree never keeps a bad value: nothing could tell it from a fix.
+//! A commit that changes a root never keeps a bad value: nothing could tell it from a fix.
 
 use std::rc::Rc;
 
@@ -77,7 +77,12 @@ pub(super) fn push_other_service(scene: &Scene) {
         return;
     }
 
-    let mut files = tip.files.clone();
+    push_other_service_over(scene, &tip);
+}
+
+/// Pushes the files of a commit, with a new value in the root of another service.
+pub(super) fn push_other_service_over(scene: &Scene, base: &Commit) {
+    let mut files = base.files.clone();
     let value = scene.world.draw(|random| good(random, &scene.setting));
     files[0].nodes.insert("/appendix".to_owned(), value);
     push_files(scene, "pushed: another service", files);

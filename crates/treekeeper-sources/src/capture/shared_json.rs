@@ -1,7 +1,7 @@
 //! Keeps an application's keys and formatting out of the captured files of `[ownership.json]`.
 
 use super::editor::DriftedZnode;
-use crate::model::{DesiredTree, Ownership, SharedBytes, json_object};
+use crate::model::{DesiredTree, Ownership, SharedBytes, json_layout, json_object};
 
 /// Returns the drift of a znode in terms of the working copy's file, if it is compared as JSON.
 pub(super) fn relative(drifted: &DriftedZnode, ownership: &Ownership, working: &DesiredTree) -> DriftedZnode {
@@ -14,9 +14,7 @@ pub(super) fn relative(drifted: &DriftedZnode, ownership: &Ownership, working: &
         .map(|id| &working.tree.content(id).data);
     let as_file = |data: &SharedBytes| match ours {
         Some(ours) if keys.are_equal(ours, data) => ours.clone(),
-        Some(ours) if ours.trim_ascii().contains(&b'\n') => indented(keys.merge(data, ours), ours),
-        Some(ours) => keys.merge(data, ours),
-        None => keys.merge(data, b""),
+        _ => in_layout_of(ours, keys.merge(data, ours.map_or(b"", |ours| ours))),
     };
     DriftedZnode {
         path: drifted.path.clone(),
@@ -25,14 +23,14 @@ pub(super) fn relative(drifted: &DriftedZnode, ownership: &Ownership, working: &
     }
 }
 
-/// Returns JSON with one key on each line and the line endings of `file`, unless that would round a number.
-fn indented(data: SharedBytes, file: &[u8]) -> SharedBytes {
-    let line_end = if file.contains(&b'\r') { "\r\n" } else { "\n" };
-    let text = serde_json::from_slice::<serde_json::Value>(&data).map(|value| format!("{value:#}\n"));
-    match text {
-        Ok(text) if json_object(text.as_bytes()) == json_object(&data) => {
-            text.replace('\n', line_end).into_bytes().into()
-        }
+/// Returns JSON in the layout of its file, or indented if there is none yet.
+fn in_layout_of(file: Option<&SharedBytes>, data: SharedBytes) -> SharedBytes {
+    match file
+        .and_then(|file| json_layout::updated(file, &data))
+        .or_else(|| json_layout::indented(&data))
+    {
+        // Duplicate keys could change the meaning.
+        Some(text) if json_object(text.as_bytes()) == json_object(&data) => text.into_bytes().into(),
         _ => data,
     }
 }

@@ -2,6 +2,7 @@
 
 use std::ops::RangeInclusive;
 
+use super::undone::{Recurrence, UndoneChange};
 use super::{Relation, Target};
 use crate::model::backup::OriginalZnode;
 use crate::model::cluster::ClusterReading;
@@ -26,6 +27,12 @@ pub struct Admission {
     pub overwritten: Vec<OriginalZnode>,
     /// Commits that failed here, with the starts of their trees' digests: another commit with such a tree is refused.
     pub failed_trees: Vec<(Revision, String)>,
+    /// The failed changes that were rolled back: a commit that has a whole one untouched is refused.
+    pub undone: Vec<UndoneChange>,
+    /// The commits that an operator has admitted despite the failures of other commits.
+    pub retried: Vec<Revision>,
+    /// The cluster's commit when its failures were read.
+    pub admitted_at: Option<Revision>,
     /// The last commit that Solr has loaded, if the deployed one has failed or was not loaded.
     pub last_loaded: Option<Revision>,
     /// Whether a daemon polls, which need not ask Solr again about a commit that is blocked.
@@ -60,6 +67,7 @@ impl Admission {
         reading: &ClusterReading,
         target: &Target,
         intent: Intent,
+        recurrences: &[Recurrence],
         digest: impl Fn() -> Option<String>,
     ) -> Option<Withheld> {
         let commit = &target.revision;
@@ -112,20 +120,16 @@ impl Admission {
             // Under `bump = "tree"`, the deployed commit can be older than the current one.
             let is_repair = intent == Intent::Repair && reading.deployed().as_ref() == Some(commit);
             let inherited = || {
-                if self.failed_trees.is_empty() || is_repair {
+                if is_repair || self.retried.contains(commit) {
                     return None;
                 }
-                let digest = digest()?;
-                let (failed, _) = self
-                    .failed_trees
-                    .iter()
-                    .find(|(_, tree)| digest.starts_with(tree))?;
-                let why = format!("it has the same tree as {failed:.12}, which failed here");
+                let why = self.inherited_failure(reading, recurrences, digest)?;
                 Some(Withheld {
                     lift: LiftBlocker::FailedCommit,
                     ..refused(&why)
                 })
             };
+
             let listed = self.withheld.iter().find(|it| it.commit == *commit).cloned();
             return closed.or(listed).or_else(inherited);
         }
@@ -137,6 +141,38 @@ impl Admission {
             .as_ref()
             .is_none_or(|known| known.contains(commit));
         (!goes_back && !is_known).then(|| refused("a rollback cannot take a stage to a new commit"))
+    }
+
+    /// Returns why a commit would repeat the failure of another one.
+    fn inherited_failure(
+        &self,
+        reading: &ClusterReading,
+        recurrences: &[Recurrence],
+        digest: impl Fn() -> Option<String>,
+    ) -> Option<String> {
+        if !self.failed_trees.is_empty()
+            && let Some(digest) = digest()
+            && let Some((failed, _)) = self
+                .failed_trees
+                .iter()
+                .find(|(_, tree)| digest.starts_with(tree))
+        {
+            let cause = recurrences
+                .iter()
+                .find(|recurrence| recurrence.is_whole)
+                .map(|whole| format!(" with {}", whole.description));
+            return Some(format!(
+                "it has the same tree as {failed:.12}, which failed here{}",
+                cause.unwrap_or_default()
+            ));
+        }
+        if let Some(whole) = recurrences.iter().find(|recurrence| recurrence.is_whole) {
+            return Some(format!("it still has {}, which failed here", whole.description));
+        }
+
+        let replaced = self.admitted_at.as_ref()?;
+        (reading.is_rolled_back() && reading.pin().is_none() && reading.current().as_ref() != Some(replaced))
+            .then(|| format!("{replaced:.12} was rolled back during this sync"))
     }
 }
 

@@ -117,10 +117,13 @@ impl Deployment<'_> {
                 .unwrap_or_else(|| TreeDigest::of(self.desired));
             Some(digest.force().to_owned())
         };
-        let withheld = self
-            .options
-            .admission
-            .refusal(self.cluster, self.target, policy.intent, digest);
+        let withheld = self.options.admission.refusal(
+            self.cluster,
+            self.target,
+            policy.intent,
+            self.recurrences,
+            digest,
+        );
         blockers.splice(..0, withheld.map(Blocker::Withheld));
         if self.options.reverts.is_some() && blockers.is_empty() {
             blockers.extend(gate::replaced_before_heal(self.cluster, self.target).map(Blocker::Withheld));

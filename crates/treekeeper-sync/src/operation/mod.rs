@@ -116,6 +116,7 @@ impl Operation {
             },
             wanted: CommitChoice::Named,
             bump: saved.options.bump,
+            prunes_deployed: saved.options.only_prunes,
             path: saved.options.path.clone(),
             rules: Rules {
                 overlay: saved.options.overlay,

@@ -161,8 +161,10 @@ pub fn conflict_texts(plan: &Plan) -> impl Iterator<Item = String> {
         } else {
             "and the commit wins"
         };
-        let path = escaped(path.as_str());
-        format!("conflict: {path} was also changed in ZooKeeper, {result}")
+        let merged = plan.merged.get(path).filter(|_| !plan.secret.has(path));
+        let keys = merged.map(|keys| format!(" ({})", listed(&keys.overwritten, NAMED_MAX)));
+        let place = escaped(&format!("{path}{}", keys.unwrap_or_default()));
+        format!("conflict: {place} was also changed in ZooKeeper, {result}")
     })
 }
 

@@ -172,8 +172,19 @@ impl DriftCheck<'_> {
         !is_harmless && !self.earlier.iter().chain(between).any(has)
     }
 
-    /// Returns whether an earlier commit has these live data at this path.
-    pub fn have(&self, path: &ZnodePath, live: &[u8]) -> bool {
+    /// Returns whether an earlier commit has all of the live data that a change loses.
+    pub fn have(&self, change: &Change, live: &[u8]) -> bool {
+        let path = change.path();
+        // Any other write keeps the application's keys.
+        if matches!(change, Change::Delete { .. })
+            && self
+                .new
+                .ownership
+                .keys_at(path)
+                .is_some_and(|keys| keys.are_in(live))
+        {
+            return false;
+        }
         let has = |old: &DesiredTree| data(old, path).is_some_and(|data| self.is_same(old, path, data, live));
         self.earlier.iter().any(has)
     }

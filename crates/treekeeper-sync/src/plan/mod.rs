@@ -39,7 +39,9 @@ use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::model::secret::Neighbors;
-use crate::model::{DataVersion, DesiredTree, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
+use crate::model::{
+    DataVersion, DesiredTree, KeyConflicts, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid,
+};
 
 pub use crate::model::TreeDigest;
 pub use added::added;
@@ -95,6 +97,8 @@ pub struct Plan {
     pub conflicts: BTreeSet<ZnodePath>,
     /// The conflicts that `on_drift = "never-overwrite"` refuses; a plan with any must be refused.
     pub refused_conflicts: BTreeSet<ZnodePath>,
+    /// The shared JSON znodes whose live edits are merged with the commit by key.
+    pub merged: BTreeMap<ZnodePath, KeyConflicts>,
     /// The context from neighboring znodes that affects the masking of each changed znode.
     pub neighbors: BTreeMap<ZnodePath, Neighbors>,
     pub acls: acls::AclPlan,
@@ -243,6 +247,8 @@ pub enum OrphanReason {
     Protected,
     /// The files still define mounts below the orphan.
     Mounted,
+    /// A rollback keeps a configset in the orphan, because Solr uses it.
+    Collections,
 }
 
 impl OrphanReason {
@@ -254,6 +260,7 @@ impl OrphanReason {
             OrphanReason::Unread => Some("its ACL does not allow reading it"),
             OrphanReason::Protected => Some("it is protected"),
             OrphanReason::Mounted => Some("there are mounts below it"),
+            OrphanReason::Collections => Some("Solr uses it"),
         }
     }
 
@@ -265,6 +272,7 @@ impl OrphanReason {
             OrphanReason::Unread => Some("denied"),
             OrphanReason::Protected => Some("protected"),
             OrphanReason::Mounted => Some("mounts"),
+            OrphanReason::Collections => Some("collections"),
         }
     }
 }

@@ -179,13 +179,54 @@ fn a_pause_survives_a_rollback_and_its_end_blocks_no_commit() {
 
     edit("4MB", "8MB");
     patroni.wait_for("work_mem", "8MB");
+    let mut by_hand = Command::new(program("patronictl"));
+    by_hand.arg("-c").arg(patroni.file());
+    printed(by_hand.args(["edit-config", "--force", "--quiet", "--pg", "lock_timeout=7s"])).unwrap();
     control("pause");
     adopted.treekeeper.run(&["rollback", "1"]).expect(0);
     patroni.wait_for("work_mem", "4MB");
     assert_eq!(session.json("/service/orders/config")["pause"], true);
 
+    patroni.wait_for("lock_timeout", "7s");
     control("resume");
     adopted.treekeeper.run(&["unpin"]).expect(0);
     edit("8MB", "16MB");
     patroni.wait_for("work_mem", "16MB");
+}
+
+#[test]
+fn a_rollback_does_not_demote_a_promoted_cluster() {
+    let connect = Server::shared().chroot();
+    let patroni = Patroni::start(&connect, "orders");
+    let session = OtherClient::connect(&connect);
+    wait("the leader", || {
+        session.exists("/service/orders/status") && session.exists("/service/orders/config")
+    });
+    let set = |setting: &str, is_standby: &str| {
+        let mut command = Command::new(program("patronictl"));
+        printed(command.arg("-c").arg(patroni.file()).args([
+            "edit-config",
+            "--force",
+            "--quiet",
+            "--set",
+            setting,
+        ]))
+        .unwrap();
+        wait(setting, || {
+            patroni.query("select pg_is_in_recovery()").as_deref() == Some(is_standby)
+        });
+    };
+    set("standby_cluster.restore_command=/bin/false", "t");
+
+    let adopted = Adopted::new(&connect);
+    adopted
+        .edit_and_sync("patroni/orders.json", |text| text.replace("4MB", "8MB"))
+        .expect(0);
+    patroni.wait_for("work_mem", "8MB");
+    set("standby_cluster=null", "f");
+
+    adopted.treekeeper.run(&["rollback", "1"]).expect(0);
+    patroni.wait_for("work_mem", "4MB");
+    assert!(!session.text("/service/orders/config").contains("standby_cluster"));
+    patroni.query("create table t (n int)").unwrap();
 }

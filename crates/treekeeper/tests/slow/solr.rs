@@ -244,3 +244,31 @@ fn solr_loads_included_files_and_the_schema_that_a_plan_names() {
         }
     }
 }
+
+#[test]
+fn a_failed_change_waits_for_a_fix_in_its_own_configset() {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::start(&connect, "");
+    solr.open_shop(1);
+    solr.ask("admin/configs?action=CREATE&name=blog&baseConfigSet=_default", "");
+    solr.ask(
+        "admin/collections?action=CREATE&name=posts&numShards=1&collection.configName=blog",
+        "",
+    );
+    let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
+    shop.edit("managed-schema.xml", |text| {
+        text.replace("\"synonyms.txt", "\"furniture.txt")
+    });
+    shop.commit_and_sync().expect(9);
+
+    shop.edit("../blog/synonyms.txt", |text| text + "\npost, article\n");
+    let said = shop.commit_and_sync().expect(3).stderr;
+    assert!(
+        said.contains("TK1025") && said.contains("/configs/shop/managed-schema.xml"),
+        "{said}"
+    );
+
+    shop.edit("furniture.txt", |_| "couch, sofa\n".to_owned());
+    shop.commit_and_sync().expect(0);
+    assert_eq!(solr.hits("couch"), Some(1));
+}

@@ -183,13 +183,14 @@ impl SyncPolicy {
 
     /// Returns the options of a sync, from a request and this policy. The repository's settings are added later.
     pub fn options(&self, request: &SyncRequest, clearance: &Clearance) -> SyncOptions {
+        let intent = match request.intent {
+            Intent::Deploy if self.repairs(request.overrides.on_drift) => Intent::Repair,
+            intent => intent,
+        };
         SyncOptions {
             mode: request.mode,
             policy: Policy {
-                intent: match request.intent {
-                    Intent::Deploy if self.repairs(request.overrides.on_drift) => Intent::Repair,
-                    intent => intent,
-                },
+                intent,
                 overrides: self.with_configured(&clearance.overrides),
                 lock: self.lock,
             },
@@ -203,6 +204,8 @@ impl SyncPolicy {
             on_drift: self.on_drift(request, OnDrift::default()),
             is_on_drift_default: self.chosen_on_drift(request).is_none(),
             held: clearance.held.clone(),
+            // The configured key would make every poll read the tree for as long as an orphan is in use.
+            prunes_deployed: request.overrides.prune_roots && intent != Intent::Repair,
             is_comparison: false,
             allowed_roots: self.allowed_roots.clone(),
             // The caller fills in these three from the repository and this machine's record of earlier syncs.

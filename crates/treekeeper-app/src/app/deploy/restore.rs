@@ -2,7 +2,7 @@
 
 use treekeeper_core::code::Code;
 use treekeeper_core::model::backup::{BackupIndexEntry, Replaced};
-use treekeeper_core::model::{ZnodePath, phrase, printable};
+use treekeeper_core::model::{Ownership, ZnodePath, phrase, printable};
 use treekeeper_core::operation::{Edit, EditOptions, Operation, Restore};
 
 use super::syncer::Syncer;
@@ -77,6 +77,7 @@ pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> R
         number,
         znodes,
         parents,
+        ownership: Ok(Ownership::default()),
     })
 }
 

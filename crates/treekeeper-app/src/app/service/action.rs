@@ -27,7 +27,6 @@ use treekeeper_core::report::{Command, Line, summary};
 use super::own_znodes::write;
 use super::performed::Audit;
 use super::{ActionResult, CHANGES_SHOWN_MAX, ClusterService, Detail, Run};
-use crate::app::deploy::restore;
 use crate::app::operate::lock::CandidateName;
 use crate::app::operate::{audit, intervene};
 use crate::app::problem::{Kind, Problem};
@@ -381,14 +380,8 @@ impl ClusterService {
         )
         .await;
 
-        let is_unpruned =
-            overrides.prune_roots && !overrides.repair && matches!(receipt.outcome, Outcome::InSync);
         let mut performed = self.of_receipt(receipt, Command::Sync);
         performed.conclusion.lines.splice(..0, dropped);
-        if is_unpruned {
-            let hint = "this commit is already deployed, so nothing was pruned: add `--repair`";
-            performed.conclusion.lines.push(Line::hint(hint));
-        }
         Ok(performed)
     }
 
@@ -431,7 +424,7 @@ impl ClusterService {
         let session = run.connection.session();
         let saved = run
             .cancel
-            .run_until_cancelled(restore::originals(session, *number, paths))
+            .run_until_cancelled(self.read_restore(session, *number, paths))
             .await;
         let saved = saved.ok_or_else(Failure::interrupted_before_writing)??;
 

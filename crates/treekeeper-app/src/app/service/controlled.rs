@@ -9,14 +9,16 @@ use futures_util::Stream;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::action::ActionRequest;
 use treekeeper_core::admission::{ServiceRules, SyncRequest};
+use treekeeper_core::controller::ClusterClient;
 use treekeeper_core::controller::{LastState, Mirrored, Round, Service, Task, Written};
+use treekeeper_core::gate::Recurrence;
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::Owed;
 use treekeeper_core::model::skipped::SkippedReplicas;
-use treekeeper_core::model::{OnDrift, Revision};
-use treekeeper_core::operation::{Event, Outcome, Receipt, Restore};
-use treekeeper_core::promotion::{Facts, Member};
+use treekeeper_core::model::{OnDrift, Ownership, Revision, ZnodePath, json_object};
+use treekeeper_core::operation::{Depth, Event, Outcome, Receipt, Restore};
+use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::solr::CatchUp;
 
@@ -164,7 +166,7 @@ impl Service for ClusterService {
     }
 
     async fn read_backup(&self, session: &Session, number: u64) -> Result<Restore, Problem> {
-        restore::originals(session, number, &[]).await
+        self.read_restore(session, number, &[]).await
     }
 
     async fn intervene(
@@ -200,6 +202,14 @@ impl Service for ClusterService {
             Ok(reader) => reader.digests(commits).await,
             Err(_) => BTreeMap::new(),
         }
+    }
+
+    async fn recurrence(&self, comparison: &Comparison) -> Result<Option<Recurrence>, Problem> {
+        self.trees()?.recurrence(comparison.clone()).await
+    }
+
+    async fn failed_change(&self, since: &Revision, failed: &Revision) -> Option<FailedChange> {
+        self.trees().ok()?.failed_change(since, failed).await
     }
 
     async fn written(&self, commit: &Revision, before: Option<&Revision>) -> Result<Arc<Written>, Problem> {
@@ -301,6 +311,41 @@ impl ClusterService {
 
     fn memory(&self) -> Option<&GenerationRecord> {
         self.syncer.as_ref().ok()?.memory.as_ref()
+    }
+
+    /// Reads a backup, and the ownership rules if it has a znode that may be shared as JSON.
+    pub(super) async fn read_restore(
+        &self,
+        session: &Session,
+        number: u64,
+        paths: &[ZnodePath],
+    ) -> Result<Restore, Problem> {
+        let mut saved = restore::originals(session, number, paths).await?;
+        if saved
+            .znodes
+            .iter()
+            .any(|znode| json_object(&znode.data).is_some())
+        {
+            saved.ownership = Box::pin(self.deployed_ownership(session))
+                .await
+                .map_err(|problem| problem.message().to_owned());
+        }
+        Ok(saved)
+    }
+
+    /// Returns the ownership rules of the deployed commit, and of the commits that were rolled back to it.
+    async fn deployed_ownership(&self, session: &Session) -> Result<Ownership, Problem> {
+        let cluster = ClusterClient::read_cluster(session, Depth::Versions).await?;
+        let left = cluster.state.state().and_then(|state| state.left.clone());
+        let mut ownership = Ownership::default();
+        for commit in cluster
+            .current()
+            .into_iter()
+            .chain(left.into_iter().flat_map(|left| left.commits))
+        {
+            ownership = ownership.with(&self.trees()?.ownership(commit).await?);
+        }
+        Ok(ownership)
     }
 
     fn trees(&self) -> Result<TreeReader, Problem> {

@@ -208,6 +208,13 @@ async fn with_trees(
             }
             Arc::make_mut(&mut facts.members[place].trees).extend(found);
         }
+
+        for comparison in facts.missing_comparisons(&facts.members[place]) {
+            let reader = TreeReader::new(&repository, &settings.rules());
+            if let Ok(found) = reader.recurrence(comparison.clone()).await {
+                Arc::make_mut(&mut facts.members[place].recurrences).insert(comparison, found);
+            }
+        }
     }
     Ok(facts)
 }

@@ -111,6 +111,7 @@ impl ClusterService {
         ))
         .await;
         timer.abort();
+        known.change = foresight::failed_change(self, &ClusterStatus::of(&known)).await;
 
         let status = ClusterStatus::of(&known);
         // The fleet, which passes the tip, looks up the subjects once for all clusters.

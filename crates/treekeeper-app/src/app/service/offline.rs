@@ -76,6 +76,7 @@ impl ClusterService {
                 .policy
                 .on_drift(&request, plan.unmasked().repository_on_drift),
             prune_roots: syncer.policy.with_configured(&request.overrides).prune_roots,
+            only_prunes: plan.unmasked().only_prunes,
         };
         if plan.is_made() {
             plan_file::write(file, plan.unmasked(), syncer, options, Timestamp::now())?;

@@ -422,7 +422,7 @@ impl ClusterService {
             }
             Preview::Restore { number, paths } => {
                 let syncer = self.syncer()?;
-                let saved = unless(run.cancel, restore::originals(session, *number, paths)).await?;
+                let saved = unless(run.cancel, self.read_restore(session, *number, paths)).await?;
                 let receipt = self
                     .operate(restore::restore(syncer, saved, restore::RestoreMode::DryRun), run)
                     .await;

@@ -14,7 +14,7 @@ use crate::app::problem::Problem;
 use crate::app::promotion::grant::{check_commit_id, stage_named};
 
 impl ClusterService {
-    /// Gives a failed commit another chance.
+    /// Gives a failed commit another chance, or admits a commit that the failure of another one holds back.
     pub(super) async fn retry(&self, body: &CommitBody, run: &mut Run<'_>) -> Result<ActionResult, Problem> {
         body.stage
             .as_deref()
@@ -51,10 +51,11 @@ impl ClusterService {
             .verdicts
             .iter()
             .rfind(|verdict| verdict.commit.as_str().starts_with(&id));
-        let commit = known
-            .ok_or_else(|| refused("it has no verdict in this cluster"))?
-            .commit
-            .clone();
+        let commit = match known {
+            Some(verdict) => verdict.commit.clone(),
+            None if stored.failed_trees().next().is_some() => self.resolve(Some(&id), run.cancel).await?,
+            None => return Err(refused("it has no verdict in this cluster")),
+        };
         let change = stored
             .retry_of(&commit)
             .map_err(|fault| refused(&fault.to_string()))?;

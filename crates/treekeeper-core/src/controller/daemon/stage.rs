@@ -90,6 +90,15 @@ impl<P: Process> StageTask<P> {
                 is_done &= found.len() == count;
                 promoter.note_trees(&stage.cluster, found);
             }
+            for comparison in promoter
+                .about(&stage.cluster, Facts::missing_comparisons)
+                .unwrap_or_default()
+            {
+                match service.recurrence(&comparison).await {
+                    Ok(found) => promoter.note_recurrence(&stage.cluster, comparison, found),
+                    Err(_) => is_done = false,
+                }
+            }
 
             runtime.sleep(if is_done { PAUSE } else { RETRY_PAUSE }).await;
             runtime.within(RETRY_PAUSE, changes.changed()).await;

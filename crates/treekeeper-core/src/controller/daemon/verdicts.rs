@@ -13,7 +13,7 @@ impl<P: Process> Daemon<P> {
         if self
             .known
             .observation()
-            .is_some_and(|previous| failures(observation) < failures(previous))
+            .is_some_and(|previous| has_new_retry(previous, observation))
         {
             self.handle_event(Event::PollBy(self.now()));
         }
@@ -32,10 +32,15 @@ impl<P: Process> Daemon<P> {
     }
 }
 
-fn failures(observation: &ClusterObservation) -> usize {
-    observation
-        .known_verdicts()
-        .map_or(0, |ledger| ledger.failed_trees().count())
+fn has_new_retry(previous: &ClusterObservation, observation: &ClusterObservation) -> bool {
+    let Some((before, after)) = previous.known_verdicts().zip(observation.known_verdicts()) else {
+        return false;
+    };
+    after.failed_trees().count() < before.failed_trees().count()
+        || after
+            .retried
+            .iter()
+            .any(|commit| !before.retried.contains(commit))
 }
 
 fn needs_watcher(observation: &ClusterObservation) -> bool {

@@ -45,13 +45,16 @@ impl<P: Process> Daemon<P> {
 
     /// Plans the rollback that the status offers over a failed tree, after a poll or a change of the cluster.
     async fn plan_recovery(&mut self, work: Work, cancel: &CancelOf<P>) {
-        let status = ClusterStatus::of(&self.known);
+        let mut status = ClusterStatus::of(&self.known);
         let is_due = status
             .failed_tree()
             .is_some_and(|failed| failed.rollback.is_none() || work.is_poll());
         let (Some(connection), true) = (&mut self.connection, is_due) else {
             return;
         };
+
+        self.known.change = foresight::failed_change(&self.service, &status).await;
+        status = ClusterStatus::of(&self.known);
 
         // A slow plan must not delay the news of the failure.
         let meanwhile = async {

@@ -2,12 +2,13 @@
 
 use super::{follow_ups, records};
 use crate::controller::connection::ClusterClient;
+use crate::controller::service::Service;
 use crate::exchange::update_own;
 use crate::model::cluster::ClusterReading;
 use crate::model::history::{self, Entry, HISTORY_PATH};
 use crate::operation::Depth;
 use crate::problem::Problem;
-use crate::promotion::{LEDGER_PATH, Ledger, VerdictState};
+use crate::promotion::{FailedChange, LEDGER_PATH, Ledger, VerdictState};
 
 /// Reads a cluster and its ledger, and writes nothing.
 ///
@@ -26,10 +27,36 @@ pub async fn update(
     session: &impl ClusterClient,
     change: impl Fn(&mut Ledger, &ClusterReading),
 ) -> Result<(Ledger, ClusterReading), Problem> {
+    update_with(session, async |ledger, cluster| change(ledger, cluster)).await
+}
+
+/// Like [`update`], and stores a failure together with the commits behind it, so that no report of it lacks them.
+pub(in crate::controller) async fn update_verdicts(
+    service: &impl Service,
+    session: &impl ClusterClient,
+    change: impl Fn(&mut Ledger, &ClusterReading),
+) -> Result<(Ledger, ClusterReading), Problem> {
+    update_with(session, async |ledger, cluster| {
+        change(ledger, cluster);
+        if let Some((since, failed)) = ledger.failed_range()
+            && failed.change.is_none()
+        {
+            let found = service.failed_change(since, &failed.commit).await;
+            let found = found.unwrap_or_else(|| FailedChange::new(since, &failed.commit, Vec::new()));
+            ledger.note_change(found);
+        }
+    })
+    .await
+}
+
+async fn update_with(
+    session: &impl ClusterClient,
+    change: impl AsyncFn(&mut Ledger, &ClusterReading),
+) -> Result<(Ledger, ClusterReading), Problem> {
     let updated = update_own(session, LEDGER_PATH, async |old| {
         let stored = records::for_update(LEDGER_PATH, old)?;
         let (mut ledger, cluster) = current(session, stored.as_ref()).await?;
-        change(&mut ledger, &cluster);
+        change(&mut ledger, &cluster).await;
         let data = (stored.as_ref() != Some(&ledger)).then(|| ledger.to_bytes());
         Ok::<_, Problem>(((ledger, cluster), data))
     });

@@ -18,7 +18,7 @@ use crate::admission::ServiceRules;
 use crate::model::ClusterVersion;
 use crate::operation::{Failure, FollowUpEnd, Outcome, Receipt};
 use crate::problem::Problem;
-use crate::promotion::{HostsState, Ledger, RefusalResponse, Verdict, VerdictState, WatchRules, WatchStep};
+use crate::promotion::{HostsState, Ledger, Verdict, VerdictState, WatchRules, WatchStep};
 use crate::report::drift::{Compared, Drift};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
@@ -156,14 +156,8 @@ impl<'a, S: Service> Watch<'a, S> {
         match due {
             WatchStep::CheckIn(Duration::ZERO) => Box::pin(self.run_check(connection, &seen, verdict)).await,
             WatchStep::Response(begun) => {
-                let passed = seen.ledger.last_good();
-                let loaded = seen.ledger.last_loaded();
-                let target = match verdict.refusal() {
-                    Some(RefusalResponse::Default) => loaded,
-                    Some(RefusalResponse::Configured) => passed.or(loaded),
-                    None => passed,
-                };
-                self.respond(connection, verdict, target, begun).await
+                self.respond(connection, verdict, seen.ledger.rollback_target(), begun)
+                    .await
             }
             WatchStep::CheckIn(_) | WatchStep::Nothing => Ok(seen),
         }
@@ -274,7 +268,7 @@ impl<'a, S: Service> Watch<'a, S> {
         let hosts_of = |ledger: &Ledger, cluster: &_| {
             ledger.convergence(cluster, &self.settings.hosts, self.service.runtime().time())
         };
-        let (ledger, cluster) = ledger::update(session, |ledger, cluster| {
+        let (ledger, cluster) = ledger::update_verdicts(self.service, session, |ledger, cluster| {
             let convergence = hosts_of(ledger, cluster);
             let hosts = HostsState::from(&convergence);
             change(ledger, &hosts);

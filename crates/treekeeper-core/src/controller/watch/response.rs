@@ -146,7 +146,7 @@ impl<S: Service> Watch<'_, S> {
         // A refusal to remove new roots, or to put adopted znodes back, must never prevent the rest of the rollback.
         let is_refused = |receipt: &Receipt| matches!(receipt.outcome, Outcome::Refused(_));
         let mut receipt = attempt(syncs.clone(), overwritten.clone()).await;
-        if is_refused(&receipt) && !syncs.is_empty() {
+        if receipt.may_work_without_removals() || (is_refused(&receipt) && !syncs.is_empty()) {
             receipt = attempt(Vec::new(), overwritten.clone()).await;
         }
         if is_refused(&receipt) && !overwritten.is_empty() {

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::model::acl::{Acl, Identity, letters};
 use crate::model::acl_rules::{ANYONE, SELF};
-use crate::model::{ZnodePath, printable_json};
+use crate::model::{Subtrees, ZnodePath, printable_json};
 use crate::plan::acls::FoundAcl;
 
 /// ACL rules that reproduce the current ACLs of a subtree.
@@ -79,6 +79,25 @@ impl ExportedRules {
             exported.rules.push(ExportedRule { paths, grant });
         }
         exported
+    }
+
+    /// Returns the rules for the subtrees whose ACLs differ from their parents', which a new znode would not inherit.
+    pub fn of_exceptions(
+        found: &BTreeMap<ZnodePath, FoundAcl>,
+        managed: &Subtrees,
+        session: &[Identity],
+    ) -> ExportedRules {
+        let mut exceptions = Subtrees::default();
+        for (path, own) in found.iter().filter(|(path, _)| managed.covers(path)) {
+            if let (FoundAcl::Present(own), Some(FoundAcl::Present(inherited))) =
+                (own, path.parent().and_then(|parent| found.get(&parent)))
+                && !own.acl.is_same_as(&inherited.acl)
+            {
+                exceptions.insert(path.clone());
+            }
+        }
+        let covered = found.iter().filter(|(path, _)| exceptions.covers(path));
+        ExportedRules::of(covered.map(|(path, acl)| (path.clone(), acl.clone())), session)
     }
 
     /// Adds a principal that is named after its identity, and returns the name.

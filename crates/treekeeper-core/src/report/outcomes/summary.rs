@@ -1,6 +1,6 @@
 //! The summary that a command prints when it finishes.
 
-use crate::model::{NAMED_MAX, Phrase, listed, phrase, printable, short_version};
+use crate::model::{CommandLine, NAMED_MAX, Phrase, Revision, listed, phrase, printable, short_version};
 use crate::operation::{Outcome, Receipt};
 use crate::plan::display::{conflict_texts, escaped, kept_text};
 use crate::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
@@ -101,13 +101,16 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
         )));
     }
 
-    lines.extend(orphans(&plan.orphans));
+    lines.extend(orphans(
+        &plan.orphans,
+        receipt.revision.as_ref().filter(|_| receipt.is_rollback),
+    ));
     lines.push(Line::Text(applied(receipt, plan, verb)));
     lines
 }
 
 /// Returns notes of the top-level znodes that stay although the files no longer define them.
-fn orphans(orphans: &[Orphan]) -> Vec<Line> {
+fn orphans(orphans: &[Orphan], rolled_back_to: Option<&Revision>) -> Vec<Line> {
     let path = |orphan: &Orphan| printable(orphan.path.as_str()).into_owned();
     let shown = orphans
         .iter()
@@ -131,12 +134,12 @@ fn orphans(orphans: &[Orphan]) -> Vec<Line> {
     };
     let prune_note = (!prunable.is_empty()).then(|| {
         let named = listed(&prunable, NAMED_MAX);
-        phrase!(
-            "note: {} {}; `treekeeper plan --prune-roots` shows how to delete {}",
-            named,
-            verb,
-            them
-        )
+        let revision = rolled_back_to.map(|commit| ["--revision".to_owned(), format!("{commit:.12}")]);
+        let plan = CommandLine::new("plan --prune-roots").with_all(revision.into_iter().flatten());
+        Phrase::default()
+            .words(&format!("note: {named} {verb}; "))
+            .command(plan)
+            .words(&format!(" shows how to delete {them}"))
     });
     reasons
         .map(Line::Text)

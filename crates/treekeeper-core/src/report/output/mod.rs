@@ -6,4 +6,3 @@ pub mod line;
 pub mod page;
 pub mod reply;
 pub mod shapes;
-pub mod subjects;

@@ -13,7 +13,7 @@ use crate::model::pauses::Pause;
 use crate::model::rewind::REWOUND;
 use crate::model::{NAMED_MAX, Revision, listed};
 use crate::plan::Counts;
-use crate::promotion::{Verdict, Wait};
+use crate::promotion::{FailedChange, Verdict, Wait};
 use crate::report::drift::{Drift, UnknownDrift};
 
 /// A fact about a cluster that an operator should know. The variants are in the order of their next steps.
@@ -128,6 +128,8 @@ pub struct FailedTree {
     pub cause: Cause,
     /// The last commit that has passed, or that the failing hosts still run.
     pub last_good: Option<Revision>,
+    /// The commits behind the failure, unless its verdict names them.
+    pub change: Option<Box<FailedChange>>,
     /// How many top-level znodes were already defined by no file.
     pub orphans: usize,
     /// The plan of the rollback to it, if one was made.
@@ -275,6 +277,11 @@ impl FailedTree {
             Cause::Stage(warning) => warning.clone(),
         };
         self.with_successes(message)
+            + &self
+                .change
+                .as_ref()
+                .map(|change| change.clause())
+                .unwrap_or_default()
     }
 
     fn with_successes(&self, text: String) -> String {

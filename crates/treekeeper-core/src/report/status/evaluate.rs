@@ -114,7 +114,13 @@ fn failures(known: &Observations, reading: &Reading) -> Vec<Condition> {
                 .clone()
                 .filter(|running| !is_rejected(running))
         });
+        let is_named = matches!(&cause, Cause::Verdict(verdict) if verdict.change.is_some());
         FailedTree {
+            change: known
+                .change
+                .clone()
+                .filter(|change| change.failed == *commit && !is_named)
+                .map(Box::new),
             commit: commit.clone(),
             cause,
             orphans: known.state().map_or(0, |state| state.orphans.len()),

@@ -17,7 +17,7 @@ use crate::gate::HostConvergence;
 use crate::model::cluster::ClusterState;
 use crate::model::pauses::{Hold, Pause};
 use crate::model::{CommandLine, Phrase, Revision, printable, short_version};
-use crate::promotion::Verdict;
+use crate::promotion::{FailedChange, Verdict};
 use crate::report::drift::Drift;
 use crate::report::hint::Invocation;
 use crate::report::hosts::{MissingReport, RolloutReport, skipped_canaries};
@@ -98,6 +98,9 @@ pub struct StatusReport {
     holds: Vec<HoldReport>,
     /// The deployed commit, if it has failed on hosts.
     failed_deploy: Option<FailedDeployReport>,
+    /// The commits behind a failure, whether it is live or was rolled back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failed_change: Option<FailedChange>,
     /// The verdict on the newest deployment, if health checks or stages are configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict: Option<Verdict>,
@@ -175,6 +178,9 @@ struct ReadingReport {
     holds: Vec<HoldReport>,
     /// The deployed commit, if it has failed on hosts.
     failed_deploy: Option<FailedDeployReport>,
+    /// The commits behind a failure, whether it is live or was rolled back.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    failed_change: Option<FailedChange>,
     /// The verdict on the newest deployment, if health checks or stages are configured.
     #[serde(skip_serializing_if = "Option::is_none")]
     verdict: Option<Verdict>,
@@ -327,6 +333,7 @@ impl ClusterStatus {
             observed: self.observation_times(),
             holds: last_read.holds(reader),
             failed_deploy: last_read.failed_deploy(reader),
+            failed_change: last_read.failed_change().cloned(),
             verdict: self.verdict().cloned(),
             after_sync: reading
                 .map(|reading| reading.after_sync.clone())
@@ -397,6 +404,7 @@ impl ClusterStatus {
             pauses: reading.pauses.clone(),
             holds: self.holds(reader),
             failed_deploy: self.failed_deploy(reader),
+            failed_change: self.failed_change().cloned(),
             verdict: reading.verdict.clone(),
             after_sync: reading.after_sync.clone(),
             state: state.cloned(),

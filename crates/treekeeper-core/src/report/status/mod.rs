@@ -33,7 +33,7 @@ use crate::action::Step;
 use crate::code::Code;
 use crate::gate::HostConvergence;
 use crate::model::Revision;
-use crate::promotion::Verdict;
+use crate::promotion::{FailedChange, Verdict};
 use crate::report::drift::{Drift, UnknownDrift};
 use crate::report::hosts::MissingReport;
 use crate::report::reading::{HostReport, Reading};
@@ -83,6 +83,40 @@ impl ClusterStatus {
     /// Returns the failed commit that is live, if there is one.
     pub fn failed_tree(&self) -> Option<&FailedTree> {
         self.conditions.iter().find_map(Condition::failed_tree)
+    }
+
+    /// Returns the last good commit and the failed one, which may be live or rolled back.
+    pub fn failed_range(&self) -> Option<(&Revision, &Revision)> {
+        let judged = self
+            .reading()?
+            .ledger()
+            .and_then(|ledger| ledger.failed_range())
+            .map(|(since, failed)| (since, &failed.commit));
+        match self.failed_tree() {
+            Some(live) if judged.is_none_or(|(_, failed)| *failed != live.commit) => {
+                Some((live.last_good.as_ref()?, &live.commit))
+            }
+            _ => judged,
+        }
+    }
+
+    /// Returns whether the next commit is another one than the failed commit that was rolled back.
+    pub fn holds_successor(&self) -> bool {
+        self.verdict()
+            .is_some_and(|verdict| verdict.rolled_back_to.is_some() && Some(&verdict.commit) != self.target())
+    }
+
+    /// Returns the commits behind the failure, if they are known.
+    pub fn failed_change(&self) -> Option<&FailedChange> {
+        let range = self.failed_range()?;
+        let stored = self
+            .verdict()
+            .and_then(|verdict| verdict.change.as_deref())
+            .filter(|change| !change.commits.is_empty());
+        stored
+            .into_iter()
+            .chain(&self.known.change)
+            .find(|change| (&change.since, &change.failed) == range)
     }
 
     /// Returns the last reading.

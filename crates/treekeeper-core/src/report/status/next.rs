@@ -16,12 +16,13 @@ use crate::model::pauses::{Hold, Pause};
 use crate::model::remedy::LiftBlocker;
 use crate::model::{NAMED_BRIEF_MAX, Revision, printable, shell_word};
 use crate::operation::{Receipt, Timestamp};
-use crate::promotion::{Verdict, Wait};
+use crate::promotion::{Rejection, Verdict, Wait};
 use crate::report::drift::UnknownDrift;
 use crate::report::remedies::safe_steps::{self, push_fix, safe_steps};
 use crate::report::remedies::{Command, SyncCommand, consequence, overrides_of};
 
 const FALSE_ALARM: &str = "if it was a false alarm, retry";
+const FIXED_ELSEWHERE: &str = "if the fix lies elsewhere or it was a false alarm, retry";
 const OVERWRITES: &str = "overwrites data that is not in git (with a backup)";
 
 /// The conditions of a cluster, since the steps of each depend on the others.
@@ -252,10 +253,9 @@ impl Situation<'_> {
                 .flat_map(|attempt| self.past_blockers(attempt))
                 .collect(),
             Is::HeldBack(HeldBack {
-                commit,
-                wait: Wait::Rejected(_),
+                wait: Wait::Rejected(rejection),
                 ..
-            }) if self.failed.is_none() => safe_steps(&LiftBlocker::Rejected(commit.clone()), Command::Serve),
+            }) if self.failed.is_none() => rejected(rejection),
             Is::HeldBack(held) => vec![held_back(held)],
             Is::Behind(_) | Is::Applying { .. } if self.has(Kind::Locked) => {
                 vec![wait("wait for the holder of the lock").showing(Subject::Lock)]
@@ -577,7 +577,7 @@ impl Situation<'_> {
                 .any(|blocker| blocker.lift() == LiftBlocker::FailedCommit)
         {
             steps.push(
-                safe_steps::retry(StepKind::Override, FALSE_ALARM, commit, None)
+                safe_steps::retry(StepKind::Override, FIXED_ELSEWHERE, commit, None)
                     .which("lets the next sync deploy it"),
             );
         }
@@ -721,6 +721,18 @@ fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
         "check the znodes that the rollback has left; `--prune-roots` deletes them"
     };
     vec![Step::new(Decide, text)]
+}
+
+/// Returns the steps for a commit that its stage has rejected.
+fn rejected(Rejection { commit, cause, .. }: &Rejection) -> Vec<Step> {
+    if !matches!(cause, crate::promotion::Cause::SameChange { .. }) {
+        return safe_steps(&LiftBlocker::Rejected(commit.clone()), Command::Serve);
+    }
+    vec![
+        push_fix(),
+        safe_steps::retry(StepKind::Override, FIXED_ELSEWHERE, commit, None)
+            .which("lets the stage deploy it"),
+    ]
 }
 
 fn held_back(HeldBack { commit, wait, .. }: &HeldBack) -> Step {

@@ -12,7 +12,7 @@ use crate::model::cluster::ClusterState;
 use crate::model::pauses::Pause;
 use crate::observation::ClusterObservation;
 use crate::operation::Timestamp;
-use crate::promotion::{ClusterDecision, StageEvents, SyncTarget, Wait};
+use crate::promotion::{ClusterDecision, FailedChange, StageEvents, SyncTarget, Wait};
 use crate::report::reading::Reading;
 
 /// The facts about a cluster, as a command or a daemon has last observed them.
@@ -72,6 +72,8 @@ pub struct Observations {
     pub leader_git_failure: Option<(String, String)>,
     /// The plan of the rollback from a failed commit that is live.
     pub rollback: Option<RollbackPlan>,
+    /// The commits behind a failure that has no stored verdict.
+    pub change: Option<FailedChange>,
     /// The commits of the cluster that its stage has failed or rejected, each with the warning.
     pub suspects: Vec<(Revision, String)>,
     /// Whether other clusters store a stop that this one has not applied yet.

@@ -5,6 +5,7 @@ use jiff::Timestamp;
 use super::ClusterStatus;
 use super::condition::{Condition, FailedTree, Kind};
 use crate::model::{Revision, listed, printable};
+use crate::promotion::FailedChange;
 use crate::report::drift::Drift;
 use crate::report::hint::Invocation;
 use crate::report::subjects::Subjects;
@@ -37,6 +38,11 @@ impl ClusterStatus {
         let mut lines = vec![headline.clone(), row("state", self.word().into_str())];
         if let Some(failed) = self.failed_tree() {
             lines.push(row("failed", &subjects.name(failed.commit.as_str())));
+            lines.extend(
+                self.failed_change()
+                    .and_then(FailedChange::origin)
+                    .map(|origin| row("commits", &format!("the change comes from {origin}"))),
+            );
             lines.extend(
                 changed(failed).map(|paths| row("changed", &format!("{paths} (since the last good commit)"))),
             );

@@ -1,5 +1,6 @@
 //! The incident summary for a failed commit that is still live: the commit, its changes, and the cause.
 
+use treekeeper_core::promotion::FailedChange;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::ClusterStatus;
 
@@ -15,6 +16,8 @@ const CHANGES_MAX: usize = 3;
 /// A failed commit that is live.
 pub(super) struct Incident {
     pub(super) commit: Commit,
+    /// The commits that made the change, unless it is that of `commit` alone.
+    pub(super) origin: Option<String>,
     /// Such as the output of the health check.
     pub(super) cause: String,
     /// The origin of the stop, if the cluster is stopped.
@@ -34,6 +37,7 @@ impl Incident {
         let failed = status.failed_tree()?;
         let mut incident = Incident {
             commit: Commit::new(failed.commit.as_str(), known),
+            origin: status.failed_change().and_then(FailedChange::origin),
             cause: failed.reason(),
             stop: status.stop_origin(),
             changes: Vec::new(),

@@ -396,7 +396,9 @@ fn blockers(report: &ClusterStatus) -> (Vec<String>, Vec<String>) {
     for reason in treekeeper_core::report::blockers::reasons(&poll.blockers) {
         // The page has already shown these.
         if [Code::STOPPED, Code::PINNED].contains(&reason.code)
-            || (reason.code == Code::FAILED_COMMIT && report.has(Kind::RolledBack))
+            || (reason.code == Code::FAILED_COMMIT
+                && report.has(Kind::RolledBack)
+                && !report.holds_successor())
         {
             continue;
         }

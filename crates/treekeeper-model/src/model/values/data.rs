@@ -33,6 +33,12 @@ impl Properties {
         Some(&self.0[place].1)
     }
 
+    /// Returns the value of a key that need not be valid UTF-8.
+    pub fn find(&self, key: &Text) -> Option<&Value> {
+        let place = self.0.binary_search_by(|entry| entry.0.cmp(key)).ok()?;
+        Some(&self.0[place].1)
+    }
+
     /// Sets `key` to `value`.
     pub fn set(&mut self, key: Text, value: Value) {
         match self.0.binary_search_by(|entry| entry.0.cmp(&key)) {

@@ -115,6 +115,14 @@ impl OwnershipRule {
         })
     }
 
+    /// Returns whether the rule can apply to a znode at or below `top`.
+    pub fn overlaps(&self, top: &ZnodePath) -> bool {
+        if self.base.is_root() {
+            return self.glob.overlaps(top);
+        }
+        self.base.is_within(top) || top.is_within(&self.base)
+    }
+
     /// Returns the warning about a znode that the files define and this rule ignores; safe to print.
     pub fn overriding(&self, path: &ZnodePath) -> String {
         let path = printable(path.as_str());

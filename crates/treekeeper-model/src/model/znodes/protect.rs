@@ -75,6 +75,14 @@ impl Glob {
         self.matches_names(path.names())
     }
 
+    /// Returns whether the glob can match `top`, a znode below it, or one of its ancestors.
+    pub fn overlaps(&self, top: &ZnodePath) -> bool {
+        let fixed = self.0[1..].split('/').take_while(|part| *part != ANY_DEPTH);
+        fixed
+            .zip(top.names())
+            .all(|(part, name)| name_matches(part.as_bytes(), name.as_bytes()))
+    }
+
     /// Returns the matching nodes of a tree, without visiting nodes that cannot match.
     pub fn find<T>(&self, tree: &Tree<T>) -> Vec<NodeId> {
         let mut found = vec![tree.root()];

@@ -14,6 +14,11 @@ pub struct JsonRule {
 pub struct OwnedKeys<'a>(pub Vec<&'a str>);
 
 impl OwnedKeys<'_> {
+    /// Returns whether data have any of these keys.
+    pub fn are_in(&self, data: &[u8]) -> bool {
+        json_object(data).is_some_and(|object| self.0.iter().any(|key| object.get(key).is_some()))
+    }
+
     /// Returns whether two versions are the same object, apart from these keys.
     pub fn are_equal(&self, one: &[u8], other: &[u8]) -> bool {
         let rest = |data| {
@@ -42,10 +47,15 @@ impl OwnedKeys<'_> {
                 None => drop(merged.remove(key)),
             }
         }
-        let mut bytes = Vec::new();
-        write_json(&Value::Object(merged.into_entries()), &mut bytes);
-        bytes.into()
+        json_bytes(merged)
     }
+}
+
+/// Encodes a JSON object.
+pub fn json_bytes(object: Properties) -> SharedBytes {
+    let mut bytes = Vec::new();
+    write_json(&Value::Object(object.into_entries()), &mut bytes);
+    bytes.into()
 }
 
 /// Returns why data cannot be shared as JSON, as a predicate of the znode.

@@ -12,7 +12,7 @@ use treekeeper_core::admission::{ServiceRules, Trigger, sync_request};
 use treekeeper_core::controller::{
     self, Connection as _, Membership, Round, Run, Runtime, Task, Written, deploy, restore, rollback,
 };
-use treekeeper_core::gate::Admission;
+use treekeeper_core::gate::{Admission, Recurrence};
 use treekeeper_core::intervention::{Command, Ending};
 use treekeeper_core::model::cluster::{ClusterReading, Meaning};
 use treekeeper_core::model::follow_up::{FollowUpStep, Owed, StepResult};
@@ -21,7 +21,7 @@ use treekeeper_core::model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_core::operation::{Edit, Event, Failure, Mode, Outcome, Receipt, Restore};
 use treekeeper_core::plan::TreeDigest;
 use treekeeper_core::problem::Problem;
-use treekeeper_core::promotion::{Facts, Member, short_digest};
+use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member, short_digest};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::{report, solr};
@@ -387,6 +387,32 @@ impl controller::Service for Service {
             .into_iter()
             .map(|commit| (commit.clone(), self.digest(&commit)))
             .collect()
+    }
+
+    async fn recurrence(
+        &self,
+        Comparison { commit, change }: &Comparison,
+    ) -> Result<Option<Recurrence>, Problem> {
+        let next = self.tree(commit);
+        Ok(next.and_then(|next| {
+            change.recurrence(&self.tree(&change.since)?, &self.tree(&change.failed)?, &next)
+        }))
+    }
+
+    async fn failed_change(&self, since: &Revision, failed: &Revision) -> Option<FailedChange> {
+        let repository = &self.scene().repository;
+        let older = repository.line(since.as_str());
+        let line = std::iter::successors(repository.get(failed.as_str()), |commit| {
+            repository.get(commit.parent.as_ref()?)
+        });
+
+        let mut commits = Vec::new();
+        for commit in line.take_while(|commit| !older.contains(&commit.revision)) {
+            if repository.get(commit.parent.as_ref()?)?.desired != commit.desired {
+                commits.insert(0, git::revision(&commit.revision));
+            }
+        }
+        Some(FailedChange::new(since, failed, commits))
     }
 
     async fn written(&self, commit: &Revision, before: Option<&Revision>) -> Result<Arc<Written>, Problem> {

@@ -8,13 +8,14 @@ use treekeeper_core::action::{Action, DrainBody, PauseBody, ResumeBody, Rollback
 use treekeeper_core::controller::Runtime as _;
 use treekeeper_core::gate::Expected;
 use treekeeper_core::model::pauses::Hold;
+use treekeeper_core::promotion::VerdictState;
 use treekeeper_core::report::status::Kind;
 
 use super::operator::{OnCall, SETTLE};
 use crate::actors::{self, Hardware, Plain, Scene};
 use crate::checker::{Limits, Who};
 use crate::pipeline::author;
-use crate::planted::Harm;
+use crate::planted::{Harm, Planted};
 use crate::process::Clock;
 use crate::time::{MILLISECOND, SECOND};
 
@@ -39,7 +40,7 @@ impl OnCall {
         let fleet = &Rc::clone(&self.fleet);
         let cluster = self.scene(0).world.below(fleet.clusters.len() as u64) as usize;
         let scene = &self.scene(cluster);
-        let event = scene.world.below(if scene.machines.is_empty() { 16 } else { 22 });
+        let event = scene.world.below(if scene.machines.is_empty() { 17 } else { 23 });
         scene
             .world
             .trace(|| format!("event {event} in cluster {cluster}"));
@@ -67,7 +68,8 @@ impl OnCall {
             13 => author::push_other_service(scene),
             14 => self.hold_during_fetch(cluster).await,
             15 => self.restore_servers(cluster).await,
-            16 | 17 => self.join_broken(cluster).await,
+            16 => self.fail_among_other_commits().await,
+            17 | 21 => self.join_broken(cluster).await,
             18 | 19 => {
                 scene.machines.set(HOSTS[1], Hardware::Broken);
                 author::push_good(scene);
@@ -166,6 +168,62 @@ impl OnCall {
         if !self.status(cluster).has(Kind::SyncsPaused) {
             self.blame("N9", cluster, "the daemon has not noticed the restore");
         }
+    }
+
+    /// N10: a bad commit is deployed with a quiet one. An unrelated commit follows its rollback, and then its revert.
+    async fn fail_among_other_commits(&mut self) {
+        self.follow_to_the_end().await;
+        let scene = self.scene(0);
+        let good = scene.repository.tip();
+        if !self.fleet.clusters[0].rules.has_probe
+            || good
+                .desired
+                .nodes
+                .values()
+                .any(|node| Planted::among(node).is_some())
+        {
+            return;
+        }
+        author::push_bad(&self.fleet, Harm::Unhealthy);
+        let bad = scene.repository.tip();
+        author::push_quiet(&scene);
+        self.settle().await;
+        self.settle().await;
+
+        let status = self.status(0);
+        let Some(failed) = status
+            .verdict()
+            .filter(|verdict| verdict.state == VerdictState::Failed)
+        else {
+            return;
+        };
+        if status
+            .failed_change()
+            .is_none_or(|change| !change.commits.contains(&crate::git::revision(&bad.revision)))
+        {
+            self.blame("N10", 0, "the failure does not name the bad commit");
+        }
+        if failed
+            .rolled_back_to
+            .as_ref()
+            .is_some_and(|target| target.as_str() == good.revision)
+        {
+            scene
+                .world
+                .count("on call: unrelated commits over a failed change");
+            author::push_other_service_over(&scene, &bad);
+            self.settle().await;
+            if self
+                .status(0)
+                .verdict()
+                .is_none_or(|verdict| verdict.commit != failed.commit)
+            {
+                self.blame("N10", 0, "an unrelated commit has brought the failed change back");
+            }
+        }
+
+        author::push_other_service_over(&scene, &good);
+        self.follow_to_the_end().await;
     }
 
     /// Draws a hold, and returns it with the condition that shows it.

@@ -12,7 +12,7 @@ use super::fetch::versions::Versions;
 use super::read::Reading;
 use super::run::{End, Run};
 use super::{Context, EditOptions, Mode, Outcome, SyncOptions, ValidFiles};
-use crate::gate::{Policy, Target};
+use crate::gate::{Policy, Recurrence, Target};
 use crate::model::cluster::ClusterReading;
 use crate::model::{Bump, DesiredTree, Redaction};
 use crate::plan::TreeDigest;
@@ -32,6 +32,8 @@ pub struct Evaluated {
     /// See [`Versions::reencrypts`].
     reencrypts: Option<String>,
     pub earlier: EarlierCommits,
+    /// The failed changes that the commit brings back.
+    recurrences: Vec<Recurrence>,
 }
 
 /// A read-only view of an evaluated commit and the cluster that is to get it.
@@ -47,6 +49,7 @@ pub struct Deployment<'a> {
     pub files: &'a ValidFiles,
     pub desired: &'a Arc<DesiredTree>,
     pub earlier: &'a EarlierCommits,
+    pub recurrences: &'a [Recurrence],
 }
 
 /// Reads and checks the files of the commit.
@@ -78,6 +81,7 @@ pub async fn read_files(
         digest: needs_digest.then(|| TreeDigest::of(&files.desired)),
         files,
         reencrypts: None,
+        recurrences: Vec::new(),
         earlier,
     };
     let deployment = commit.deployment(reading);
@@ -91,6 +95,7 @@ pub async fn read_files(
     }
 
     commit.reencrypts = encrypted::reencrypted_digest(run, reading, &mut commit).await?;
+    commit.recurrences = commit.find_recurrences(run, reading).await?;
     Ok(commit)
 }
 
@@ -105,6 +110,32 @@ impl Subject<'_> {
 }
 
 impl Evaluated {
+    /// Compares the commit with the failed changes whose commits can be read.
+    async fn find_recurrences(
+        &mut self,
+        run: &mut Run<'_>,
+        reading: &Reading<'_>,
+    ) -> Result<Vec<Recurrence>, End> {
+        let mut found = Vec::new();
+        for change in &reading.operation.options.admission.undone {
+            while let Some(unread) = self
+                .deployment(reading)
+                .first_unread([change.since.clone(), change.failed.clone()])
+            {
+                self.read_earlier(run, reading, unread).await?;
+            }
+
+            let deployment = self.deployment(reading);
+            if let Some((since, failed)) = deployment
+                .tree_of(&change.since)
+                .zip(deployment.tree_of(&change.failed))
+            {
+                found.extend(change.recurrence(since, failed, deployment.desired));
+            }
+        }
+        Ok(found)
+    }
+
     /// Returns the deployment of this commit to a cluster.
     pub fn deployment<'a>(&'a self, reading: &'a Reading<'_>) -> Deployment<'a> {
         Deployment {
@@ -122,6 +153,7 @@ impl Evaluated {
             files: &self.files,
             desired: &self.files.desired,
             earlier: &self.earlier,
+            recurrences: &self.recurrences,
         }
     }
 }

@@ -45,7 +45,21 @@ impl Versions<'_> {
         };
         // With another hosts znode, too, an equal commit does not mean an equal deployment.
         let is_elsewhere = self.is_other_meaning() || self.cluster.other_hosts.is_some();
-        is_requested || self.adopts() || is_elsewhere || !self.is_recorded()
+        is_requested || self.only_prunes() || self.adopts() || is_elsewhere || !self.is_recorded()
+    }
+
+    /// Returns whether the commit is deployed, so that `--prune-roots` deletes its orphans and changes nothing else.
+    pub fn only_prunes(&self) -> bool {
+        self.options.prunes_deployed
+            && self
+                .cluster
+                .state
+                .state()
+                .is_some_and(|state| !state.orphans.is_empty())
+            && self.is_finished()
+            && self.is_recorded()
+            && !self.adopts()
+            && !self.is_other_meaning()
     }
 
     /// Returns whether `--adopt` has something to take over.

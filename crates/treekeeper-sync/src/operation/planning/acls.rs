@@ -32,6 +32,7 @@ struct AclPlanner<'a> {
     policy: &'a Policy,
     cluster: &'a ClusterReading,
     desired: Option<&'a DesiredTree>,
+    only_prunes: bool,
     receipt: &'a mut Receipt,
     cache: &'a mut Option<DiffCache>,
     session: Vec<Identity>,
@@ -63,6 +64,7 @@ pub async fn check(
         policy: &reading.policy,
         cluster: &reading.cluster,
         desired: deployment.map(|it| &**it.desired),
+        only_prunes: deployment.is_some_and(|it| it.versions.only_prunes()),
         receipt: &mut run.receipt,
         cache: run.cache,
         session: Vec::new(),
@@ -428,6 +430,7 @@ impl AclPlanner<'_> {
                 &self.operation.options.reverts,
             ) {
                 (Goal::Sync, AclMode::Report, _) => AclSelection::Nothing,
+                _ if self.only_prunes => AclSelection::Nothing,
                 (_, _, Some(marks)) => AclSelection::Only(marks),
                 (_, _, None) => AclSelection::Except(&self.operation.options.held.paths),
             },

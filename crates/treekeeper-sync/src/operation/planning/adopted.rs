@@ -8,6 +8,7 @@ use std::iter::successors;
 use std::mem::take;
 
 use super::restore;
+use super::undone::has_data_of;
 use crate::model::acl::Acl;
 use crate::model::backup::OriginalZnode;
 use crate::model::{DesiredTree, LiveTree, NodeId, ZnodePath};
@@ -24,8 +25,16 @@ impl Deployment<'_> {
         };
         // A znode is adopted if it is in a subtree that the failed commit defines and the target does not.
         // `originals` are the backups of those that the failed commit overwrote.
-        let is_as_written = |id| has_data_of(failed, live, id);
-        let is_added = |id: NodeId| self.is_created_by_undone(live, id) && is_as_written(id);
+        let is_as_written = |id| {
+            let path = live.path(id);
+            match failed.ownership.keys_at(&path).zip(failed.tree.find(&path)) {
+                Some((keys, written)) => {
+                    keys.are_equal(&failed.tree.content(written).data, &live.content(id).data)
+                }
+                None => has_data_of(failed, live, id),
+            }
+        };
+        let is_added = |id: NodeId| self.is_added_by_undone(live, id);
         let mut originals = self.adopted_originals();
 
         // Solr may use an adopted configset, so it stays, and loses only the files that the failed commit added.
@@ -70,6 +79,7 @@ impl Deployment<'_> {
             number: 0,
             znodes: originals,
             parents: Vec::new(),
+            ownership: Ok(failed.ownership.clone()),
         };
         let restoring = restore::plan(&saved, live).unwrap_or_default();
         plan.changes.extend(restoring.changes);
@@ -119,24 +129,6 @@ impl Deployment<'_> {
             .cloned()
             .collect()
     }
-
-    /// Returns whether an undone sync has created a znode, and nothing has written it since.
-    pub fn is_created_by_undone(&self, live: &LiveTree, id: NodeId) -> bool {
-        let node = live.content(id);
-        node.czxid == node.mzxid
-            && self
-                .options
-                .admission
-                .undone_syncs
-                .iter()
-                .any(|times| times.contains(&node.mtime_ms))
-    }
-}
-
-/// Returns whether a live znode has exactly the data that a commit gives it.
-pub fn has_data_of(commit: &DesiredTree, live: &LiveTree, id: NodeId) -> bool {
-    let wanted = commit.tree.find(&live.path(id));
-    wanted.is_some_and(|wanted| commit.tree.content(wanted).data == live.content(id).data)
 }
 
 /// Returns whether a znode is in a subtree that the failed commit defines and the target does not.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::{Draft, saved};
 use crate::code::Code;
-use crate::gate::{Blocker, Withheld};
+use crate::gate::{Blocker, Recurrence, Withheld};
 use crate::model::cluster::Rollout;
 use crate::model::protect::Protection;
 use crate::model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed};
@@ -40,6 +40,7 @@ pub(super) fn check_sync(
     }
     deployment.warn_of_skipped_canaries(&mut run.receipt);
     deployment.warn_of_named_failure(&mut run.receipt);
+    deployment.warn_of_recurrences(&mut run.receipt);
 
     // Drift is judged first, while the plan's data are still redacted like those of the live tree.
     let drift = deployment.refused_drift(&plan, live);
@@ -73,6 +74,8 @@ pub(super) fn check_sync(
         return Err(End::Failed(failure));
     }
 
+    super::shared_json::warn_of_removed_objects(&plan, &mut run.receipt);
+    deployment.warn_of_leftovers(&plan, live, &mut run.receipt);
     deployment.warn_of_content(&plan, run);
     deployment.warn_of_owned_edits(&plan, live, run);
     deployment.log_files(run);
@@ -224,6 +227,18 @@ impl Deployment<'_> {
         }
     }
 
+    /// Warns of the parts of a failed change that return beside a possible fix.
+    fn warn_of_recurrences(&self, receipt: &mut Receipt) {
+        if self.recurrences.iter().any(|recurrence| recurrence.is_whole) {
+            return;
+        }
+        for Recurrence { description, .. } in self.recurrences {
+            receipt.warn_once(format!(
+                "this commit brings back {description}, which is part of a deployment that failed here"
+            ));
+        }
+    }
+
     /// Returns the order in which hosts deploy the commit, if that is configured and their version changes.
     pub fn rollout(&self) -> Option<Rollout> {
         let revision = self.versions.deployed_revision();
@@ -263,6 +278,7 @@ fn clear(mut plan: Plan, desired: &DesiredTree, redaction: &Redaction) -> Plan {
                 *old = redaction.beside(old, clear).into();
                 let scope = desired.root_of(path).and_then(|root| desired.roots.get(root));
                 *data = match scope {
+                    _ if plan.merged.contains_key(path) => redaction.beside(data, clear).into(),
                     Some(RootScope::Add) if !desired.is_mounted(path) => plan::added(old, clear),
                     _ => clear.clone(),
                 };

@@ -3,10 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::adopted::has_data_of;
 use crate::model::cluster::Phase;
 use crate::model::protect::Protection;
-use crate::model::{DesiredTree, LiveTree, OnDrift, Revision, ZnodePath};
+use crate::model::{DesiredTree, LiveTree, OnDrift, Revision};
 use crate::operation::evaluate::earlier::IntermediateCommits;
 use crate::operation::evaluate::{Deployment, Evaluated};
 use crate::operation::read::Reading;
@@ -67,6 +66,9 @@ pub async fn changes(
             .check_shared_json(&mut plan, &mut run.receipt)
             .map_err(End::Failed)?;
         run.receipt.repository_on_drift = deployment.repository_on_drift();
+        run.receipt.only_prunes = deployment.versions.only_prunes();
+        run.receipt.removes_added_roots =
+            !deployment.policy.overrides.prune_roots && !deployment.undone_roots(live).is_empty();
 
         // A commit that the sync skips may contain the live side of a conflict.
         if plan.refused_conflicts.is_empty() || deployment.earlier_trees().is_empty() {
@@ -123,7 +125,8 @@ impl Deployment<'_> {
         if let Some(within) = &self.options.within {
             return Scope::new(vec![within.clone()], Vec::new());
         }
-        let orphans = self.possible_orphans();
+        let mut orphans = self.possible_orphans();
+        orphans.extend(self.rolled_back_roots());
         Scope::of_roots(desired.roots.keys().chain(&orphans).map(AsRef::as_ref))
     }
 
@@ -132,13 +135,12 @@ impl Deployment<'_> {
         let protections = &gate::protections(&self.context.protect, &self.files.protect, self.cluster);
         let desired = &self.planned_tree(self.desired);
         // Orphans are roots that only earlier commits define. `--prune-roots` deletes them all, and
-        // an automatic rollback deletes those that the failed syncs created.
+        // a rollback deletes those that the undone syncs created.
         let undone = self.undone_roots(live);
-        let prune = if self.policy.overrides.prune_roots {
-            self.possible_orphans()
-        } else {
-            undone.clone()
-        };
+        let mut prune = undone.clone();
+        if self.policy.overrides.prune_roots {
+            prune.extend(self.possible_orphans());
+        }
         let deployed_roots = match self.options.within {
             Some(_) => BTreeSet::new(),
             None => self.possible_orphans(),
@@ -163,22 +165,6 @@ impl Deployment<'_> {
         // Removing the roots that the undone syncs created does not count against the delete budget.
         plan.losses.retain(|loss| !undone.contains(&loss.root));
         plan
-    }
-
-    /// Returns the roots that an automatic rollback removes: the undone syncs created them, and they hold nothing else.
-    fn undone_roots(&self, live: &LiveTree) -> BTreeSet<Box<str>> {
-        let syncs = &self.options.admission.undone_syncs;
-        if syncs.is_empty() {
-            return BTreeSet::new();
-        }
-        let Some(failed) = self.deployed_tree() else {
-            return BTreeSet::new();
-        };
-        let is_as_written = |id| has_data_of(failed, live, id);
-        let is_undone = |top| self.is_created_by_undone(live, top) && live.walk_from(top).all(is_as_written);
-        let mut roots = self.possible_orphans();
-        roots.retain(|root| live.find(&ZnodePath::root().join(root)).is_some_and(is_undone));
-        roots
     }
 
     /// Returns the protections for the plan, once the deployed commit's tree is known.

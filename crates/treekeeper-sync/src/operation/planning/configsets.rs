@@ -10,7 +10,7 @@ use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
 use crate::operation::{Operation, Receipt};
-use crate::plan::{Change, Plan};
+use crate::plan::{Change, Orphan, OrphanReason, Plan};
 use crate::solr::{
     BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, abridged, layout,
 };
@@ -228,6 +228,22 @@ impl Deployment<'_> {
         let drift = take(&mut plan.kept_drift);
         plan.keep_drift(|path| kept.iter().any(|kept| path.is_within(&kept.configset)));
         plan.discount_kept_drift(desired);
+        // A root that stays must remain known as an orphan.
+        for root in self.possible_orphans() {
+            let path = ZnodePath::root().join(&root);
+            let znodes = plan
+                .kept_drift
+                .iter()
+                .filter(|change| change.path().is_within(&path))
+                .count();
+            if znodes > 0 && plan.orphans.iter().all(|orphan| orphan.path != path) {
+                plan.orphans.push(Orphan {
+                    path,
+                    znodes,
+                    stays: OrphanReason::Collections,
+                });
+            }
+        }
         plan.kept_drift = drift;
 
         for BrokenConfigset { configset, users, .. } in kept {

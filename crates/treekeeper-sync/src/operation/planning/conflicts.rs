@@ -6,7 +6,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use crate::gate::{Blocker, Conflicts, Relation};
-use crate::model::{LiveTree, Revision, ZnodePath};
+use crate::model::{DesiredTree, LiveTree, Revision, ZnodePath};
 use crate::operation::evaluate::Deployment;
 use crate::plan::{Change, DriftCheck, Plan, Secrets, both_sides};
 
@@ -26,17 +26,7 @@ impl Deployment<'_> {
         });
 
         // A live value that one of the skipped commits contains is not a conflict.
-        let is_current = self.between_ends().is_some() && self.between_ends() == self.earlier.between.ends;
-        let between: Vec<_> = if is_current {
-            self.earlier
-                .between
-                .commits
-                .iter()
-                .filter_map(|commit| Some(self.comparable(self.tree_of(commit)?)))
-                .collect()
-        } else {
-            Vec::new()
-        };
+        let between = self.trees_between();
 
         for change in &plan.changes {
             if commits.undoes_a_write(change, live, &between) {
@@ -46,6 +36,19 @@ impl Deployment<'_> {
                 }
             }
         }
+    }
+
+    /// Returns the trees of the skipped commits that have been read.
+    pub fn trees_between(&self) -> Vec<DesiredTree> {
+        if self.between_ends().is_none() || self.between_ends() != self.earlier.between.ends {
+            return Vec::new();
+        }
+        self.earlier
+            .between
+            .commits
+            .iter()
+            .filter_map(|commit| Some(self.comparable(self.tree_of(commit)?)))
+            .collect()
     }
 
     /// Returns whether `--overwrite` names the znode of a change, or a znode that needs it as a parent.

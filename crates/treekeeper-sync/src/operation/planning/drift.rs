@@ -20,6 +20,7 @@ impl Deployment<'_> {
                 && self.cluster.deployed() == Some(self.versions.deployed_revision())
         };
         match self.policy.intent {
+            _ if self.versions.only_prunes() => OnDrift::Keep,
             Intent::Rollback if mode.keeps() => OnDrift::Keep,
             Intent::Deploy if !mode.keeps() && only_overwrites() => OnDrift::Keep,
             Intent::Deploy | Intent::Repair | Intent::Rollback => mode,
@@ -32,6 +33,16 @@ impl Deployment<'_> {
         let options = &self.options;
         let mode = self.on_drift();
         if options.reverts.is_none() && mode == OnDrift::Overwrite && options.held.paths.is_empty() {
+            return;
+        }
+
+        if self.versions.only_prunes() {
+            let orphans = self.possible_orphans();
+            let is_pruned = |path: &ZnodePath| {
+                desired.root_of(path).is_none() && path.prefixes().any(|root| orphans.contains(root))
+            };
+            plan.keep_drift(|path| !is_pruned(path) && !self.policy.overrides.overwrite.contains(path));
+            plan.discount_kept_drift(desired);
             return;
         }
 
@@ -59,8 +70,6 @@ impl Deployment<'_> {
                 is_held(path) && !commits.change(path) && !self.policy.overrides.overwrite.contains(path)
             });
         }
-        // The removed changes no longer count against the delete budget.
-        plan.discount_kept_drift(desired);
 
         if options.reverts.is_none() && mode != OnDrift::NeverOverwrite {
             let drifted = plan
@@ -70,6 +79,12 @@ impl Deployment<'_> {
             let drifted = drifted.map(|change| change.path().clone());
             plan.conflicts = drifted.filter(|path| keeps || commits.change(path)).collect();
         }
+        if options.reverts.is_none() && mode.keeps() {
+            self.merge_shared_json(plan, commits);
+        }
+
+        // The removed changes no longer count against the delete budget.
+        plan.discount_kept_drift(desired);
     }
 
     /// Warns the reader of a plan about the znodes whose drift is unknown, because their ACLs deny reading them.
@@ -84,7 +99,7 @@ impl Deployment<'_> {
     /// Warns if drift cannot be told from the commit's changes, so that `on_drift` and pauses have no effect, or if the
     /// pauses are unknown.
     pub fn warn_of_unknown_drift(&self, plan: &Plan, receipt: &mut Receipt) {
-        if self.options.lacks_history {
+        if self.options.lacks_history || self.versions.only_prunes() {
             return;
         }
         let mode = self.on_drift();

@@ -14,6 +14,7 @@ mod restore;
 mod restored_acls;
 mod saved;
 mod shared_json;
+mod undone;
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -80,7 +81,10 @@ pub async fn plan(
     }
 
     let restored_acls = match operation.restored() {
-        Some(restore) => restored_acls::saved_acls(restore, &plan),
+        Some(restore) => {
+            restore::warn_of_unknown_ownership(restore, &plan, &mut run.receipt);
+            restored_acls::saved_acls(restore, &plan)
+        }
         None => subject
             .deployment(reading)
             .map(|it| it.adopted_acls(&plan))

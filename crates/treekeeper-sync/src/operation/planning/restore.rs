@@ -4,9 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
 use crate::model::backup::OriginalZnode;
-use crate::model::{LiveTree, SharedBytes, ZnodePath};
+use crate::model::{LiveTree, SharedBytes, ZnodePath, json_object};
 use crate::operation::types::denial;
-use crate::operation::{Failure, Restore, Scope};
+use crate::operation::{Failure, Receipt, Restore, Scope};
 use crate::plan::{Change, Plan};
 
 /// Returns the saved znodes and their ancestors, parents first.
@@ -34,14 +34,16 @@ pub fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> {
         .cloned()
         .collect();
     let originals = with_data.iter().chain(absent);
-    let saved: BTreeMap<&ZnodePath, &SharedBytes> = originals.map(|it| (&it.path, &it.data)).collect();
+    let saved: BTreeMap<&ZnodePath, &OriginalZnode> = originals.map(|it| (&it.path, it)).collect();
 
     let found = |path: &ZnodePath| live.find(path).map(|id| live.content(id));
     let mut plan = Plan::default();
     let mut sets = Vec::new();
     let mut parents = BTreeMap::new();
     for path in with_ancestors(&with_data) {
-        let data = saved.get(&path).map(|data| SharedBytes::clone(data));
+        let data = saved
+            .get(&path)
+            .map(|original| restored_data(restore, original, found(&path).map(|node| &node.data)));
         match (found(&path), data) {
             (None, data) => {
                 let parent = path.parent().filter(|parent| !parent.is_root());
@@ -69,4 +71,35 @@ pub fn plan(restore: &Restore, live: &LiveTree) -> Result<Plan, Failure> {
     plan.parents = parents.into_iter().collect();
     plan.changes.append(&mut sets);
     Ok(plan)
+}
+
+/// Returns saved data with the application's keys as they are live. Only a deletion has lost any of them, so any
+/// other absent key was removed by the application.
+fn restored_data(restore: &Restore, original: &OriginalZnode, live: Option<&SharedBytes>) -> SharedBytes {
+    let Some(mut keys) = restore
+        .ownership
+        .iter()
+        .find_map(|ownership| ownership.keys_at(&original.path))
+    else {
+        return original.data.clone();
+    };
+
+    let live = live.cloned().unwrap_or_default();
+    if original.is_deleted {
+        let present = json_object(&live).unwrap_or_default();
+        keys.0.retain(|key| present.get(key).is_some());
+    }
+    keys.merge(&original.data, &live)
+}
+
+/// Warns if a restore writes JSON without knowing which of its keys belong to an application.
+pub fn warn_of_unknown_ownership(restore: &Restore, plan: &Plan, receipt: &mut Receipt) {
+    if let Err(why) = &restore.ownership
+        && !plan.changes.is_empty()
+    {
+        receipt.warn_once(format!(
+            "the deployed commit cannot be read from git, so any keys of [ownership.json] are \
+             restored too: {why}"
+        ));
+    }
 }

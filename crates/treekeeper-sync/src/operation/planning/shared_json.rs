@@ -1,12 +1,91 @@
-//! The checks of znodes that `[ownership.json]` shares with an application.
+//! The merge and the checks of znodes that `[ownership.json]` shares with an application.
+
+use std::collections::BTreeSet;
 
 use crate::code::Code;
-use crate::model::{OnDrift, json_fault, json_object, printable};
+use crate::model::{
+    DesiredTree, Intent, KeyMerge, NAMED_MAX, OnDrift, json_bytes, json_fault, json_object, listed, printable,
+};
 use crate::operation::evaluate::Deployment;
 use crate::operation::{Failure, Receipt};
-use crate::plan::{Change, Plan};
+use crate::plan::{Change, DriftCheck, Plan};
 
 impl Deployment<'_> {
+    /// Narrows each conflict in a shared znode to the keys in which the commits differ.
+    pub fn merge_shared_json(&self, plan: &mut Plan, commits: DriftCheck<'_>) {
+        let between = self.trees_between();
+        let mut unwritten = BTreeSet::new();
+        for change in plan
+            .changes
+            .iter_mut()
+            .filter(|change| plan.conflicts.contains(change.path()))
+        {
+            let Some(merge) = self.key_merge(change, commits, &between) else {
+                continue;
+            };
+            let (merged, conflicts) = merge.merged();
+            // Without a conflict to settle, `--overwrite` is meant for the drift.
+            if conflicts.overwritten.is_empty() && self.may_overwrite(change) {
+                continue;
+            }
+
+            plan.merged.insert(change.path().clone(), conflicts);
+            if merged == merge.live {
+                unwritten.insert(change.path().clone());
+            } else if merged != merge.new
+                && let Change::Set {
+                    path,
+                    data,
+                    version,
+                    czxid,
+                    ..
+                } = change
+            {
+                let merged = json_bytes(merged);
+                plan.kept_drift.push(Change::Set {
+                    path: path.clone(),
+                    data: std::mem::replace(data, merged.clone()),
+                    old: merged,
+                    version: *version,
+                    czxid: *czxid,
+                });
+            }
+        }
+        if plan.merged.is_empty() {
+            return;
+        }
+
+        for (path, _) in plan.merged.iter().filter(|(_, keys)| keys.overwritten.is_empty()) {
+            plan.conflicts.remove(path);
+            plan.refused_conflicts.remove(path);
+        }
+        plan.keep_drift(|path| unwritten.contains(path));
+        Change::sort(&mut plan.kept_drift);
+    }
+
+    /// Returns the versions of a shared znode that a change sets, if an earlier commit has it and all are JSON.
+    fn key_merge(
+        &self,
+        change: &Change,
+        commits: DriftCheck<'_>,
+        between: &[DesiredTree],
+    ) -> Option<KeyMerge> {
+        let Change::Set { path, data, old, .. } = change else {
+            return None;
+        };
+        commits.new.ownership.keys_at(path)?;
+
+        let object = |commit: &DesiredTree| json_object(&commit.tree.content(commit.tree.find(path)?).data);
+        let merge = KeyMerge {
+            earlier: commits.earlier.iter().filter_map(object).collect(),
+            between: between.iter().filter_map(object).collect(),
+            new: json_object(data)?,
+            live: json_object(old)?,
+            is_rollback: self.policy.intent == Intent::Rollback,
+        };
+        (!merge.earlier.is_empty()).then_some(merge)
+    }
+
     /// Marks live data that are not JSON as conflicts, since they may hold the application's keys in another form.
     ///
     /// # Errors
@@ -49,5 +128,23 @@ impl Deployment<'_> {
             }
         }
         Ok(())
+    }
+}
+
+/// Warns of the objects that a rollback does not bring back.
+pub fn warn_of_removed_objects(plan: &Plan, receipt: &mut Receipt) {
+    for (path, keys) in plan
+        .merged
+        .iter()
+        .filter(|(_, keys)| !keys.left_removed.is_empty())
+    {
+        let named = if plan.secret.has(path) {
+            "an object".to_owned()
+        } else {
+            listed(&keys.left_removed, NAMED_MAX)
+        };
+        let warning =
+            format!("{named} of {path} was removed in ZooKeeper, and the rollback leaves it removed");
+        receipt.warn_once(printable(&warning).into_owned());
     }
 }

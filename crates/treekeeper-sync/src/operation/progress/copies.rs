@@ -83,7 +83,11 @@ impl Progress<'_> {
         let overwritten = plan.changes[plan.counts().create..].iter().filter_map(|change| {
             let path = change.path();
             let data = plan::overwritten(change, live)?;
-            if commits.is_some_and(|commits| commits.have(path, data)) {
+            let keeps_edits = plan
+                .merged
+                .get(path)
+                .is_some_and(|keys| keys.overwritten.is_empty());
+            if keeps_edits || commits.is_some_and(|commits| commits.have(change, data)) {
                 return None;
             }
             let node = live.content(live.find(path)?);

@@ -27,6 +27,7 @@ fn saved(world: &mut World) -> Arc<SavedPlan> {
         revision: &receipt.revision.unwrap(),
         base: &base,
         options: SavedOptions {
+            only_prunes: false,
             on_drift: Default::default(),
             path: ".".to_owned(),
             overlay: Overlay::Merge,

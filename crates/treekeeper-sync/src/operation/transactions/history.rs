@@ -215,7 +215,9 @@ impl Assembler<'_> {
             Kind::Rollback
         } else if policy.overrides.force {
             Kind::Forced
-        } else if !self.policy.overrides.overwrite.is_empty() && is_same() {
+        } else if (!self.policy.overrides.overwrite.is_empty() || deployment.versions.only_prunes())
+            && is_same()
+        {
             Kind::Repair
         } else if policy.intent != Intent::Repair || !is_same() {
             Kind::Sync

@@ -11,7 +11,7 @@ use crate::model::backup::OriginalZnode;
 use crate::model::cluster::Meaning;
 use crate::model::protect::Glob;
 use crate::model::secret::SecretNames;
-use crate::model::{Bump, OnDrift, SharedBytes, ZnodePath};
+use crate::model::{Bump, OnDrift, Ownership, SharedBytes, ZnodePath};
 use crate::operation::{BackupRules, FollowUpRules, Hook};
 use crate::plan::{BatchLimits, DeleteBudget, DriftFingerprint, Trim};
 
@@ -32,6 +32,8 @@ pub struct SyncOptions {
     /// Whether `on_drift` is only a default, which the repository can make stricter.
     pub is_on_drift_default: bool,
     pub held: HeldDrift,
+    /// Whether the orphans of a commit that is already deployed are pruned, without a repair.
+    pub prunes_deployed: bool,
     /// Whether the plan only lists drift, so that no backup of it is announced.
     pub is_comparison: bool,
     /// Top-level znodes that tree files may define although running systems are known to write there.
@@ -164,4 +166,6 @@ pub struct Restore {
     pub parents: Vec<OriginalZnode>,
     /// The backup, which must outlive this restore.
     pub number: u64,
+    /// The rules that list the applications' keys, or why they are unknown.
+    pub ownership: Result<Ownership, String>,
 }

@@ -7,6 +7,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use crate::action::{Step, SyncBody};
+use crate::code::Code;
 use crate::gate::{Blocker, TargetBranch};
 use crate::model::cluster::ClusterState;
 use crate::model::remedy::LiftBlocker;
@@ -165,6 +166,10 @@ pub struct Receipt {
     /// Whether a sync would make none of these changes, since it does not compare the tree at an equal version
     /// (`Mode::Plan` only).
     pub needs_repair: bool,
+    /// Whether the plan only prunes the orphans of the deployed commit.
+    pub only_prunes: bool,
+    /// Whether the rollback's plan removes roots without `--prune-roots`.
+    pub removes_added_roots: bool,
     /// The blockers that would refuse a sync of the plan (`Mode::Plan` only).
     pub blockers: Vec<Blocker>,
     /// The blockers behind those of a refusal, which the sync would meet once they are overridden.
@@ -235,6 +240,18 @@ pub enum FollowUpEnd {
 }
 
 impl Receipt {
+    /// Returns whether the removal of the added roots may be what has prevented a rollback.
+    pub fn may_work_without_removals(&self) -> bool {
+        self.removes_added_roots
+            && match &self.outcome {
+                Outcome::Refused(blockers) => {
+                    !blockers.iter().any(|it| matches!(it, Blocker::TooManyDeletes(_)))
+                }
+                Outcome::Failed(failure) => failure.code == Some(Code::DENIED),
+                _ => false,
+            }
+    }
+
     /// Returns whether a daemon's own sync or heal has ended because of a new pause.
     pub fn has_yielded_to_pause(&self) -> bool {
         self.found_blockers()

@@ -99,6 +99,9 @@ pub struct SavedOptions {
     pub overlay: Overlay,
     /// `--prune-roots`.
     pub prune_roots: bool,
+    /// Whether the plan prunes the deployed commit, and keeps all drift; absent otherwise.
+    #[serde(default)]
+    pub only_prunes: bool,
     /// Which commits bump the version of `/hosts`.
     pub bump: Bump,
     /// Absent for `overwrite`, so that 0.2.0 reads the plans that it can apply.

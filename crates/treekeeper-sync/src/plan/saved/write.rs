@@ -111,6 +111,9 @@ fn head(out: &mut impl Write, plan: &Plan, saving: &SavedPlanMetadata<'_>) -> fm
         saving.options.prune_roots,
         saving.options.bump.into_str()
     )?;
+    if saving.options.only_prunes {
+        out.write_str(",\"only_prunes\":true")?;
+    }
     if saving.options.on_drift != OnDrift::Overwrite {
         write!(out, ",\"on_drift\":\"{}\"", saving.options.on_drift.into_str())?;
     }

@@ -54,6 +54,7 @@ fn text(plan: &Plan, cluster: &ClusterReading) -> String {
         revision: &revision(COMMIT),
         base: &PlanBase::new(revision(ROOT), cluster),
         options: SavedOptions {
+            only_prunes: false,
             on_drift: Default::default(),
             path: ".".to_owned(),
             overlay: Overlay::Merge,

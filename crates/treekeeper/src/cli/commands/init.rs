@@ -8,7 +8,8 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_core::adoption::{AdoptedSubtree, Form, Secret, Skipped, System, mount_existing, repository};
 use treekeeper_core::model::secret::is_unsearchable;
-use treekeeper_core::model::{ZnodePath, printable};
+use treekeeper_core::model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::solr::is_essential;
@@ -63,6 +64,10 @@ pub(crate) struct InitReply {
     suspected: Vec<Overridable>,
     /// Managed znodes that no validation rule checks, because they do not parse.
     unvalidated: Vec<Skipped>,
+    /// The lines for the repository file that keep the ACLs that differ from their parents'.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    acl_rules: Vec<String>,
+
     /// The commands that lead to the first sync.
     next: Vec<String>,
     /// The section that the machine configuration still needs, so that syncs reload Solr.
@@ -125,6 +130,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         warnings.extend(incomplete_configsets(&found.roots));
     }
     warnings.extend(unsearched_files(&found.roots));
+    warnings.extend(own_acls(&found.acl_rules()));
 
     let entries = init::entries(&options.directory);
     let repository = repository(&found.roots, &entries);
@@ -156,6 +162,25 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         say::warning(warning);
     }
     Ok(Exit::Done)
+}
+
+/// Warns of the ACLs that only these rules would keep.
+fn own_acls(exported: &ExportedRules) -> Option<String> {
+    let globs = exported
+        .rules
+        .iter()
+        .flat_map(|rule| &rule.paths)
+        .chain(&exported.left_out);
+    let paths: Vec<_> = globs
+        .map(|glob| printable(glob.trim_end_matches("/**")))
+        .collect();
+    (!paths.is_empty()).then(|| {
+        format!(
+            "the ACL of {} differs from its parent's: without an [[acl.rule]], a znode that a commit deletes \
+         comes back with its parent's ACL",
+            listed(&paths, NAMED_MAX)
+        )
+    })
 }
 
 /// Warns of each `solrconfig.xml` or schema that is left out.
@@ -402,6 +427,7 @@ impl InitReply {
             secrets: secrets.clone().map(|it| it.path.as_str().to_owned()).collect(),
             secret_lines: secrets.map(secret).collect(),
             unvalidated: roots.iter().flat_map(|root| root.unvalidated.clone()).collect(),
+            acl_rules: found.acl_rules().text().lines().map(str::to_owned).collect(),
             next: next_commands(global, settings, directory),
             // Suggest a `[solr]` section if configsets were adopted and none is configured.
             solr: (has_solr && matches!(settings.solr(), Ok(None)))
@@ -454,7 +480,7 @@ impl InitReply {
         };
 
         let solr = self.solr.iter().flat_map(|section| section.lines());
-        let lists: [(&str, Vec<_>); 8] = [
+        let lists: [(&str, Vec<_>); 9] = [
             ("Managed:", self.roots.iter().map(root).collect()),
             ("Not managed:", self.skipped.iter().map(skipped).collect()),
             (
@@ -472,6 +498,10 @@ impl InitReply {
             (
                 "To manage one of these:",
                 self.secret_advice().iter().map(alone).collect(),
+            ),
+            (
+                "To keep the ACLs that differ from their parents', add this to treekeeper.toml:",
+                self.acl_rules.iter().map(alone).collect(),
             ),
             (
                 "To reload Solr's collections after a sync, add this to the machine configuration, with \

@@ -147,13 +147,10 @@ fn a_failed_verdict_still_refuses_its_commit() {
         assert_eq!(cluster.session.json("/hosts")["version"], FIRST);
 
         cluster.repository.git(&["read-tree", SECOND]);
-        let mut next = cluster.repository.commit_index("Try again");
-        // Later releases record the digest of the failed tree, so only another tree is a fix.
-        if release.version != "0.3.0" {
-            assert_eq!(cluster.json(3, &["sync"])["codes"][0], "TK1025");
-            cluster.repository.git(&["read-tree", FIRST]);
-            next = cluster.repository.commit_index("Revert");
-        }
+        cluster.repository.commit_index("Try again");
+        assert_eq!(cluster.json(3, &["sync"])["codes"][0], "TK1025");
+        cluster.repository.git(&["read-tree", FIRST]);
+        let next = cluster.repository.commit_index("Revert");
         cluster.json(0, &["sync"]);
         assert_eq!(cluster.session.json("/hosts")["version"], next);
     }

@@ -8,3 +8,4 @@ mod one_answer;
 mod plan_laws;
 mod remembering;
 mod revising;
+mod rollback_laws;

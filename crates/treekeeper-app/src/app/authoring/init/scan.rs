@@ -1,12 +1,18 @@
 //! Reads a cluster for `init`, without the runtime state of known applications, which can be most of it.
 
+use std::collections::BTreeMap;
+
 use futures_util::stream::{self, StreamExt};
 use treekeeper_core::adoption::{AdoptedSubtree, Adopter, Skipped, Survey};
 use treekeeper_core::layer::Rules;
+use treekeeper_core::model::acl::Identity;
 use treekeeper_core::model::{
-    LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, Tree, ZnodePath,
+    LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, Subtrees, Tree,
+    ZnodePath,
 };
 use treekeeper_core::operation::Scope;
+use treekeeper_core::plan::acls::FoundAcl;
+use treekeeper_core::report::acl_rules::ExportedRules;
 
 use crate::app::problem::Problem;
 use crate::engine::Updates;
@@ -27,6 +33,20 @@ pub struct ClusterScan {
     pub skipped: Vec<Skipped>,
     /// The names of the top-level znodes.
     pub tops: Vec<String>,
+    /// The ACLs of the adopted znodes and of their parents.
+    acls: BTreeMap<ZnodePath, FoundAcl>,
+    identities: Vec<Identity>,
+}
+
+impl ClusterScan {
+    /// Returns the rules that keep the ACLs of the adopted znodes, where those differ from their parents'.
+    pub fn acl_rules(&self) -> ExportedRules {
+        let mut adopted = Subtrees::default();
+        for root in &self.roots {
+            adopted.insert(root.path.clone());
+        }
+        ExportedRules::of_exceptions(&self.acls, &adopted, &self.identities)
+    }
 }
 
 /// Reads everything but known runtime state, and turns it into files.
@@ -88,7 +108,28 @@ pub async fn inspect(
         }
     }
     skipped.sort_by(|left, right| left.path.cmp(&right.path));
-    Ok(ClusterScan { roots, skipped, tops })
+    let mut managed = Vec::new();
+    for root in roots.iter().filter(|root| !root.files.is_empty()) {
+        managed.extend(root.path.parent());
+        managed.extend(
+            tree.find(&root.path)
+                .into_iter()
+                .flat_map(|top| tree.walk_from(top))
+                .map(|id| tree.path(id)),
+        );
+    }
+    let found = zk::found_acls(session, &managed).await?;
+    let identities = zk::survey(session, Scope::default())
+        .await?
+        .session
+        .unwrap_or_default();
+    Ok(ClusterScan {
+        roots,
+        skipped,
+        tops,
+        acls: managed.into_iter().zip(found).collect(),
+        identities,
+    })
 }
 
 /// Lists the upper levels of the tree, and returns the subtrees that their names show to be runtime state.

@@ -95,3 +95,94 @@ fn data_that_are_not_json_are_neither_written_nor_overwritten() {
     assert!(fixture.run("sync").expect(3).stderr.contains("TK1028"));
     fixture.run(&format!("sync --overwrite {PATH}")).expect(0);
 }
+
+#[test]
+fn a_live_edit_of_another_key_stays_and_does_not_fail_the_commit() {
+    for on_drift in ["keep", "never-overwrite"] {
+        let fixture = Fixture::new();
+        fixture.configure(&format!(
+            "on_drift = '{on_drift}'\n[health]\nrun = ['true']\nperiod = '0s'"
+        ));
+        commit(&fixture, "overwrite", DECLARATION, r#"{"a": 1, "b": 1}"#);
+        fixture.run("sync --wait").expect(0);
+        fixture.session().set(PATH, br#"{"ttl":{"a":1,"c":3}}"#);
+
+        commit(&fixture, "overwrite", DECLARATION, r#"{"a": 2, "b": 1}"#);
+        for (command, a) in [("sync --wait", 2), ("rollback 1", 1)] {
+            let said = fixture.both(&fixture.run(command).expect(0));
+            assert!(
+                said.contains("drift is kept") && !said.contains("conflict"),
+                "{said}"
+            );
+            assert_eq!(fixture.session().json(PATH), json!({"ttl": {"a": a, "c": 3}}));
+        }
+    }
+}
+
+#[test]
+fn a_change_inside_a_removed_object_is_refused_and_its_rollback_leaves_it_removed() {
+    let fixture = Fixture::new();
+    for value in [r#"{"a": 1}"#, r#"{"a": 2}"#] {
+        commit(&fixture, "never-overwrite", DECLARATION, value);
+        fixture.run("sync").expect(0);
+    }
+    fixture.session().set(PATH, b"{}");
+    commit(&fixture, "never-overwrite", DECLARATION, r#"{"a": 3}"#);
+    fixture.run("sync").expect(3);
+    assert!(
+        fixture
+            .run("rollback 1")
+            .expect(0)
+            .stderr
+            .contains("leaves it removed")
+    );
+    assert_eq!(fixture.session().json(PATH), json!({}));
+}
+
+#[test]
+fn a_restore_brings_a_key_back_only_after_a_deletion() {
+    let fixture = Fixture::new();
+    commit(&fixture, "overwrite", DECLARATION, "1");
+    fixture.run("sync").expect(0);
+    fixture.session().set(PATH, br#"{"ttl":7,"pause":true}"#);
+    fixture.run("sync --repair").expect(0);
+    fixture.commit_with_settings("gone", "/app\n", DECLARATION);
+    fixture.run("sync --prune-roots").expect(0);
+    fixture.run("rollback 1").expect(0);
+
+    for (live, backup, expected) in [
+        (json!({}), 2, json!({"ttl": 7})),
+        (json!({}), 3, json!({"ttl": 1, "pause": true})),
+        (json!({"pause": false}), 3, json!({"ttl": 1, "pause": false})),
+    ] {
+        fixture.session().set(PATH, live.to_string().as_bytes());
+        fixture.run(&format!("restore {backup}")).expect(0);
+        assert_eq!(fixture.session().json(PATH), expected);
+    }
+    assert!(
+        fixture
+            .run("restore 2 --url /no/such/repository")
+            .expect(0)
+            .stderr
+            .contains("[ownership.json]")
+    );
+}
+
+#[test]
+fn neither_a_listed_key_nor_white_space_keeps_a_failed_value_live() {
+    let fixture = Fixture::new();
+    fixture.configure(&fixture.health("0s", "rollback"));
+    fixture.session().create("/pg", b"");
+    fixture.session().create(PATH, br#"{"ttl":1}"#);
+    fixture.push(1);
+    fixture.run("sync --wait").expect(0);
+
+    commit(&fixture, "overwrite", DECLARATION, "2");
+    fixture.run("sync").expect(0);
+    fixture.session().set(PATH, br#"{"ttl":2,"pause":true}"#);
+    fixture.run("sync --wait").expect(9);
+    assert_eq!(fixture.session().json(PATH), json!({"ttl": 1, "pause": true}));
+
+    commit(&fixture, "overwrite", DECLARATION, "  2");
+    fixture.run("sync").expect(3);
+}

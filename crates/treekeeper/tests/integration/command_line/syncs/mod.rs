@@ -3,6 +3,7 @@
 pub(super) mod before_sync;
 pub(super) mod losses;
 pub(super) mod minimal;
+mod orphans;
 pub(super) mod ownership;
 pub(super) mod protect;
 pub(super) mod reader;

@@ -403,12 +403,14 @@ fn pruning_at_an_equal_version_says_why_nothing_went() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n"), ("b.zk", "/b\n")]);
     fixture.commit("less", &[("a.zk", "/a\n")]);
     fixture.said(&["sync"]);
-    assert_snapshot!(fixture.said(&["sync", "--prune-roots"]), @"
+    assert_snapshot!(fixture.said(&["sync", "--prune-roots"]), @r#"
     INFO VCS Version: <less>
     INFO ZK Version: <less>
-    Already at <less short> (branch main). The live tree was not compared; `treekeeper diff` does that.
-    hint: this commit is already deployed, so nothing was pruned: add `--repair`
-    ");
+    INFO Importing a.zk
+    Saved 1 znode in backup 3; `treekeeper restore 3` restores the data.
+    - /b
+    Synced to <less short>: 0 created, 0 changed, 1 deleted in 1 transaction (branch main, "Edit").
+    "#);
     fixture.said(&["sync", "--prune-roots", "--repair"]);
     assert!(!fixture.session().exists("/b"));
 }

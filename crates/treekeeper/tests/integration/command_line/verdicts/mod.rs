@@ -2,6 +2,7 @@
 
 pub(super) mod after_sync;
 pub(super) mod configsets;
+mod failed_changes;
 pub(super) mod health;
 mod retry;
 mod rollbacks;

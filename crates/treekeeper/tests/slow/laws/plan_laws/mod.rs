@@ -47,6 +47,7 @@ fn saved(receipt: &Receipt, case: &Case) -> SavedPlan {
         revision: receipt.revision.as_ref().unwrap(),
         base: receipt.base.as_ref().unwrap(),
         options: SavedOptions {
+            only_prunes: false,
             on_drift: case.on_drift,
             path: ".".to_owned(),
             overlay: case.overlay,

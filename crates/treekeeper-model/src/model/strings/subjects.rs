@@ -15,17 +15,27 @@ const SUBJECT_CHARACTERS_MAX: usize = 50;
 pub struct Subjects(pub BTreeMap<String, String>);
 
 impl Subjects {
-    pub(crate) fn has(&self, id: &str) -> bool {
+    /// Cuts each subject to the part that its name needs.
+    pub fn shortened(mut self) -> Subjects {
+        for subject in self.0.values_mut() {
+            *subject = subject.chars().take(SUBJECT_CHARACTERS_MAX + 1).collect();
+        }
+        self
+    }
+
+    /// Returns whether the subject of a commit is known.
+    pub fn has(&self, id: &str) -> bool {
         self.0.contains_key(id)
     }
 
-    pub(crate) fn name(&self, id: &str) -> String {
+    /// Returns the short id of a commit, with its subject if that is known; safe to print.
+    pub fn name(&self, id: &str) -> String {
         named_commit(id, self.0.get(id).map(String::as_str))
     }
 }
 
 /// Returns `0defaced1234 "Raise the timeout"`; safe to print.
-pub(crate) fn named_commit(id: &str, subject: Option<&str>) -> String {
+pub fn named_commit(id: &str, subject: Option<&str>) -> String {
     match subject {
         None | Some("") => format!("{id:.12}"),
         Some(subject) => format!("{id:.12} {}", quoted_subject(subject)),

@@ -91,6 +91,7 @@ impl CommitTree {
                 ownership: self.settings.ownership.clone(),
                 acl_rules: Arc::clone(&self.settings.acl_rules),
                 on_drift: self.settings.on_drift,
+                allowances: self.settings.allowances.as_slice().into(),
                 ..self.desired.clone()
             }),
             protect: self.settings.protect.clone(),

@@ -6,6 +6,7 @@
 mod access_keys;
 mod after_operation;
 mod against;
+mod allow_keys;
 mod annotate;
 mod approve;
 mod branch;

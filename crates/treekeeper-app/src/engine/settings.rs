@@ -15,13 +15,15 @@ use treekeeper_core::layer::{DeclaredMount, EncryptedFiles, Rules};
 use treekeeper_core::model::acl_rules::AclRule;
 use treekeeper_core::model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
 use treekeeper_core::model::{
-    JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share, printable, quoted,
+    Allowance, JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share, printable,
+    quoted,
 };
 use treekeeper_core::operation::Failure;
 use treekeeper_core::solr::DeclaredCollection;
 use treekeeper_core::treefile::{Diagnostic, SourceFile};
 
 use super::access_keys::{self, AclKeys, EncryptedKeys};
+use super::allow_keys;
 use super::collection_keys::Collections;
 use super::validate_keys::{self, RuleKeys};
 
@@ -41,6 +43,7 @@ pub struct RepositorySettings {
     /// The rules of `[ownership]`, and the ignore rules of the mounts.
     pub ownership: Ownership,
     pub acl_rules: Arc<[AclRule]>,
+    pub allowances: Vec<Allowance>,
     pub encrypted: Vec<EncryptedFiles>,
     /// The strictest mode of all layers.
     pub on_drift: OnDrift,
@@ -74,6 +77,7 @@ struct Settings {
     collection: Vec<Spanned<DeclaredCollection>>,
     ownership: OwnershipSettings,
     acl: AclKeys,
+    allow: Vec<Spanned<allow_keys::AllowKeys>>,
     encrypted: Vec<EncryptedKeys>,
 }
 
@@ -142,8 +146,8 @@ impl SettingsFault {
         // Only an unknown section or key can belong to the machine configuration.
         if self.message.starts_with("unknown field") {
             "check the spelling: the repository file accepts only [[mount]], [[validate]], [[acl.rule]], \
-             [[encrypted]], [[collection]], [ownership], `on_drift` and `delete.protect`; other keys \
-             belong in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)"
+             [[encrypted]], [[collection]], [[allow]], [ownership], `on_drift` and `delete.protect`; other \
+             keys belong in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)"
         } else {
             "correct the repository file, and check it with `treekeeper validate`"
         }
@@ -195,6 +199,7 @@ pub fn repository_settings(file: &Arc<SourceFile>) -> Result<RepositorySettings,
     let at = |(message, span): (String, Range<usize>)| SettingsFault::new(&message, Some(span));
     Ok(RepositorySettings {
         on_drift: settings.on_drift,
+        allowances: allow_keys::allowances(&settings.allow).map_err(at)?,
         collections: Collections::of(settings.collection, file).map_err(at)?,
         warnings: super::wildcards::warnings(file, text),
         acl_rules: access_keys::acl_rules(settings.acl).map_err(at)?.into(),
@@ -226,6 +231,7 @@ pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<Reposi
             encrypted,
             collections,
             on_drift,
+            allowances,
             warnings,
         } = of_one(file, revision)?;
 
@@ -237,6 +243,7 @@ pub fn settings_of(files: Vec<SourceFile>, revision: &Revision) -> Result<Reposi
         all.validate
             .extend(validate.into_iter().map(|rule| rule.below(beside)));
         all.protect.extend(protect);
+        all.allowances.extend(allowances);
         all.collections.add_layer(collections);
         all.warnings.extend(warnings);
         all.acl_rules = [&all.acl_rules[..], &acl_rules].concat().into();

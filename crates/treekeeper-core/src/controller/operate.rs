@@ -4,10 +4,14 @@ use super::connection::{ClusterClient, Connection};
 use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use super::steps::Steps;
-use super::store::ledger;
+use super::store::{audit, ledger};
 use crate::exchange::Client;
 use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt};
+use crate::plan::Plan;
 use crate::problem::Problem;
+use crate::report::Command;
+use crate::report::audit::AuditEntry;
+use crate::report::conclusion::Conclusion;
 
 /// The treatment of the steps that earlier operations have left owed, by an operation that writes nothing.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,6 +35,7 @@ pub async fn operate<S: Service>(
 
 /// Runs the follow-up steps of an operation.
 pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, backlog: Backlog, run: &Run<'_, S>) {
+    Box::pin(audit_allowances(service, receipt, run)).await;
     if !may_be_outdated(service, receipt, run).await {
         service.remember(receipt);
     }
@@ -57,6 +62,28 @@ pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, backlog: Bac
     }
     if backlog == Backlog::Run || matches!(receipt.outcome, Outcome::Applied) {
         follow_up(service, receipt, run).await;
+    }
+}
+
+/// Records each `[[allow]]` entry that has taken effect, since a daemon's own sync has no entry in the audit log.
+async fn audit_allowances<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) {
+    let runtime = service.runtime();
+    for note in receipt.synced_plan().into_iter().flat_map(Plan::allowed_notes) {
+        let entry = AuditEntry::new(
+            &runtime.new_id(),
+            runtime.time(),
+            &service.rules().actor,
+            "allow",
+            &note,
+            None,
+        );
+        let ended = Conclusion::of_receipt(receipt, Command::Sync, "Synced");
+        audit::record_or_warn(
+            run.connection.session(),
+            &entry.concluded(&ended, runtime.time()),
+            "an [[allow]] entry",
+        )
+        .await;
     }
 }
 

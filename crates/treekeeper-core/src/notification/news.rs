@@ -44,6 +44,9 @@ pub struct News {
 pub(super) struct NotifiedState {
     /// The deployed commit.
     commit: Option<String>,
+    /// The commit whose `[[allow]]` entries were notified.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    allowed: Option<Revision>,
     /// The refused commit, and the codes of the reasons.
     refused: Option<(String, Vec<String>)>,
     /// The commit that all hosts have.
@@ -149,10 +152,15 @@ impl NotifiedState {
         }
 
         let deployed = report.commit().map(ToString::to_string);
-        if deployed.is_some() && self.commit != deployed {
+        let allowed = self.of_allowances(report);
+        if deployed.is_some() && (self.commit != deployed || allowed.is_some()) {
             self.commit.clone_from(&deployed);
             self.refused = None;
-            let text = format!("Deployed {}.", short(report.commit()));
+            let text = format!(
+                "Deployed {}.{}",
+                short(report.commit()),
+                allowed.unwrap_or_default()
+            );
             add(Event::Synced, text.into(), report.commit());
         }
         for text in self.of_steps(report) {
@@ -183,6 +191,20 @@ impl NotifiedState {
             add(Event::HostFailed, text.into(), report.commit());
         }
         news
+    }
+
+    /// Returns the sentence about the `[[allow]]` entries of a new deployment, and records them as notified.
+    fn of_allowances(&mut self, report: &ClusterStatus) -> Option<String> {
+        let cluster = report.reading()?.reading();
+        let notified = self.allowed.take();
+        let used = cluster
+            .state
+            .state()?
+            .allowed
+            .as_ref()
+            .filter(|used| Some(&used.at) == cluster.current().as_ref())?;
+        self.allowed = Some(used.at.clone());
+        (notified != self.allowed).then(|| format!(" Allowed by the commit: {}.", used.entries.join("; ")))
     }
 
     /// Returns the message about a new restore of ZooKeeper, and records it as notified.

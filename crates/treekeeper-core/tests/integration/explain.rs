@@ -312,6 +312,7 @@ fn every_refusal_is_explained_in_its_own_words() {
         }),
         Blocker::TooLargeForSolr(String::new()),
         Blocker::BreaksIndex(treekeeper_core::solr::SchemaFinding {
+            unused_allowances: Vec::new(),
             configset: "/configs/shop".to_owned(),
             kind: treekeeper_core::solr::FindingKind::Index,
             fields: Vec::new(),
@@ -394,6 +395,7 @@ fn every_refusal_is_explained_in_its_own_words() {
             },
         },
         Blocker::TooManyDeletes(OverBudget {
+            unused_allowances: Vec::new(),
             lost: LossKind::Znodes,
             planned: 40,
             budget: DeleteBudget::default(),

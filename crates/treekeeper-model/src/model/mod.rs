@@ -13,6 +13,7 @@ mod znodes;
 
 pub use crate::phrase;
 pub use commit::acl_rules;
+pub use commit::allowance::{AllowKind, Allowance, Allowed};
 pub use commit::desired::{DesiredNode, DesiredTree, Mounted, Part, RootScope};
 pub use commit::tree_digest::TreeDigest;
 pub use options::choices::{Bump, OnDrift, Overlay};

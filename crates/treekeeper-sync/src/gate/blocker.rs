@@ -286,6 +286,15 @@ impl Blocker {
         }
     }
 
+    /// Returns why the commit's matching `[[allow]]` entries do not lift the blocker; safe to print.
+    pub fn unused_allowances(&self) -> &[String] {
+        match self {
+            Blocker::TooManyDeletes(over) => &over.unused_allowances,
+            Blocker::BreaksIndex(finding) => &finding.unused_allowances,
+            _ => &[],
+        }
+    }
+
     /// Returns the next step that lifts the blocker.
     pub fn remedy(&self) -> Remedy {
         self.lift().into()

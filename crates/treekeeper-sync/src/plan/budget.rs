@@ -9,7 +9,9 @@ use std::fmt;
 use smart_default::SmartDefault;
 
 use super::Plan;
-use crate::model::ZnodePath;
+use super::property::removed;
+use crate::model::{DesiredTree, ZnodePath, decode};
+use crate::plan::Change;
 
 /// The number of losses per top-level znode that is allowed at any percentage: small trees change as a whole.
 pub const ROOT_LOSSES_FREE: usize = 20;
@@ -70,6 +72,42 @@ pub struct OverBudget {
     pub roots: Vec<(Box<str>, usize, usize)>,
     /// The allowance that lets the plan pass.
     pub allowance: usize,
+    /// Why matching `[[allow]]` entries do not count; safe to print.
+    pub unused_allowances: Vec<String>,
+}
+
+impl Change {
+    /// Returns how many znodes and properties the change removes.
+    pub fn losses(&self, desired: &DesiredTree) -> (usize, usize) {
+        match self {
+            Change::Delete { .. } => (1, 0),
+            Change::Set { path, old, data, .. } if !desired.is_mounted(path) => (
+                0,
+                removed(&decode(old).into_properties(), &decode(data).into_properties()),
+            ),
+            Change::Create { .. } | Change::Set { .. } => (0, 0),
+        }
+    }
+}
+
+/// Subtracts changes from the losses that the budget checks.
+pub fn discount<'a>(
+    losses: &mut Vec<Loss>,
+    changes: impl IntoIterator<Item = &'a Change>,
+    desired: &DesiredTree,
+) {
+    for change in changes {
+        let (znodes, properties) = change.losses(desired);
+        let holds = losses.iter_mut().filter(|loss| {
+            let is_above = change.path().prefixes().any(|prefix| prefix == &*loss.root);
+            is_above && loss.znodes >= znodes && loss.properties >= properties
+        });
+        if let Some(loss) = holds.max_by_key(|loss| loss.root.len()) {
+            loss.znodes -= znodes;
+            loss.properties -= properties;
+        }
+    }
+    losses.retain(|loss| loss.znodes + loss.properties > 0);
 }
 
 impl Plan {
@@ -106,6 +144,7 @@ impl Plan {
             budget: *budget,
             roots,
             allowance: planned,
+            unused_allowances: Vec::new(),
         })
     }
 }
@@ -140,7 +179,7 @@ impl fmt::Display for OverBudget {
 }
 
 fn shown(root: &str) -> String {
-    super::display::escaped(ZnodePath::root().join(root).as_str())
+    super::spelling::escaped(ZnodePath::root().join(root).as_str())
 }
 
 /// Rounds up, because 30.4% exceeds a limit of 30%.
@@ -149,6 +188,23 @@ fn percent(lost: usize, all: usize) -> usize {
 }
 
 impl OverBudget {
+    /// Returns the roots without whose losses the plan would be within the budget.
+    pub fn excessive_roots(&self) -> Vec<ZnodePath> {
+        let mut rest = if self.lost == LossKind::Znodes {
+            self.planned
+        } else {
+            0
+        };
+        let mut roots = Vec::new();
+        for (root, lost, all) in self.roots.iter().take(ROOTS_LISTED_MAX) {
+            if rest > self.budget.znodes_max || !self.budget.covers(*lost, *all) {
+                rest = rest.saturating_sub(*lost);
+                roots.push(ZnodePath::root().join(root));
+            }
+        }
+        roots
+    }
+
     /// Returns a line for each top-level znode, the greatest loss first; safe to print.
     pub fn details(&self) -> Vec<String> {
         if self.roots.len() == 1 && !self.budget.covers(self.roots[0].1, self.roots[0].2) {

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::iter;
 
-use super::property::removed;
 use super::{Change, Plan};
-use crate::model::{DesiredTree, ZnodePath, decode};
+use crate::model::{DesiredTree, ZnodePath};
 
 /// A fingerprint of drift: a znode's path and a hash of its live state. The same external write gives the same value.
 pub type DriftFingerprint = (ZnodePath, u64);
@@ -66,25 +65,7 @@ impl Plan {
 
     /// Subtracts the removed changes from the losses that the delete budget checks.
     pub fn discount_kept_drift(&mut self, desired: &DesiredTree) {
-        for change in &self.kept_drift {
-            let (znodes, properties) = match change {
-                Change::Delete { .. } => (1, 0),
-                Change::Set { path, old, data, .. } if !desired.is_mounted(path) => (
-                    0,
-                    removed(&decode(old).into_properties(), &decode(data).into_properties()),
-                ),
-                Change::Create { .. } | Change::Set { .. } => continue,
-            };
-            let holds = self.losses.iter_mut().filter(|loss| {
-                let is_above = change.path().prefixes().any(|prefix| prefix == &*loss.root);
-                is_above && loss.znodes >= znodes && loss.properties >= properties
-            });
-            if let Some(loss) = holds.max_by_key(|loss| loss.root.len()) {
-                loss.znodes -= znodes;
-                loss.properties -= properties;
-            }
-        }
-        self.losses.retain(|loss| loss.znodes + loss.properties > 0);
+        super::budget::discount(&mut self.losses, &self.kept_drift, desired);
     }
 
     /// Removes the changes of these znodes, and the changes that depend on them: creates of their descendants and

@@ -48,7 +48,7 @@ pub use added::added;
 pub use alignment::similarity;
 pub use batch::{Batch, BatchLimits, JUTE_MAXBUFFER, TooLarge, WireSizes, batches, independent};
 pub use between::between;
-pub use budget::{DeleteBudget, Loss, LossKind, OverBudget, ROOT_LOSSES_FREE};
+pub use budget::{DeleteBudget, Loss, LossKind, OverBudget, ROOT_LOSSES_FREE, discount};
 pub use diff::{DiffOptions, Protections, Trim, diff, diff_cached};
 pub use digest::{digest, inverse_digest};
 pub use display::{DisplayOptions, Style};
@@ -101,6 +101,8 @@ pub struct Plan {
     pub merged: BTreeMap<ZnodePath, KeyConflicts>,
     /// The context from neighboring znodes that affects the masking of each changed znode.
     pub neighbors: BTreeMap<ZnodePath, Neighbors>,
+    /// The `[[allow]]` entries that take effect; safe to print.
+    pub allowed: Vec<String>,
     pub acls: acls::AclPlan,
     /// The znodes whose data are never shown: see [`Plan::concealed`].
     pub secret: SecretPaths,
@@ -381,6 +383,13 @@ impl Plan {
         secrets
             .at(path, versions)
             .beside(self.neighbors.get(path), versions)
+    }
+
+    /// Returns a note for each `[[allow]]` entry that takes effect; safe to print.
+    pub fn allowed_notes(&self) -> impl Iterator<Item = String> {
+        self.allowed
+            .iter()
+            .map(|entry| format!("allowed by the commit: {entry}"))
     }
 
     /// Returns whether there is nothing to write.

@@ -1,6 +1,6 @@
 //! The reload of skipped replicas that have become active again.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
 use super::api::{Configsets, Nodes};
 use super::reload::reload;
@@ -22,14 +22,7 @@ pub struct CatchUp {
 /// Any configured node takes a collection's RELOAD, so the replica's own node need not be configured.
 pub async fn catch_up(solr: &impl Nodes, configsets: &impl Configsets, skipped: &SkippedReplicas) -> CatchUp {
     let mut result = CatchUp::default();
-    let reloads = skipped.configsets.keys().map(|configset| Reload {
-        handlers: BTreeMap::new(),
-        untried_handlers: BTreeMap::new(),
-        configset: configset.clone(),
-        failed_before: BTreeSet::new(),
-        was_down: false,
-        done: BTreeSet::new(),
-    });
+    let reloads = skipped.configsets.keys().cloned().map(Reload::new);
     let mut reloads: Vec<Reload> = reloads.collect();
     let clouds = match configsets.clouds(&Vec::from_iter(&reloads)).await {
         Ok(clouds) => clouds,

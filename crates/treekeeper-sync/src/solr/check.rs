@@ -35,6 +35,8 @@ pub struct PlanEffect {
     pub probes: Vec<Probe>,
     /// The handlers that no query can test.
     untestable: Vec<Probe>,
+    /// The handlers whose definitions change, each with its configset.
+    changed_handlers: BTreeSet<(ZnodePath, String)>,
     pub large_files: Vec<LargeFile>,
     /// The names of the configsets that no collection uses.
     unused: Vec<String>,
@@ -57,7 +59,7 @@ pub struct CheckRules<'a> {
     /// Whether the plan only reverts drift.
     pub is_repair: bool,
     /// The names of the configsets whose indexes may break.
-    pub reindexed: &'a [String],
+    pub reindexed: Vec<String>,
     /// The last commit that Solr has loaded, if that is not the deployed one.
     pub last_loaded: Option<&'a DesiredTree>,
     /// The znodes that hold decrypted data.
@@ -246,23 +248,27 @@ impl PlanEffect {
     /// Records the reload that the write will owe, and the handlers to try.
     fn add_owed(&mut self, schema: &SchemaCheck, cloud: &SolrCloud, rules: &CheckRules<'_>) {
         let users = cloud.users(&schema.configset);
-        // `None` cancels the test of a handler in an older owed reload.
-        let mut handlers = BTreeMap::new();
+        let mut owed = Reload {
+            was_down: users.clone().any(Collection::is_down),
+            is_of_new_commit: !rules.goes_back && !rules.is_repair,
+            ..Reload::new(schema.configset.clone())
+        };
         let mut tried = BTreeSet::new();
-        for (
-            own,
-            HandlerTests {
+        for (own, tests) in &schema.handlers {
+            let HandlerTests {
                 testable,
                 untestable,
                 removed,
-            },
-        ) in &schema.handlers
-        {
-            handlers.extend(removed.union(untestable).map(|handler| (handler.clone(), None)));
-            if rules.goes_back || rules.is_repair {
-                handlers.extend(testable.iter().map(|handler| (handler.clone(), None)));
-                continue;
-            }
+                changed,
+            } = tests;
+            // `None` cancels the test of a handler in an older owed reload.
+            owed.handlers
+                .extend(removed.union(untestable).map(|handler| (handler.clone(), None)));
+            self.changed_handlers.extend(
+                changed
+                    .iter()
+                    .map(|handler| (schema.configset.clone(), handler.clone())),
+            );
 
             // Collections with the same files share their handlers, so the healthiest one stands for all.
             let tested = users
@@ -277,6 +283,17 @@ impl PlanEffect {
                     (user.is_read_only, inactive == user.replicas.len(), inactive)
                 });
             let Some(tested) = tested else { continue };
+            if !owed.is_of_new_commit {
+                owed.handlers
+                    .extend(testable.iter().map(|handler| (handler.clone(), None)));
+                let watched = testable
+                    .iter()
+                    .filter(|handler| super::handlers::needs_no_parameters(handler));
+                owed.untried_handlers
+                    .extend(watched.map(|handler| (handler.clone(), tested.name.clone())));
+                continue;
+            }
+
             for handler in testable.union(untestable) {
                 let probe = Probe {
                     collection: tested.name.clone(),
@@ -290,14 +307,7 @@ impl PlanEffect {
                 }
             }
         }
-        self.owed.push(Reload {
-            handlers,
-            untried_handlers: BTreeMap::new(),
-            configset: schema.configset.clone(),
-            failed_before: BTreeSet::new(),
-            was_down: users.clone().any(Collection::is_down),
-            done: BTreeSet::new(),
-        });
+        self.owed.push(owed);
         self.collections
             .insert(schema.configset.clone(), schema.users.collections.clone());
     }
@@ -313,7 +323,7 @@ impl PlanEffect {
         })
     }
 
-    /// Returns the notes about the handlers that are not tried; safe to print.
+    /// Returns the notes about the changed handlers that are not tried; safe to print.
     pub fn untried_notes(&self, baseline: &Baseline) -> Vec<String> {
         let mut notes = Vec::new();
         for (configset, names) in &self.collections {
@@ -323,7 +333,10 @@ impl PlanEffect {
                 .chain(&baseline.skipped)
                 .filter(|probe| names.contains(&probe.collection));
             let mut untried: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
-            for probe in own {
+            for probe in own.filter(|probe| {
+                self.changed_handlers
+                    .contains(&(configset.clone(), probe.handler.clone()))
+            }) {
                 untried
                     .entry(&probe.handler)
                     .or_default()
@@ -358,7 +371,7 @@ impl PlanEffect {
                 .iter()
                 .filter(|core| names.iter().any(|name| core.starts_with(name)));
             owed.failed_before = own.cloned().collect();
-            // After the reload, a failure of an untried handler is only a warning, whereas a handler that has
+            // After the reload, an untried handler cannot fail the commit, whereas a handler that has
             // answered must answer again.
             for probe in baseline
                 .untried
@@ -413,6 +426,7 @@ fn compare(files: &Files<'_>, users: &ConfigsetUsers, rules: &CheckRules<'_>) ->
 
     let mut check = since(FileSet::of_live(files.live, path));
 
-    check.may_block = !(rules.goes_back || rules.is_repair || returns || is_allowed);
+    check.may_block = !(rules.goes_back || rules.is_repair || returns);
+    check.is_allowed = is_allowed;
     check
 }

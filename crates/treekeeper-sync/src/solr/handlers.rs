@@ -53,6 +53,8 @@ pub(super) struct HandlerTests {
     /// The handlers for which no query is known that is cheap and changes nothing.
     pub untestable: BTreeSet<String>,
     pub removed: BTreeSet<String>,
+    /// The handlers that are new, or have another definition.
+    pub changed: BTreeSet<String>,
 }
 
 impl HandlerTests {
@@ -60,9 +62,15 @@ impl HandlerTests {
     pub fn of(old: &SolrConfig<'_>, new: &SolrConfig<'_>) -> HandlerTests {
         let mut before = testability(old);
         let mut tests = HandlerTests::default();
-        for (path, is_testable) in testability(new) {
+        for (path, (is_testable, handler)) in testability(new) {
+            if before
+                .get(&path)
+                .is_none_or(|(_, old)| !handler.means_the_same_as(old))
+            {
+                tests.changed.insert(path.clone());
+            }
             // A search handler whose class becomes an unknown one may be misspelled, so it must still answer.
-            let was_testable = before.remove(&path);
+            let was_testable = before.remove(&path).map(|(was_testable, _)| was_testable);
             if was_testable.is_none_or(|was| was == Some(true))
                 && is_testable.or(was_testable.flatten()) == Some(true)
             {
@@ -74,6 +82,11 @@ impl HandlerTests {
         tests.removed = before.into_keys().collect();
         tests
     }
+}
+
+/// Returns whether a handler must answer its test query. Any other may need a client's parameters.
+pub(super) fn needs_no_parameters(handler: &str) -> bool {
+    handler == "/select" || handler.ends_with(PING)
 }
 
 /// Returns the handlers that Solr no longer has under the configuration `new`.
@@ -97,7 +110,7 @@ fn by_name<'a>(config: &SolrConfig<'a>) -> BTreeMap<&'a str, &'a Element> {
 
 /// Returns whether a query can test each handler, apart from those for updates and administration; `None` for an
 /// unknown class.
-fn testability(config: &SolrConfig<'_>) -> BTreeMap<String, Option<bool>> {
+fn testability<'a>(config: &SolrConfig<'a>) -> BTreeMap<String, (Option<bool>, &'a Element)> {
     let mut building = config.parameters();
     building
         .retain(|it| it.is_invariant && DICTIONARY_PARAMETERS.contains(&it.name) && it.value.text != "false");
@@ -121,10 +134,10 @@ fn testability(config: &SolrConfig<'_>) -> BTreeMap<String, Option<bool>> {
     for (path, handler) in handlers {
         let is_cheap = !may_all_build && !building.contains(handler.key());
         match handler.class() {
-            "SearchHandler" => all.insert(path.to_owned(), Some(is_cheap)),
-            "PingRequestHandler" => all.insert(format!("{path}{PING}"), Some(is_cheap)),
+            "SearchHandler" => all.insert(path.to_owned(), (Some(is_cheap), handler)),
+            "PingRequestHandler" => all.insert(format!("{path}{PING}"), (Some(is_cheap), handler)),
             _ if IMPLICIT_HANDLERS.contains(&path) || path.starts_with("/update") => continue,
-            _ => all.insert(path.to_owned(), (!is_cheap).then_some(false)),
+            _ => all.insert(path.to_owned(), ((!is_cheap).then_some(false), handler)),
         };
     }
     all

@@ -44,6 +44,10 @@ pub struct Evidence<'a> {
     pub is_core_by_core: bool,
     /// A phrase for each search handler that no longer answers, with Solr's error.
     pub broken_handlers: BTreeMap<String, String>,
+    /// The handlers that fail without proof against the commit, each with a predicate that is safe to print.
+    pub doubted_handlers: BTreeMap<String, String>,
+    /// The warning about a handler that fails until the collection is reindexed; safe to print.
+    pub reindex_warning: Option<String>,
     /// Why search handlers were not checked; safe to print.
     pub notes: Vec<String>,
     /// The handlers that fail, and may have failed before; safe to print.
@@ -71,6 +75,8 @@ impl Evidence<'_> {
             revived: BTreeSet::new(),
             is_core_by_core: false,
             broken_handlers: BTreeMap::new(),
+            doubted_handlers: BTreeMap::new(),
+            reindex_warning: None,
             notes: Vec::new(),
             warnings: Vec::new(),
         }
@@ -302,7 +308,12 @@ impl Evidence<'_> {
                 StepResult::Refused(reason)
             }
         });
-        of_cores.chain(of_keys).chain(of_handlers)
+        let doubts = self.doubted_handlers.iter().map(|(handler, predicate)| {
+            StepResult::NoVerdict(
+                printable(&format!("{handler} of {} {predicate}", self.collection.name)).into_owned(),
+            )
+        });
+        of_cores.chain(of_keys).chain(of_handlers).chain(doubts)
     }
 
     /// Judges a core that cannot be loaded; `None` if it was dead before and another replica has loaded the same files.

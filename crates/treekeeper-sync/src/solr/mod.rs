@@ -42,7 +42,7 @@ pub use create::{CreateFault, check_nodes, create, try_handlers};
 pub use declared::{CORES_MAX, DeclaredCollection};
 pub use judge::Evidence;
 pub use large_files::{LargeFile, NodeLimit};
-pub use probe::{Baseline, Probe, QUERY_DENIED, baseline};
+pub use probe::{Baseline, Probe, QUERY_DENIED, REINDEX, baseline};
 pub use reload::{ReloadResults, reload};
 pub use response::Response;
 pub use schema::{

@@ -28,6 +28,31 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 /// The errors of a suggester that only lacks its dictionary.
 const NOT_BUILT: [&str; 2] = ["suggester was not built", "Lookup not supported at this time"];
 
+/// The end of the warning about a handler that old documents break.
+pub const REINDEX: &str = "reindex the collection";
+
+/// The errors of a request that no index could answer. A ping and a lazy handler report them as server errors.
+const INVALID: [&str; 9] = [
+    "undefined field",
+    "can't be found",
+    "SyntaxError",
+    "Invalid Number",
+    "Invalid Date",
+    "no field name specified",
+    "can not sort on",
+    "Can't determine a Sort Order",
+    "Error loading class",
+];
+
+/// Why it is unknown whether a handler works; safe to print.
+#[derive(Debug, thiserror::Error)]
+pub(super) enum Untried {
+    #[error("{0}")]
+    Silent(String),
+    #[error("it failed, and then {0}")]
+    AfterFailure(String),
+}
+
 /// One handler of one collection.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Probe {
@@ -119,16 +144,35 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
             collection: collection.clone(),
             handler: handler.clone(),
         };
+        let must_answer = answered.contains(handler)
+            || (owed.is_of_new_commit && super::handlers::needs_no_parameters(handler));
         let response = match probe.repeat(solr, nodes, &targets).await {
             Ok(response) if response.status() == 200 => continue,
             Ok(response) => response,
+            Err(why)
+                if owed.doubted_handlers.contains(handler)
+                    || (must_answer && matches!(why, Untried::AfterFailure(_))) =>
+            {
+                evidence.doubted_handlers.insert(
+                    handler.clone(),
+                    format!("has not answered since its failure: {why}"),
+                );
+                continue;
+            }
             Err(why) => {
-                skipped.entry(why).or_default().push(handler);
+                skipped.entry(why.to_string()).or_default().push(handler);
                 continue;
             }
         };
-        // Only a handler that worked before the write counts against the commit.
         let status = response.status();
+        if owed.awaits_reindex && status == 500 && !INVALID.iter().any(|words| response.mentions(words)) {
+            evidence.reindex_warning = Some(format!(
+                "{handler} of {collection} responded with 500 after the allowed schema change: {REINDEX}"
+            ));
+            continue;
+        }
+
+        // Only a handler that worked before the write counts against the commit.
         if answered.contains(handler) {
             evidence.broken_handlers.insert(
                 format!("{handler} now responds with {status}"),
@@ -136,8 +180,15 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
             );
             return;
         }
+        if must_answer {
+            evidence.doubted_handlers.insert(
+                handler.clone(),
+                format!("responds with {status}, and is not known to have answered before the write"),
+            );
+            continue;
+        }
         evidence.warnings.push(format!(
-            "{handler} of {collection} responds with {status}, and could not be tried before the write: \
+            "{handler} of {collection} responds with {status}, and was not tried before the write: \
              check it"
         ));
     }
@@ -215,19 +266,25 @@ impl Probe {
         solr: &N,
         nodes: &[&N::Url],
         targets: &[String],
-    ) -> Result<Response, String> {
-        let mut response = self.send_to_any(solr, nodes, targets).await?;
+    ) -> Result<Response, Untried> {
+        let mut response = self
+            .send_to_any(solr, nodes, targets)
+            .await
+            .map_err(Untried::Silent)?;
         let mut nodes = nodes.to_vec();
         for _ in 1..TRIES {
             if response.status() == 200 {
                 break;
             }
             if NOT_BUILT.iter().any(|words| response.mentions(words)) {
-                return Err("a suggester awaits its build".to_owned());
+                return Err(Untried::Silent("a suggester awaits its build".to_owned()));
             }
             solr.sleep(RETRY_PAUSE).await;
             nodes.rotate_left(1);
-            response = self.send_to_any(solr, &nodes, targets).await?;
+            response = self
+                .send_to_any(solr, &nodes, targets)
+                .await
+                .map_err(Untried::AfterFailure)?;
         }
         Ok(response)
     }

@@ -158,7 +158,27 @@ fn judge(
             _ => {}
         }
         results.extend(judgement.result);
+
+        // The log of failures keeps this warning for the status.
+        round.warnings.extend(evidence.reindex_warning.clone());
+        results.extend(evidence.reindex_warning.clone().map(StepResult::BrokenBefore));
     }
+
+    reload.doubted_handlers = all
+        .iter()
+        .flat_map(|evidence| evidence.doubted_handlers.keys().cloned())
+        .collect();
+    reload.never_loaded = reload.done.is_empty()
+        && results
+            .iter()
+            .any(|result| matches!(result, StepResult::Refused(_)))
+        && !all.iter().any(|evidence| {
+            evidence
+                .collection
+                .replicas
+                .iter()
+                .any(|it| evidence.has_loaded(it))
+        });
     // If every collection is offline or read-only, nothing shows that Solr can load the files.
     if !all.is_empty() && results.is_empty() && reload.done.is_empty() {
         let why = match all.iter().find(|evidence| evidence.collection.is_read_only) {

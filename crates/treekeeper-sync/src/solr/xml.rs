@@ -126,6 +126,16 @@ impl Element {
         }
     }
 
+    /// Returns whether two elements differ only in their formatting and their place.
+    pub fn means_the_same_as(&self, other: &Element) -> bool {
+        self.descendants().zip(other.descendants()).all(|(ours, theirs)| {
+            ours.name == theirs.name
+                && ours.attributes == theirs.attributes
+                && ours.children.len() == theirs.children.len()
+                && ours.text.split_whitespace().eq(theirs.text.split_whitespace())
+        })
+    }
+
     /// Returns whether Solr loads this plugin.
     pub fn is_enabled(&self) -> bool {
         self.attribute("enable") != Some("false")

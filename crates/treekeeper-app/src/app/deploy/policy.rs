@@ -14,7 +14,7 @@ use treekeeper_core::model::backup::BACKUP_BYTES_MAX;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::protect::Glob;
 use treekeeper_core::model::{
-    Bump, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, ZnodePath, printable,
+    AllowKind, Bump, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, ZnodePath, printable,
 };
 use treekeeper_core::operation::{BackupRules, CommitChoice, Context, FollowUpRules, Hook, SyncOptions};
 use treekeeper_core::plan::{BatchLimits, DeleteBudget, WireSizes};
@@ -42,6 +42,7 @@ pub struct SyncPolicy {
     batch_limits: BatchLimits,
     /// The overrides that the configuration gives to every sync.
     overrides: Overrides,
+    allow_from_git: Vec<AllowKind>,
     repair: bool,
     pub hosts: HostRules,
     on_drift: Option<OnDrift>,
@@ -104,6 +105,7 @@ impl SyncPolicy {
                 prune_roots: config.delete.prune_roots,
                 ..Overrides::default()
             },
+            allow_from_git: config.allow_from_git.clone(),
             repair: config.repair,
             hosts: host_rules(&config.hosts)?,
             on_drift: config.on_drift,
@@ -207,6 +209,7 @@ impl SyncPolicy {
             // The configured key would make every poll read the tree for as long as an orphan is in use.
             prunes_deployed: request.overrides.prune_roots && intent != Intent::Repair,
             is_comparison: false,
+            allow_from_git: self.allow_from_git.clone(),
             allowed_roots: self.allowed_roots.clone(),
             // The caller fills in these three from the repository and this machine's record of earlier syncs.
             path: String::new(),

@@ -8,7 +8,7 @@ use treekeeper_core::model::{Intent, ZnodePath};
 use treekeeper_core::operation::{FollowUpEnd, Outcome, Receipt};
 use treekeeper_core::report::Command;
 use treekeeper_core::report::remedies::SyncCommand;
-use treekeeper_core::report::status::{Attempt, next};
+use treekeeper_core::report::status::{Attempt, Kind, next};
 
 use super::{ClusterService, Run};
 
@@ -29,6 +29,11 @@ impl ClusterService {
         } else if receipt.needs_repair && command == Command::Plan {
             self.add_drift_steps(receipt, SyncCommand::of(receipt, command), run)
                 .await;
+        } else if matches!(receipt.follow_up.end, FollowUpEnd::Owed(_)) {
+            let status = Box::pin(self.incident(run))
+                .await
+                .filter(|status| status.has(Kind::SearchFails));
+            receipt.next_steps = status.map(|status| status.steps());
         } else if matches!(receipt.follow_up.end, FollowUpEnd::Refused(_)) && command != Command::Rollback {
             receipt.next_steps = Box::pin(self.incident(run)).await.map(|status| status.steps());
         }

@@ -10,7 +10,7 @@ use crate::controller::operate::{Backlog, operate};
 use crate::controller::restore;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Session, Task};
-use crate::controller::store::audit;
+use crate::controller::store::{audit, follow_ups};
 use crate::intervention::{self, Ending};
 use crate::model::{Intent, Revision};
 use crate::operation::{Outcome, Receipt};
@@ -73,7 +73,18 @@ impl<S: Service> Watch<'_, S> {
 
         // The attempt is counted first, so that the limit also holds across crashes.
         self.record(session, |ledger, _| ledger.begin_response()).await?;
-        let receipt = self.roll_back(session, failed, target).await;
+        let steps = follow_ups::observe(session).await?;
+        let mut receipt = self.roll_back(session, failed, target).await;
+        // The return from files that never loaded changes nothing for an index or a client.
+        for reload in steps
+            .known_owed()
+            .iter()
+            .flat_map(|owed| owed.reloads())
+            .filter(|reload| reload.never_loaded)
+        {
+            receipt.forget_findings(&reload.configset);
+        }
+
         let ended = Conclusion::of_receipt(&receipt, Command::Sync, "Rolled back");
         self.audit(
             session,

@@ -5,6 +5,10 @@ use crate::gate::{Absence, Blocker, MissingHost};
 use crate::model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
 use crate::model::{ZnodePath, printable};
 
+/// The introduction of the `[[allow]]` entries that a commit lacks.
+pub const TO_ALLOW: &str =
+    "If this is intended, add these lines to treekeeper.toml (for clusters with `allow_from_git`):";
+
 /// The message about one blocker; its lines are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reason {
@@ -19,7 +23,7 @@ pub fn reasons(blockers: &[Blocker]) -> Vec<Reason> {
     let reason = |blocker: &Blocker| Reason {
         code: blocker.code(),
         text: blocker.to_string(),
-        details: details(blocker),
+        details: [&details(blocker), blocker.unused_allowances()].concat(),
     };
     blockers.iter().map(reason).collect()
 }

@@ -51,7 +51,14 @@ impl FollowUpReport {
 
     /// Returns a sentence about the owed steps, one for each failure, and those about skipped replicas; safe to print.
     pub fn sentences(&self) -> impl Iterator<Item = String> {
-        let failed = self.failures.iter().map(|it| format!("{it} (at {})", utc(it.at)));
+        let failed = self.failures.iter().map(|it| {
+            let then = if it.reason.ends_with(crate::solr::REINDEX) {
+                ", and then clear this warning with `sync --drop-reload`"
+            } else {
+                ""
+            };
+            format!("{it}{then} (at {})", utc(it.at))
+        });
         self.owed
             .clone()
             .into_iter()

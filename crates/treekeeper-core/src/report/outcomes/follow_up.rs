@@ -64,6 +64,13 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
     }
 
     lines.extend(match end {
+        FollowUpEnd::Owed(_)
+            if receipt.outcome.is_success()
+                && receipt.next_steps.is_some()
+                && receipt.follow_up.rollback.is_none() =>
+        {
+            None
+        }
         FollowUpEnd::Owed(_) => Some(Line::hint(OWED_HINT)),
         FollowUpEnd::Refused(_) if receipt.is_rollback => Some(Line::hint(
             "the application has not loaded the earlier files: the daemon retries, and so does a repeated \
@@ -71,7 +78,7 @@ pub fn errors(receipt: &Receipt) -> Vec<Line> {
         )),
         _ => None,
     });
-    if receipt.outcome.is_success() && matches!(receipt.follow_up.end, FollowUpEnd::Refused(_)) {
+    if receipt.outcome.is_success() && receipt.follow_up.end != FollowUpEnd::Done {
         lines.extend(receipt.next_steps.iter().flatten().map(Line::of_step));
     }
     lines

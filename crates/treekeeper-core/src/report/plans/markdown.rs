@@ -3,10 +3,12 @@
 //! Text that came from outside is only in code spans and fences, where no HTML, mention or link is
 //! interpreted.
 
+use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 
 use super::plan::PlanView;
-use crate::model::{Phrase, printable};
+use crate::gate::Blocker;
+use crate::model::{Allowed, NAMED_MAX, Phrase, printable};
 use crate::operation::{Failure, LockHeld, Outcome, Receipt, Refusal};
 use crate::plan::display::{escaped, summary, without_middle, write_plan};
 use crate::plan::{Change, DisplayOptions, Plan};
@@ -50,6 +52,7 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> S
             if !view.is_drift {
                 reasons("A sync would be blocked now:", receipt, reader, &mut out);
             }
+            allowances(receipt, &mut out);
             warnings(receipt, &mut out);
             deletes(&plan, &mut out);
             details(receipt, &plan, view, &mut out);
@@ -60,6 +63,7 @@ pub fn comment(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation) -> S
             out.push_str(&format!("**Refused.{}**\n", sum.unwrap_or_default()));
             about(receipt, view, reader, &mut out);
             reasons("Why:", receipt, reader, &mut out);
+            allowances(receipt, &mut out);
             warnings(receipt, &mut out);
             if let Some(plan) = plan {
                 deletes(plan, &mut out);
@@ -169,6 +173,33 @@ fn reasons(title: &str, receipt: &Receipt, reader: &Invocation, out: &mut String
     for step in next::in_review(found) {
         hint(&step.phrase(), reader, out);
     }
+}
+
+/// Writes why `[[allow]]` entries do not count, and the lines of those that the commit lacks.
+fn allowances(receipt: &Receipt, out: &mut String) {
+    let unused: BTreeSet<&String> = receipt
+        .found_blockers()
+        .iter()
+        .flat_map(Blocker::unused_allowances)
+        .collect();
+    for why in unused.into_iter().take(NAMED_MAX) {
+        out.push_str(&format!("\nNote: {}\n", whole_span(why)));
+    }
+    if receipt.missing_allowances.is_empty() {
+        return;
+    }
+
+    out.push_str(&format!("\n{}\n\n", blockers::TO_ALLOW));
+    let mut fence = BoundedText::default();
+    for line in receipt
+        .missing_allowances
+        .iter()
+        .take(REASONS_MAX)
+        .flat_map(Allowed::template)
+    {
+        fence.push(&line);
+    }
+    fence.end("toml", "`treekeeper plan`", out);
 }
 
 fn warnings(receipt: &Receipt, out: &mut String) {

@@ -1,7 +1,7 @@
 //! The messages and the exit code that accompany a plan, whether a command or a daemon has made it.
 
 use super::masked_plan::{MaskedPlan, MessageOptions, PlanKind};
-use crate::model::{Revision, printable};
+use crate::model::{Allowed, Revision, printable};
 use crate::operation::Outcome;
 use crate::report::exit::Exit;
 use crate::report::follow_up::manual_reloads;
@@ -110,6 +110,11 @@ impl MaskedPlan {
             .filter_map(|found| found.refusal.as_ref());
         lines.extend(refusal.flat_map(|refusal| check::refused(refusal, command)));
         lines.extend(ending::would_be_refused(receipt, command));
+        if !receipt.missing_allowances.is_empty() && !is_markdown {
+            lines.push(Line::Text(crate::report::blockers::TO_ALLOW.to_owned()));
+            let entries = receipt.missing_allowances.iter().flat_map(Allowed::template);
+            lines.extend(entries.map(|line| Line::Text(format!("  {line}"))));
+        }
         if matches!(receipt.outcome, Outcome::Planned) {
             lines.extend(self.steps().iter().map(Line::of_step));
         }

@@ -58,7 +58,9 @@ impl FleetPlan {
         for (name, planned) in plans {
             let plan = planned.as_ref().ok().copied();
             let is_same = |(other, _): &&mut (Option<&MaskedPlan>, _)| {
-                other.zip(plan).is_some_and(|(a, b)| a.is_like(b))
+                other
+                    .zip(plan)
+                    .is_some_and(|(a, b)| a.is_like(b) && a.plan.allowed == b.plan.allowed)
             };
             match groups.iter_mut().find(is_same) {
                 Some((_, group)) => group.clusters.push(name.to_owned()),
@@ -148,6 +150,7 @@ impl PlanGroup {
         let ending = plan.attempt();
         let is_planned = plan.summary().is_some() && plan.failure().is_none();
         if is_planned {
+            text.extend(plan.plan.allowed_notes().map(|note| note + "\n"));
             // Writing to a string cannot fail.
             let _ = plan.write_text(&mut text, crate::plan::Style::Plain, false);
         }

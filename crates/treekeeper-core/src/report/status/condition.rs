@@ -57,6 +57,11 @@ pub enum Condition {
     BetweenBatches,
     /// This newer commit has failed, and was rolled back.
     RolledBack(Box<Verdict>),
+    /// A search handler fails, and it is unknown whether the commit is the cause.
+    SearchFails {
+        commit: Revision,
+        last_loaded: Option<Revision>,
+    },
     /// Other clients have changed the tree. `repairable` is the deployed commit, unless its repair may be refused.
     Drifted {
         counts: Counts,
@@ -213,6 +218,7 @@ impl Condition {
             | Self::Overdue(verdict)
             | Self::Watching(verdict) => verdict.sentence(),
             Self::Unloaded(failure) => failure.to_string(),
+            Self::SearchFails { .. } => "a search handler fails".to_owned(),
             Self::Stopped(_) => "the cluster is stopped".to_owned(),
             Self::StopDue => "a stop is stored for it, which is applied before its next sync".to_owned(),
             Self::Applying { .. } | Self::BetweenBatches => "a sync is incomplete".to_owned(),

@@ -234,6 +234,22 @@ fn progress(known: &Observations, reading: &Reading) -> Vec<Condition> {
     if reading.is_broken() {
         all.push(Condition::Broken);
     }
+    if let Some((owed, commit)) = reading
+        .observation
+        .follow_ups
+        .known_owed()
+        .zip(reading.reading().current())
+        && owed.attempt.is_some()
+        && owed
+            .reloads()
+            .iter()
+            .any(|reload| !reload.doubted_handlers.is_empty())
+    {
+        all.push(Condition::SearchFails {
+            commit,
+            last_loaded: reading.ledger().and_then(|ledger| ledger.last_loaded()).cloned(),
+        });
+    }
     if let Some(owed) = reading.after_sync.owed.clone() {
         all.push(if reading.after_sync.is_delayed {
             Condition::ReloadDelayed(owed)

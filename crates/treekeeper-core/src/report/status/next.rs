@@ -280,6 +280,8 @@ impl Situation<'_> {
             Is::Undeployed | Is::VersionChanged | Is::Released(_) => {
                 vec![Step::inspect("see what the next sync would do", Subject::Plan)]
             }
+            Is::SearchFails { commit, last_loaded } => self.for_failing_search(commit, last_loaded.as_ref()),
+            Is::ReloadDelayed(_) | Is::Watching(_) if self.has(Kind::SearchFails) => Vec::new(),
             Is::ReloadDelayed(_) => vec![wait(
                 "wait until a daemon or the next sync has repeated the reload",
             )],
@@ -518,6 +520,30 @@ impl Situation<'_> {
         let mut overrides = Overrides::from_iter(options);
         overrides.force |= self.has(Kind::Stopped) || self.has(Kind::HostsConverging);
         Subject::Rollback(Box::new(RollbackBody::new(target.to_owned(), overrides)))
+    }
+
+    /// Returns the ways out of a commit whose searches fail without a verdict.
+    fn for_failing_search(&self, commit: &Revision, last_loaded: Option<&Revision>) -> Vec<Step> {
+        let mut steps = Vec::new();
+        if let Some(target) = last_loaded {
+            let overrides = Overrides::from_iter(self.has(Kind::HostsConverging).then_some(Override::Force));
+            steps
+                .push(Step::inspect("preview the rollback to", self.preview(target.as_str(), [])).of(target));
+            steps.push(
+                SyncCommand::new(Deployer::Rollback, target, overrides).step(Decide, "then roll back to"),
+            );
+        }
+        if !self.may_have_fix() {
+            steps.push(push_fix());
+        }
+
+        let accept = SyncCommand::new(
+            Deployer::Sync,
+            commit,
+            Overrides::from_iter([Override::DropReload]),
+        );
+        steps.push(accept.step(StepKind::Override, "if the handler is meant to fail, accept"));
+        steps
     }
 
     /// Returns the resume of a cluster whose commit has failed, but only as the alternative to a rollback.

@@ -59,6 +59,7 @@ fn meaning(kind: Kind) -> Meaning {
         Incomparable    => (Some(S::Incomparable), None,                 W::Unknown,     Some((C::Unknown, X::Unknown))),
         NoRepository    => (Some(S::Incomparable), None,                 W::Unknown,     Some((C::Unknown, X::Unknown))),
         ReloadDelayed   => (None,                  Some(H::NoVerdict),   W::Unknown,     Some((C::Unknown, X::Unknown))),
+        SearchFails     => (None,                  None,                 W::Unknown,     None),
         Overdue         => (None,                  Some(H::NoVerdict),   W::Unknown,     Some((C::Unknown, X::Unknown))),
         HostsConverging => (None,                  Some(H::Converging),  W::Converging,  Some((C::Converging, X::NotConverged))),
         HostsAbsent     => (None,                  None,                 W::Converging,  None),

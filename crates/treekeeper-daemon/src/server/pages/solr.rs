@@ -101,7 +101,8 @@ impl LastReload {
         let step = step_name(configset);
         let mut failures = stored.log.partial().into_iter().flat_map(|log| &log.failures);
         if let Some(failure) = failures.find(|failure| failure.is_open && failure.step == step) {
-            return LastReload::new(BAD, "failed", &failure.reason);
+            let word = if failure.is_refusal { "failed" } else { "warning" };
+            return LastReload::new(BAD, word, &failure.reason);
         }
         if let Some(owed) = stored.known_owed()
             && owed.steps.iter().any(|owed| owed.name() == step)
@@ -126,13 +127,5 @@ impl LastReload {
 
 /// Returns the name under which the failure log has the reloads for a configset.
 fn step_name(configset: &ZnodePath) -> String {
-    let reload = Reload {
-        configset: configset.clone(),
-        failed_before: Default::default(),
-        was_down: false,
-        done: Default::default(),
-        handlers: Default::default(),
-        untried_handlers: Default::default(),
-    };
-    FollowUpStep::Reload(reload).name()
+    FollowUpStep::Reload(Reload::new(configset.clone())).name()
 }

@@ -75,6 +75,8 @@ fn form(action: &Action) -> Option<(&'static str, String)> {
     let overrides = action.overrides();
     let force = ("force", if overrides.force { "true" } else { "" });
     Some(match action {
+        // The form of a sync has only the overrides that its plan needs.
+        Action::Sync(_) if overrides.drop_reload => return None,
         Action::Sync(sync) => {
             let commit = ("commit", sync.revision.as_deref().unwrap_or_default());
             match (overrides.repair, overrides.lifts_a_check()) {

@@ -9,6 +9,7 @@ use std::sync::Arc;
 use serde::{Deserialize, Serialize};
 
 use super::acl_rules::AclRule;
+use super::allowance::Allowance;
 use crate::model::{Encrypted, Ownership, SharedBytes, Tree, ZnodePath};
 
 /// The deletions that a sync may make in a managed root, depending on the kind of file that defines it.
@@ -42,6 +43,7 @@ pub struct DesiredTree {
     /// The rules for znodes that belong to applications; they take precedence over `tree`.
     pub ownership: Ownership,
     pub acl_rules: Arc<[AclRule]>,
+    pub allowances: Arc<[Allowance]>,
     /// The znodes whose data come from encrypted files.
     pub encrypted: Arc<BTreeMap<ZnodePath, Encrypted>>,
     /// The strictest `on_drift` of the repository files.
@@ -69,6 +71,7 @@ impl DesiredTree {
             mounted: Vec::new(),
             ownership: Ownership::default(),
             acl_rules: Arc::default(),
+            allowances: Arc::default(),
             encrypted: Arc::default(),
             on_drift: crate::model::OnDrift::default(),
         }

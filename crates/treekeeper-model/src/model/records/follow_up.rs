@@ -77,9 +77,64 @@ pub struct Reload {
     /// `None` cancels the check of an older record.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub handlers: BTreeMap<String, Option<String>>,
-    /// The handlers that could not be tried before the write, each with its collection. Their failure is only reported.
+    /// The handlers that could not be tried before the write, each with its collection.
     #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
     pub untried_handlers: BTreeMap<String, String>,
+    /// Whether the files are those of a new commit, which gets no verdict while `/select` or a ping fails.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_new_commit: bool,
+    /// The handlers that were seen to fail without proof against the commit, and have not answered since.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub doubted_handlers: BTreeSet<String>,
+    /// Whether an override has let the schema break the index, so that old documents can cause server errors.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_reindex: bool,
+    /// Whether Solr has refused the files, and no replica has loaded them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_loaded: bool,
+}
+
+impl Reload {
+    /// Returns the plain reload for a configset.
+    pub fn new(configset: ZnodePath) -> Reload {
+        Reload {
+            configset,
+            failed_before: BTreeSet::new(),
+            was_down: false,
+            done: BTreeSet::new(),
+            handlers: BTreeMap::new(),
+            untried_handlers: BTreeMap::new(),
+            is_of_new_commit: false,
+            doubted_handlers: BTreeSet::new(),
+            awaits_reindex: false,
+            never_loaded: false,
+        }
+    }
+
+    /// Adds the reload that a later operation of this kind owes for the same configset.
+    fn add_newer(&mut self, newer: Reload, kind: Kind) {
+        // Collections that were reloaded before the newer write must be reloaded again.
+        self.done = newer.done;
+        self.never_loaded = newer.never_loaded;
+        self.awaits_reindex |= newer.awaits_reindex;
+        self.is_of_new_commit |= newer.is_of_new_commit;
+
+        // A heal or a restore keeps the commit, and so the doubts about it.
+        if kind == Kind::Rollback {
+            self.is_of_new_commit = newer.is_of_new_commit;
+            self.doubted_handlers.clear();
+        } else if kind.is_deployment() {
+            self.doubted_handlers
+                .retain(|name| !newer.handlers.contains_key(name));
+        }
+        self.doubted_handlers.extend(newer.doubted_handlers);
+
+        // For each handler, the newer record's entry wins.
+        self.untried_handlers
+            .retain(|name, _| !newer.handlers.contains_key(name));
+        self.untried_handlers.extend(newer.untried_handlers);
+        self.handlers.extend(newer.handlers);
+    }
 }
 
 /// An attempt that left steps pending.
@@ -156,15 +211,8 @@ impl Owed {
         for step in newer.steps {
             let same = self.steps.iter_mut().find(|it| it.name() == step.name());
             match (same, step) {
-                (Some(FollowUpStep::Reload(older)), FollowUpStep::Reload(newer)) => {
-                    // Collections that were reloaded before the newer write must be reloaded again. For each
-                    // Solr search handler to check afterwards, the newer record's entry wins.
-                    older.done = newer.done;
-                    older
-                        .untried_handlers
-                        .retain(|name, _| !newer.handlers.contains_key(name));
-                    older.untried_handlers.extend(newer.untried_handlers);
-                    older.handlers.extend(newer.handlers);
+                (Some(FollowUpStep::Reload(older)), FollowUpStep::Reload(reload)) => {
+                    older.add_newer(reload, newer.kind);
                 }
                 (Some(FollowUpStep::Hook { paths, .. }), FollowUpStep::Hook { paths: newer, .. }) => {
                     paths.extend(newer);
@@ -366,12 +414,8 @@ mod tests {
 
     fn record(id: &str, kind: Kind, failed_before: &[&str]) -> Vec<u8> {
         let reload = Reload {
-            handlers: BTreeMap::new(),
-            untried_handlers: BTreeMap::new(),
-            configset: ZnodePath::fixed("/configs/shop"),
             failed_before: failed_before.iter().map(|core| (*core).to_owned()).collect(),
-            was_down: false,
-            done: BTreeSet::new(),
+            ..Reload::new(ZnodePath::fixed("/configs/shop"))
         };
         let paths = BTreeSet::from([ZnodePath::fixed("/app").join(id)]);
         Owed {

@@ -148,6 +148,7 @@ impl Evaluated {
             versions: Versions {
                 digest: self.digest.as_ref(),
                 reencrypts: self.reencrypts.as_deref(),
+                allowances: &self.files.desired.allowances,
                 ..self.resolved.versions(reading)
             },
             files: &self.files,

@@ -39,6 +39,7 @@ impl Resolved {
             former_path: self.former_path.as_deref(),
             digest: None,
             reencrypts: None,
+            allowances: &[],
         }
     }
 }

@@ -5,7 +5,7 @@
 use crate::gate;
 use crate::gate::{Policy, Target};
 use crate::model::cluster::{ClusterReading, ClusterState, StateNode};
-use crate::model::{Bump, ClusterVersion, Intent, Observed, Revision};
+use crate::model::{Allowance, Allowed, Bump, ClusterVersion, Intent, Observed, Revision, ZnodePath};
 use crate::operation::{Mode, SyncOptions};
 use crate::plan::TreeDigest;
 
@@ -21,6 +21,8 @@ pub struct Versions<'a> {
     pub digest: Option<&'a TreeDigest>,
     /// The digest in the state, if its tree differs from this one only in how files are encrypted.
     pub reencrypts: Option<&'a str>,
+    /// The commit's `[[allow]]` entries, once they are known.
+    pub allowances: &'a [Allowance],
 }
 
 impl Versions<'_> {
@@ -50,7 +52,7 @@ impl Versions<'_> {
 
     /// Returns whether the commit is deployed, so that `--prune-roots` deletes its orphans and changes nothing else.
     pub fn only_prunes(&self) -> bool {
-        self.options.prunes_deployed
+        (self.options.prunes_deployed || self.declares_pruning())
             && self
                 .cluster
                 .state
@@ -60,6 +62,22 @@ impl Versions<'_> {
             && self.is_recorded()
             && !self.adopts()
             && !self.is_other_meaning()
+    }
+
+    /// Returns whether a new commit may prune an orphan, although it may have the deployed tree.
+    fn declares_pruning(&self) -> bool {
+        let is_orphan = |root: &ZnodePath| {
+            self.cluster
+                .state
+                .state()
+                .is_some_and(|state| state.orphans.contains(&root.as_str()[1..]))
+        };
+        self.policy.intent == Intent::Deploy
+            && self
+                .allowances
+                .iter()
+                .any(|entry| matches!(&entry.allowed, Allowed::Prune(root) if is_orphan(root)))
+            && self.cluster.current().as_ref() != Some(&self.target.revision)
     }
 
     /// Returns whether `--adopt` has something to take over.

@@ -15,7 +15,7 @@ use crate::operation::read::unusable::reserved_for_hosts;
 use crate::operation::run::{End, Run};
 use crate::operation::types::denial;
 use crate::operation::{Event, Failure, Goal, Mode, Receipt};
-use crate::plan::{Change, OrphanReason, Plan, Secrets, TakeoverLosses};
+use crate::plan::{Change, OrphanReason, OverBudget, Plan, Secrets, TakeoverLosses};
 use crate::{gate, plan};
 
 /// Checks the plan of a sync, and adds its warnings to the receipt.
@@ -161,9 +161,9 @@ pub fn protected(plan: &Plan) -> Vec<Blocker> {
 }
 
 /// Returns the blockers for deletions that are not protected but need an explicit grant.
-pub fn losses(reading: &Reading<'_>, plan: &Plan) -> Vec<Blocker> {
+pub fn losses(reading: &Reading<'_>, plan: &Plan, over: Vec<OverBudget>) -> Vec<Blocker> {
     let granted = reading.policy.overrides.allow_delete;
-    let over = plan.over_budget(&reading.operation.context.delete_budget, granted);
+
     let unmanaged =
         not_taken_over(reading, plan).filter(|unmanaged| unmanaged.allowance() > granted.unwrap_or(0));
     let over = over.into_iter().map(Blocker::TooManyDeletes);

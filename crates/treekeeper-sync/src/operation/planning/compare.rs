@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use crate::model::cluster::Phase;
 use crate::model::protect::Protection;
-use crate::model::{DesiredTree, LiveTree, OnDrift, Revision};
+use crate::model::{Allowed, DesiredTree, LiveTree, OnDrift, Revision, ZnodePath};
 use crate::operation::evaluate::earlier::IntermediateCommits;
 use crate::operation::evaluate::{Deployment, Evaluated};
 use crate::operation::read::Reading;
@@ -26,6 +26,13 @@ pub async fn scope(run: &mut Run<'_>, reading: &Reading<'_>, commit: &mut Evalua
                 "{left:.12} cannot be read, so its [ownership] is not honored"
             ));
         }
+    }
+
+    // Only the deployed commit itself shows which `[[allow]]` entries are used.
+    if !commit.deployment(reading).declared_allowances().is_empty()
+        && let Some(deployed) = commit.deployment(reading).first_unread(reading.cluster.current())
+    {
+        commit.read_earlier(run, reading, deployed).await?;
     }
 
     let deployment = commit.deployment(reading);
@@ -138,9 +145,15 @@ impl Deployment<'_> {
         // a rollback deletes those that the undone syncs created.
         let undone = self.undone_roots(live);
         let mut prune = undone.clone();
-        if self.policy.overrides.prune_roots {
-            prune.extend(self.possible_orphans());
-        }
+        let is_allowed = |root: &str| {
+            self.allowances()
+                .any(|entry| entry.allowed == Allowed::Prune(ZnodePath::root().join(root)))
+        };
+        prune.extend(
+            self.possible_orphans()
+                .into_iter()
+                .filter(|root| self.policy.overrides.prune_roots || is_allowed(root)),
+        );
         let deployed_roots = match self.options.within {
             Some(_) => BTreeSet::new(),
             None => self.possible_orphans(),

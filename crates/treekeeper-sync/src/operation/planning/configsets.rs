@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::mem::take;
 
 use crate::gate::Blocker;
-use crate::model::{Intent, LiveTree, ZnodePath, printable};
+use crate::model::{Allowed, Intent, LiveTree, ZnodePath, printable};
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
@@ -21,6 +21,8 @@ pub struct SolrCheck {
     pub effect: PlanEffect,
     /// Whether the findings rest on an earlier answer of Solr.
     pub is_repeated: bool,
+    /// The names of the configsets for which an override has lifted a block.
+    pub reindexed: Vec<String>,
     /// Why Solr could not read a file of the plan.
     oversized: Vec<String>,
 }
@@ -97,6 +99,13 @@ fn check_rules<'a>(
     plan: &'a Plan,
 ) -> CheckRules<'a> {
     let admission = &reading.operation.options.admission;
+    let mut reindexed = reading.policy.overrides.allow_reindex.clone();
+    for entry in deployment.iter().flat_map(Deployment::allowances) {
+        if let Allowed::Reindex(name) = &entry.allowed {
+            reindexed.push(name.clone());
+        }
+    }
+
     CheckRules {
         generation: reading.cluster.state.state().map_or(0, |state| state.generation),
         removable: &reading.policy.overrides.remove_configset,
@@ -106,7 +115,7 @@ fn check_rules<'a>(
         is_repair: deployment.is_some_and(|it| {
             it.cluster.current().as_ref() == Some(&it.target.revision) && !it.versions.is_other_meaning()
         }),
-        reindexed: &reading.policy.overrides.allow_reindex,
+        reindexed,
         last_loaded: admission
             .last_loaded
             .as_ref()
@@ -130,7 +139,9 @@ fn index_query(effect: &PlanEffect) -> Option<IndexQuery> {
             .iter()
             .flat_map(|schema| schema.users.collections.clone())
             .collect(),
-        is_advisory: dependent.iter().all(|schema| !schema.may_block),
+        is_advisory: dependent
+            .iter()
+            .all(|schema| !schema.may_block || schema.is_allowed),
         polled: None,
     })
 }
@@ -149,13 +160,23 @@ impl SolrCheck {
                 receipt.warn_once(warning);
             }
         }
+        let mut reindexed = Vec::new();
         for schema in take(&mut effect.schemas) {
-            receipt.schema_findings.extend(schema.findings(indexes));
+            let mut findings = schema.findings(indexes);
+            if schema.is_allowed && findings.iter().any(|finding| finding.blocks) {
+                findings.iter_mut().for_each(|finding| finding.blocks = false);
+                reindexed.push(schema.configset.name().to_owned());
+                for owed in &mut effect.owed {
+                    owed.awaits_reindex |= owed.configset == schema.configset;
+                }
+            }
+            receipt.schema_findings.extend(findings);
             receipt.note_once(indexes.and_then(|indexes| schema.unchecked_note(indexes)));
         }
         SolrCheck {
             effect,
             is_repeated: indexes.is_some_and(|indexes| indexes.is_repeated),
+            reindexed,
             oversized,
         }
     }

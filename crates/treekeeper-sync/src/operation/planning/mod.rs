@@ -2,6 +2,7 @@
 
 mod acls;
 mod adopted;
+mod allowances;
 mod approval;
 mod checks;
 mod compare;
@@ -94,7 +95,14 @@ pub async fn plan(
 
     // Collect every blocker, so that the operator sees all of them at once.
     let mut blockers = checks::protected(&plan);
-    blockers.extend(checks::losses(reading, &plan));
+    let over = match subject.deployment(reading) {
+        Some(deployment) => deployment.over_budget(&plan, &mut run.receipt),
+        None => plan.over_budget(
+            &operation.context.delete_budget,
+            reading.policy.overrides.allow_delete,
+        ),
+    };
+    blockers.extend(checks::losses(reading, &plan, over));
     blockers.extend(draft.blockers);
     blockers.extend(progress.backup_blocker());
     if operation.options.mode == Mode::Plan {
@@ -170,7 +178,10 @@ async fn make_draft(
         .fold(wire.acl_bytes, usize::max);
 
     let mut draft = match deployment {
-        Some(deployment) => checks::check_sync(run, deployment, plan, live, progress)?,
+        Some(deployment) => {
+            deployment.report_allowances(&mut plan, &solr, &mut run.receipt);
+            checks::check_sync(run, deployment, plan, live, progress)?
+        }
         None => checks::check_edit(reading, plan, live)?,
     };
     draft.blockers.extend(solr.blockers(&run.receipt));

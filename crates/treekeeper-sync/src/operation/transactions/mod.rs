@@ -245,7 +245,14 @@ impl<'a> Assembler<'a> {
             .chain(self.lock.release_ops())
             .collect();
         let (steps, stored) = self.steps_with_store(plan, self.batches(plan, &batch_head, &around)?, 1);
-        let applying = deployment.applying_state(state, hosts, steps.changes.len(), identities, self.now);
+        let applying = deployment.applying_state(
+            state,
+            &self.checked.plan,
+            hosts,
+            steps.changes.len(),
+            identities,
+            self.now,
+        );
         let states = [applying, finished];
         let mut transactions = deployment.marked(steps.changes, hosts, state, state_version, states, tail);
         transactions[0].head.extend(owing);

@@ -66,6 +66,7 @@ impl Deployment<'_> {
         state.lock = self.policy.lock;
         state.hosts = self.cluster.hosts_path.clone();
         state.grants = KeptGrants::default();
+        state.note_allowed(&self.target.revision, &plan.allowed);
         state.protected = self.protected_from_now_on();
 
         // The same tree keeps its digest in the format that it has, which older releases may still read.
@@ -94,6 +95,7 @@ impl Deployment<'_> {
     pub fn applying_state(
         &self,
         read: &ClusterState,
+        plan: &Plan,
         hosts: &HostsNode,
         steps: usize,
         identities: Option<&[String]>,
@@ -141,6 +143,7 @@ impl Deployment<'_> {
 
         // The sync that finishes an interrupted one must not need the operator's flags again.
         state.grants = self.policy.overrides.kept_for(revision);
+        state.note_allowed(revision, &plan.allowed);
 
         // The new commit's protections apply at once; protections that it removes last until it is completely applied.
         state.protected.extend(self.protected_from_now_on());

@@ -11,7 +11,7 @@ use crate::model::backup::OriginalZnode;
 use crate::model::cluster::Meaning;
 use crate::model::protect::Glob;
 use crate::model::secret::SecretNames;
-use crate::model::{Bump, OnDrift, Ownership, SharedBytes, ZnodePath};
+use crate::model::{AllowKind, Bump, OnDrift, Ownership, SharedBytes, ZnodePath};
 use crate::operation::{BackupRules, FollowUpRules, Hook};
 use crate::plan::{BatchLimits, DeleteBudget, DriftFingerprint, Trim};
 
@@ -34,6 +34,8 @@ pub struct SyncOptions {
     pub held: HeldDrift,
     /// Whether the orphans of a commit that is already deployed are pruned, without a repair.
     pub prunes_deployed: bool,
+    /// The kinds of `[[allow]]` entries that count.
+    pub allow_from_git: Vec<AllowKind>,
     /// Whether the plan only lists drift, so that no backup of it is announced.
     pub is_comparison: bool,
     /// Top-level znodes that tree files may define although running systems are known to write there.

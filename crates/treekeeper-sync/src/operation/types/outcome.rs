@@ -11,7 +11,7 @@ use crate::code::Code;
 use crate::gate::{Blocker, TargetBranch};
 use crate::model::cluster::ClusterState;
 use crate::model::remedy::LiftBlocker;
-use crate::model::{ClusterVersion, Revision, RootScope, Zxid, printable};
+use crate::model::{Allowed, ClusterVersion, Revision, RootScope, ZnodePath, Zxid, printable};
 use crate::operation::{Backup, CheckOutcome, Failure, LockHeld, Op, Restricted, Stale};
 use crate::plan::saved::PlanBase;
 use crate::plan::{Batch, LastWrite, Origins, Plan};
@@ -168,6 +168,8 @@ pub struct Receipt {
     pub needs_repair: bool,
     /// Whether the plan only prunes the orphans of the deployed commit.
     pub only_prunes: bool,
+    /// The `[[allow]]` entries that the commit needs and lacks.
+    pub missing_allowances: Vec<Allowed>,
     /// Whether the rollback's plan removes roots without `--prune-roots`.
     pub removes_added_roots: bool,
     /// The blockers that would refuse a sync of the plan (`Mode::Plan` only).
@@ -279,6 +281,17 @@ impl Receipt {
         match &self.outcome {
             Outcome::Refused(blockers) => blockers,
             _ => &self.blockers,
+        }
+    }
+
+    /// Removes the findings about a configset, with their warnings.
+    pub fn forget_findings(&mut self, configset: &ZnodePath) {
+        for finding in self
+            .schema_findings
+            .extract_if(.., |finding| finding.configset == configset.as_str())
+        {
+            self.warnings
+                .retain(|warning| !warning.starts_with(&finding.message));
         }
     }
 

@@ -7,7 +7,7 @@ use crate::solr::xml::Element;
 
 /// The attributes whose files are sets of words, in any order.
 const WORD_SETS: [&str; 4] = ["words", "protected", "articles", "tags"];
-/// The steps for synonyms, which are meant to differ between indexing and queries.
+/// The steps for synonyms, whose files can be edited freely at query time.
 const SYNONYM_STEPS: [&str; 5] = [
     "filter synonym",
     "filter synonymgraph",
@@ -39,16 +39,16 @@ impl Analyzer {
         Analyzer::of(field_type, [Some("index"), None, Some("query")], resources)
     }
 
-    /// Returns the digest of the steps in which the query analyzer differs from this one, apart from synonyms.
+    /// Returns the digest of the steps in which the query analyzer differs from this one, without the synonyms' files.
     pub fn asymmetry(&self, field_type: &Element, resources: &mut Resources<'_>) -> Option<u64> {
         let query = Analyzer::of(field_type, [Some("query"), None, Some("index")], resources);
         let [ours, theirs] = [self, &query].map(|analyzer| {
-            Vec::from_iter(
-                analyzer
-                    .steps
-                    .iter()
-                    .filter(|(name, _)| !SYNONYM_STEPS.contains(&name.as_str())),
-            )
+            Vec::from_iter(analyzer.steps.iter().map(|(name, settings)| {
+                (
+                    name,
+                    (!SYNONYM_STEPS.contains(&name.as_str())).then_some(settings),
+                )
+            }))
         });
         if ours == theirs {
             return None;

@@ -29,6 +29,8 @@ pub struct SchemaCheck {
     pub users: ConfigsetUsers,
     /// Whether a change that breaks an index is refused.
     pub may_block: bool,
+    /// Whether an override lifts that refusal.
+    pub is_allowed: bool,
     /// The handlers of the collections whose configuration or schema has changed, by the files that they name.
     pub(in crate::solr) handlers: BTreeMap<OwnFiles, HandlerTests>,
     comparisons: Vec<Comparison>,
@@ -61,6 +63,7 @@ impl SchemaCheck {
             configset: configset.clone(),
             users: users.clone(),
             may_block: false,
+            is_allowed: false,
             handlers: BTreeMap::new(),
             comparisons: Vec::new(),
             unjudged: BTreeSet::new(),
@@ -175,6 +178,7 @@ impl SchemaCheck {
                     && !holders.is_empty(),
                 collections: evidence.map_or(users, Holders::all),
                 message: printable(&message).into_owned(),
+                unused_allowances: Vec::new(),
                 fields,
                 change: cause,
             });
@@ -204,6 +208,7 @@ impl SchemaCheck {
             blocks: false,
             is_unconfirmed: false,
             message: printable(&message).into_owned(),
+            unused_allowances: Vec::new(),
         })
     }
 

@@ -32,6 +32,9 @@ pub struct SchemaFinding {
     pub is_unconfirmed: bool,
     /// The whole finding in words.
     pub message: String,
+    /// Why matching `[[allow]]` entries do not count.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    pub unused_allowances: Vec<String>,
 }
 
 /// The kind of harm.

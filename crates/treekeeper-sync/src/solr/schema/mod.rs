@@ -15,6 +15,7 @@ mod field;
 mod finding;
 mod form;
 mod index;
+mod parameters;
 mod resources;
 #[cfg(test)]
 mod tests;

@@ -195,14 +195,16 @@ fn parameters_may_use_aliases_macros_and_local_parameters() {
     };
     let valid = "<str name='qf'>price^2 a_s who ${more:price b_s} $other t_${lang}</str><str name='f.who.qf'>price</str>
         <arr name='facet.field'><str>{!ex=a key='The price'}price</str></arr><str name='update.chain'>${chain}</str>";
-    assert_eq!(
-        messages(&with(""), &with(valid)),
-        "shop: not checked: handler \"/a\""
+    let note = messages(&with(""), &with(valid));
+    assert!(
+        note.starts_with("shop: not checked: f.who.qf of handler") && !note.contains('\n'),
+        "{note}"
     );
     assert_eq!(
         messages(&with(""), &with(&valid.replace("}price", "}prize"))),
-        "prize: not a field, but named in facet.field of /a. Requests to products that rely on it would fail.\n\
-         shop: not checked: handler \"/a\""
+        format!(
+            "prize: not a field, but named in facet.field of /a. Requests to products that rely on it would fail.\n{note}"
+        )
     );
 }
 
@@ -238,4 +240,79 @@ fn every_opened_segment_counts_and_responses_complete_each_other() {
     );
     index.add(&json!({"shards": {"a": shard(&json!({})), "b": shard(&opened)}}));
     assert_eq!(index.gap, None);
+}
+
+#[test]
+fn the_note_names_a_parameter_unless_only_verified_fields_have_changed() {
+    let version = |list: &str, name: &str, value: &str| {
+        let parameter = if value.is_empty() {
+            String::new()
+        } else {
+            format!("<str name='{name}'>{value}</str>")
+        };
+        let config = format!(
+            "<config><requestHandler name='/a'><lst name='{list}'>{parameter}</lst></requestHandler></config>"
+        );
+        files(
+            &(price("text") + "<field name='id' type='string'/>"),
+            &[("solrconfig.xml", &config)],
+        )
+    };
+    for (list, name, before, after, label) in [
+        ("defaults", "fl", "id,[docid]", "id,[docid], price score", ""),
+        ("defaults", "qf", "id", "id price^2", ""),
+        ("defaults", "pf", "", "price", ""),
+        ("defaults", "fl", "id", "id,prize", "fl"),
+        ("defaults", "fl", "id", "*", "fl"),
+        ("defaults", "fl", "id", "", "fl"),
+        ("defaults", "fq", "id:public", "", "fq"),
+        ("appends", "fl", "id", "id,price", "fl in appends"),
+        ("invariants", "rows", "10", "20", "rows in invariants"),
+    ] {
+        let expected = if label.is_empty() {
+            String::new()
+        } else {
+            format!("shop: not checked: {label} of handler \"/a\"")
+        };
+        assert_eq!(
+            messages(&version(list, name, before), &version(list, name, after)),
+            expected
+        );
+    }
+}
+
+#[test]
+fn the_note_names_changes_that_only_look_harmless() {
+    let version = |from: &str, to: &str| {
+        let [fields, config, synonyms] = [
+            "<fieldType name='t' class='solr.TextField'><analyzer type='index'/><analyzer type='query'>\
+             <filter name='synonymGraph' synonyms='s.txt'/><!--Q--></analyzer></fieldType>\
+             <field name='a' type='t' stored='false'/><dynamicField name='*' type='ignored'/>",
+            "<config><query><filterCache size='512'/></query></config>",
+            "couch, sofa",
+        ]
+        .map(|text| text.replace(from, to));
+        files(&fields, &[("solrconfig.xml", &config), ("s.txt", &synonyms)])
+    };
+    for (from, to, label) in [
+        ("512", "1024", ""),
+        ("sofa", "settee", ""),
+        ("size=", "enabled='false' size=", "filterCache"),
+        (
+            "<!--Q-->",
+            "<filter name='synonym' synonyms='s.txt'/>",
+            "query analyzer of type \"t\"",
+        ),
+        ("stored='false'", "", "stored of field \"a\""),
+        (
+            "<dynamicField name='*' type='ignored'/>",
+            "",
+            "removed catch-all field \"*\"",
+        ),
+    ] {
+        assert_eq!(
+            messages(&version("", ""), &version(from, to)).trim_start_matches("shop: not checked: "),
+            label
+        );
+    }
 }

@@ -7,6 +7,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::changes::{VALUE_PROPERTIES, of_stored_values};
 use super::definition::Schema;
 use super::field::{FORM_PROPERTIES, Field, FieldType, VECTOR_PROPERTIES};
+use super::parameters::{Parameters, list_in};
 use super::resources::{Resources, Syntax, digest, outline, whole};
 use crate::solr::cloud::OwnFiles;
 use crate::solr::config::SolrConfig;
@@ -16,18 +17,21 @@ use crate::solr::xml::{Element, Xml};
 
 /// The elements that only group settings.
 const SECTIONS: [&str; 4] = ["query", "updateHandler", "indexConfig", "requestDispatcher"];
-const HARMLESS_SETTINGS: [&str; 17] = [
+const CACHES: [&str; 5] = [
     "cache",
-    "commitWithin",
     "documentCache",
-    "enableLazyFieldLoading",
     "fieldValueCache",
     "filterCache",
+    "queryResultCache",
+];
+const CACHE_SIZES: [&str; 4] = ["size", "initialSize", "autowarmCount", "maxRamMB"];
+const HARMLESS_SETTINGS: [&str; 12] = [
+    "commitWithin",
+    "enableLazyFieldLoading",
     "infoStream",
     "luceneMatchVersion",
     "maxBufferedDocs",
     "maxWarmingSearchers",
-    "queryResultCache",
     "queryResultMaxDocsCached",
     "queryResultWindowSize",
     "ramBufferSizeMB",
@@ -65,6 +69,8 @@ pub(super) struct Parts {
     digests: BTreeMap<String, Vec<u64>>,
     /// The automatic commits that are turned on. Their times are harmless, but their end is not.
     commits: BTreeSet<String>,
+    /// The request parameters, by the label of their owner.
+    parameters: BTreeMap<String, Parameters>,
 }
 
 impl Parts {
@@ -72,7 +78,7 @@ impl Parts {
     pub fn of(config: &SolrConfig<'_>, xml: &Xml, schema: &Schema, resources: &mut Resources<'_>) -> Parts {
         let mut parts = Parts::default();
         for element in &config.parts {
-            parts.add_setting(element, resources);
+            parts.add_setting(element, schema, resources);
         }
         for element in xml.root.iter().flat_map(|root| &root.children) {
             parts.add_definition(element);
@@ -88,6 +94,15 @@ impl Parts {
 
     /// Returns the labels of the parts that were added, changed or removed.
     pub fn differences(&self, new: &Parts) -> BTreeSet<String> {
+        let kept = self
+            .parameters
+            .iter()
+            .filter_map(|(owner, before)| Some((owner, before, new.parameters.get(owner)?)));
+        let parameters = kept.flat_map(|(owner, before, after)| {
+            before
+                .differences(after)
+                .map(move |name| format!("{name} of {owner}"))
+        });
         let labels = self
             .digests
             .keys()
@@ -98,6 +113,7 @@ impl Parts {
             .filter(|label| self.digests.get(*label) != new.digests.get(*label))
             .chain(self.commits.difference(&new.commits))
             .cloned()
+            .chain(parameters)
             .collect()
     }
 
@@ -108,13 +124,14 @@ impl Parts {
         }
     }
 
-    fn add_setting(&mut self, element: &Element, resources: &mut Resources<'_>) {
+    fn add_setting(&mut self, element: &Element, schema: &Schema, resources: &mut Resources<'_>) {
         let (content, files) = match element.name.as_str() {
             name if HARMLESS_SETTINGS.contains(&name) || !element.is_enabled() => return,
+            name if CACHES.contains(&name) => return self.add_cache(element),
             "autoCommit" | "autoSoftCommit" => return self.add_commit(element),
             name if SECTIONS.contains(&name) => {
                 for child in &element.children {
-                    self.add_setting(child, resources);
+                    self.add_setting(child, schema, resources);
                 }
                 if element.attributes.is_empty() {
                     return;
@@ -141,13 +158,43 @@ impl Parts {
                 )
             }
             "requestHandler" | "initParams" | PARAMETER_SET => {
-                (outline(element, &parameter), resources.named_in(element))
+                self.parameters
+                    .entry(element.label())
+                    .or_default()
+                    .add(element, schema);
+                (
+                    outline(element, &|child| {
+                        list_in(element, child).is_none().then(|| whole(child))
+                    }),
+                    resources.named_in(element),
+                )
             }
             // The file that it names is the schema, which has its own rules.
             "schemaFactory" => (whole(element), Vec::new()),
             _ => (whole(element), resources.named_in(element)),
         };
         self.add(element.label(), digest((content, files)));
+    }
+
+    fn add_cache(&mut self, element: &Element) {
+        let is_setting = |name: &str| !CACHE_SIZES.contains(&name) && name != "base";
+        let digests = self.digests.entry(element.label()).or_default();
+        digests.extend(
+            element
+                .attributes
+                .iter()
+                .chain(&element.variables)
+                .filter(|(name, _)| is_setting(name))
+                .map(digest),
+        );
+        // The overlay has its settings as children.
+        digests.extend(
+            element
+                .children
+                .iter()
+                .filter(|child| is_setting(&child.name))
+                .map(whole),
+        );
     }
 
     fn add_commit(&mut self, element: &Element) {
@@ -189,26 +236,6 @@ impl Parts {
     }
 }
 
-/// Returns the digest of a parameter or a list of them, without what is harmless.
-fn parameter(element: &Element) -> Option<u64> {
-    match element.key() {
-        _ if !element.variables.is_empty() || element.text.is_empty() => Some(outline(element, &parameter)),
-        "rows" if element.text.parse::<u16>().is_ok() => None,
-        "df" => Some(digest((whole(element), element.is_padded))),
-        "qf" => Some(digest(BTreeSet::from_iter(
-            element.text.split_whitespace().map(without_boost),
-        ))),
-        _ => Some(whole(element)),
-    }
-}
-
-fn without_boost(word: &str) -> &str {
-    match word.split_once('^') {
-        Some((name, boost)) if boost.parse::<f32>().is_ok_and(|boost| boost >= 0.0) => name,
-        _ => word,
-    }
-}
-
 /// Returns the labels of the unjudged changes to fields, and to the types that the configuration names.
 pub(super) fn of_fields(old: &Schema, new: &Schema, config: &SolrConfig<'_>) -> BTreeSet<String> {
     let types_in_use = |schema: &Schema| -> BTreeSet<String> {
@@ -221,6 +248,21 @@ pub(super) fn of_fields(old: &Schema, new: &Schema, config: &SolrConfig<'_>) -> 
 
     let mut labels = BTreeSet::new();
     for name in old.names().chain(new.names()).collect::<BTreeSet<_>>() {
+        match (
+            old.lookup(name)
+                .filter(|before| before.is_written() || before.name == name),
+            new.lookup(name),
+        ) {
+            // Solr refuses the documents whose surplus fields this pattern has swallowed.
+            (Some(before), None) if !before.is_written() && name.contains('*') => {
+                labels.insert(format!("removed catch-all field \"{name}\""));
+            }
+            (Some(before), Some(after)) if !before.is("stored") && after.is("stored") => {
+                labels.insert(format!("stored of field \"{name}\""));
+            }
+            _ => {}
+        }
+
         let Some(after) = new.written(name) else { continue };
         match old.written(name) {
             Some(before) if before == after => {}

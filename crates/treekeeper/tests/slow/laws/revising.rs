@@ -181,10 +181,11 @@ fn meaning(answer: Result<Evaluation, Failure>) -> Result<String, String> {
                 acl_rules,
                 encrypted,
                 on_drift,
+                allowances,
             } = &*desired;
             let nodes: Vec<_> = tree.walk().map(|id| (tree.path(id), tree.content(id))).collect();
             Ok(format!(
-                "{names:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {acl_rules:?} {encrypted:?} {on_drift:?} {nodes:?} {digest}"
+                "{names:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {acl_rules:?} {encrypted:?} {on_drift:?} {allowances:?} {nodes:?} {digest}"
             ))
         }
         other => Err(format!("{other:?}")),

@@ -10,23 +10,28 @@ use super::ROOT;
 use crate::parts::program;
 use crate::solr_cloud::{SOLR_9, SOLR_10, SolrNode};
 use crate::support::fixture::Fixture;
+use crate::support::treekeeper::Treekeeper;
 
 fn example() -> Fixture {
-    let fixture = Fixture::new();
+    let fixture = with_example(Fixture::new());
+    fixture.commit_work_tree("The example");
+    fixture
+}
+
+fn with_example(fixture: Fixture) -> Fixture {
     let copied = Command::new("cp")
         .arg("-R")
         .arg(format!("{ROOT}/examples/solr/."))
         .arg(fixture.repository.path())
         .status();
     assert!(copied.unwrap().success());
-    fixture.commit_work_tree("The example");
     fixture
 }
 
-fn edit(fixture: &Fixture, name: &str, from: &str, to: &str) {
+fn edit(fixture: &Fixture, name: &str, from: &str, to: &str) -> String {
     let file = fixture.repository.path().join("configsets/shop").join(name);
     fs::write(&file, fs::read_to_string(&file).unwrap().replace(from, to)).unwrap();
-    fixture.commit_work_tree("A change");
+    fixture.commit_work_tree("A change")
 }
 
 #[test]
@@ -73,7 +78,7 @@ fn the_script_passes_a_good_change_and_names_the_cause_of_a_bad_one() {
             "solrconfig.xml",
             "SearchHandler",
             "SerchHandler",
-            9,
+            1,
             "Error loading class 'solr.SerchHandler'",
         ),
         (
@@ -81,7 +86,7 @@ fn the_script_passes_a_good_change_and_names_the_cause_of_a_bad_one() {
             "schema.xml",
             "stopwords.txt",
             "gone.txt",
-            9,
+            1,
             "Can't find resource 'gone.txt'",
         ),
         (
@@ -101,37 +106,146 @@ fn the_script_passes_a_good_change_and_names_the_cause_of_a_bad_one() {
             "check its update chain",
         ),
     ] {
-        let (fixture, home, ports) = (example(), tempfile::tempdir().unwrap(), free_ports(2));
+        let fixture = example();
         edit(&fixture, name, from, to);
-        let solr = SolrNode::script(version, home.path());
-        let start = format!(
-            "#!/bin/sh\nexec {:?} start --foreground --force --port $SOLR_PORT --zk-host $ZK_HOST --solr-home {:?}\n",
-            solr.get_program(),
-            home.path()
-        );
-        fs::write(fixture.repository.path().join("start-solr"), start).unwrap();
-
-        let own = Path::new(env!("CARGO_BIN_EXE_treekeeper")).parent().unwrap();
-        let path = format!(
-            "{}:{}:{}",
-            own.display(),
-            std::env::var("PATH").unwrap(),
-            program("").display()
-        );
-        let output = Command::new(fixture.repository.path().join("try-change"))
-            .arg("HEAD~1")
-            .envs(solr.get_envs().filter_map(|(name, value)| Some((name, value?))))
-            .env("PATH", path)
-            .env("HOME", fixture.repository.home())
-            .env("SOLR_PORT", ports[0].to_string())
-            .env("STOP_PORT", ports[1].to_string())
-            .env("GC_TUNE", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1")
-            .output()
-            .unwrap();
-        let said = String::from_utf8_lossy(&output.stderr) + String::from_utf8_lossy(&output.stdout);
-        assert!(
-            output.status.code() == Some(code) && said.contains(words),
-            "{to}: {said}"
-        );
+        try_change(&fixture, version, code, words);
     }
+}
+
+#[test]
+fn the_script_passes_a_repair_and_a_retirement_but_no_failing_handler() {
+    let fixture = example();
+    edit(&fixture, "schema.xml", "lowercase", "lowercas");
+    edit(&fixture, "schema.xml", "lowercas", "lowercase");
+    try_change(&fixture, SOLR_10, 0, "the upgrade is not tried");
+
+    let repository = &fixture.repository;
+    repository.git(&["mv", "configsets/shop", "configsets/spare"]);
+    repository.git(&["rm", "documents/products.json"]);
+    fs::write(repository.path().join("queries.txt"), "").unwrap();
+    let settings = repository.path().join("treekeeper.toml");
+    fs::write(
+        &settings,
+        fs::read_to_string(&settings)
+            .unwrap()
+            .split("[[collection]]")
+            .next()
+            .unwrap(),
+    )
+    .unwrap();
+    fixture.commit_work_tree("Retire the shop");
+    try_change(
+        &fixture,
+        SOLR_10,
+        0,
+        "no collection has loaded the configset spare",
+    );
+
+    let fixture = example();
+    edit(
+        &fixture,
+        "solrconfig.xml",
+        "</config>",
+        "<requestHandler name='/find' class='solr.SearchHandler'/></config>",
+    );
+    try_change(&fixture, SOLR_10, 1, "error: /find of products fails");
+}
+
+#[test]
+fn a_declared_reindex_passes_the_script_and_both_stages_once() {
+    let fixture = with_example(Fixture::builder().clusters(&["dev-1", "prod-1"]).build());
+    let mut configuration = format!(
+        "git.url = {:?}\nallow_from_git = ['reindex']\n[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\napprove = true\n",
+        fixture.repository.url()
+    );
+    let first = fixture.commit_work_tree("The example");
+    let settings = fixture.repository.path().join("treekeeper.toml");
+    fs::write(
+        &settings,
+        fs::read_to_string(&settings).unwrap() + "[[allow]]\nreindex = 'shop'\nreason = 'OPS-12'\n",
+    )
+    .unwrap();
+    let declared = edit(&fixture, "schema.xml", "type=\"pint\"", "type=\"plong\"");
+    try_change(&fixture, SOLR_10, 0, "The change works.");
+
+    let mut nodes = Vec::new();
+    for stage in ["dev", "prod"] {
+        let connect = &fixture.clusters[&format!("{stage}-1")].connect;
+        let solr = SolrNode::start(connect, "");
+        let alone = Treekeeper::new(connect, fixture.repository.path());
+        alone.configure(&format!("solr.url = '{}'", solr.url()));
+        alone.run(&["sync", "--revision", &first]).expect(0);
+        alone
+            .run(&["collections", "--create", "--minimal", "--yes"])
+            .expect(0);
+        solr.ask("products/update?commit=true", r#"[{"id":"1","price":1}]"#);
+        configuration += &format!(
+            "[clusters.{stage}-1]\nzookeeper = '{connect}'\nstage = '{stage}'\nsolr.url = '{}'\n",
+            solr.url()
+        );
+        nodes.push(solr);
+    }
+    fixture.configure(&configuration);
+    let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);
+    fixture.wait_for_verdict("dev-1", &declared, "passed");
+    assert_eq!(fixture.version_of("prod-1"), first);
+
+    let head = format!("GET /fleet/approve?stage=prod&commit={declared} HTTP/1.1\r\nHost: localhost");
+    let (_, form) = crate::support::requests::request(&address, &head, "");
+    assert!(
+        form.contains("allowed by the commit") && form.contains("OPS-12"),
+        "{form}"
+    );
+    fixture.run(&format!("approve prod {declared} --yes")).expect(0);
+    fixture.wait_for_verdict("prod-1", &declared, "passed");
+
+    edit(
+        &fixture,
+        "schema.xml",
+        "\"price\" type=\"plong\"",
+        "\"price\" type=\"string\"",
+    );
+    daemon.line_with("TK1031");
+    assert!(
+        fixture
+            .run("plan --cluster dev-1")
+            .stderr
+            .contains("is already used")
+    );
+}
+
+/// Runs the script on the last commit, and checks its result.
+fn try_change(fixture: &Fixture, version: &'static str, code: i32, words: &str) {
+    let home = tempfile::tempdir().unwrap();
+    let ports = free_ports(2);
+    let solr = SolrNode::script(version, home.path());
+    let start = format!(
+        "#!/bin/sh\nexec {:?} start --foreground --force --port $SOLR_PORT --zk-host $ZK_HOST --solr-home {:?}\n",
+        solr.get_program(),
+        home.path()
+    );
+    fs::write(fixture.repository.path().join("start-solr"), start).unwrap();
+
+    let own = Path::new(env!("CARGO_BIN_EXE_treekeeper")).parent().unwrap();
+    let path = format!(
+        "{}:{}:{}",
+        own.display(),
+        std::env::var("PATH").unwrap(),
+        program("").display()
+    );
+    let output = Command::new(fixture.repository.path().join("try-change"))
+        .arg("HEAD~1")
+        .envs(solr.get_envs().filter_map(|(name, value)| Some((name, value?))))
+        .env("PATH", path)
+        .env("HOME", fixture.repository.home())
+        .env("SOLR_PORT", ports[0].to_string())
+        .env("STOP_PORT", ports[1].to_string())
+        .env("GC_TUNE", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1")
+        .output()
+        .unwrap();
+    let said = String::from_utf8_lossy(&output.stderr) + String::from_utf8_lossy(&output.stdout);
+    assert!(
+        output.status.code() == Some(code) && said.contains(words),
+        "{words}: {said}"
+    );
 }

@@ -50,6 +50,7 @@ const CONFIG: &str = "<config><luceneMatchVersion>9.0</luceneMatchVersion>
 /// - `warns`: there is a warning, and Solr gives other results or refuses the document for another reason.
 /// - `notes`: the same happens, and the change is named as not checked.
 /// - `fails`: a handler no longer answers, and the commit is rolled back.
+/// - `mentions`: the change is named as not checked, although these documents show no difference.
 /// - `harmless`: there is no finding, and no difference.
 const CASES: &str = "\
 refuses  | string | text
@@ -116,12 +117,12 @@ fails    | string | sku^2 => skus^2
 fails    | string | 'lazy' class='solr.Search => 'lazy' class='solr.Serch
 harmless | string | <!--S--> => <field name='new' type='key'/>
 harmless | string | <!--S--> => <field name='new' type='key' required='true' default='x'/>
-harmless | text | <!--Q--> => <filter name='synonymGraph' synonyms='synonyms.txt'/>
+mentions | text | <!--Q--> => <filter name='synonymGraph' synonyms='synonyms.txt'/>
 harmless | string | '512' => '1024'
 harmless | string | keyword
 harmless | text | text indexed='true' omitNorms='false' termVectors='false'
 harmless | text | <tokenizer name='standard' => <tokenizer class='solr.StandardTokenizerFactory'
-harmless | string stored='false' | string
+mentions | string stored='false' | string
 harmless | key | key stored='false'
 harmless | level | </enum> => <value>staff</value></enum>
 harmless | tint indexed='false' docValues='false' | pint indexed='false' docValues='false'
@@ -230,7 +231,7 @@ fn check(solr: &SolrNode, shop: &Shop, [expected, before, after]: [&str; 3]) {
         assert_eq!(reply["schema_findings"].is_null(), expected == "harmless");
         assert_eq!(
             reply["schema_findings"][0]["change"] == "not checked",
-            expected == "notes"
+            matches!(expected, "notes" | "mentions")
         );
     }
     if exit == 3 {
@@ -255,7 +256,7 @@ fn check(solr: &SolrNode, shop: &Shop, [expected, before, after]: [&str; 3]) {
     let works = added.is_ok() && is_stored && old_results == results && search() == results;
     assert_eq!(
         works,
-        matches!(expected, "fails" | "harmless"),
+        matches!(expected, "fails" | "mentions" | "harmless"),
         "{added:?} {results:?} {old_results:?}"
     );
 

@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use treekeeper_core::model::cluster::LockStyle;
 use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{Bump, Mount, OnDrift, Overlay};
+use treekeeper_core::model::{AllowKind, Bump, Mount, OnDrift, Overlay};
 
 use crate::zk::SessionOptions;
 
@@ -65,6 +65,8 @@ pub struct Config {
     /// Not set: "overwrite", or "keep" for a daemon that reports drift.
     #[schemars(example = &"keep")]
     pub on_drift: Option<OnDrift>,
+    /// The kinds of `[[allow]]` entries that this cluster accepts from commits: "reindex", "prune" and "delete".
+    pub allow_from_git: Vec<AllowKind>,
     /// Mounts in addition to those in the repository file.
     pub mount: Vec<Mount>,
     /// Commands that run after a sync, each with `run` and the `paths` whose changes trigger it. With

@@ -100,6 +100,14 @@ pub struct RanBefore {
     pub commit: Revision,
 }
 
+/// The `[[allow]]` entries that have taken effect in a sync, for its notification. No gate depends on them.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct UsedAllowances {
+    /// The commit of that sync; an earlier release keeps this field when it deploys another commit.
+    pub at: Revision,
+    pub entries: Vec<String>,
+}
+
 /// How an earlier transaction of a sync ended.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 pub struct PastOutcome {
@@ -158,6 +166,8 @@ pub struct ClusterState {
     /// The last commit that the hosts ran before the deployed one.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub ran_before: Option<RanBefore>,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub allowed: Option<UsedAllowances>,
     /// Which writes of `/hosts` have chosen no version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub carried: Option<super::CarriedVersion>,
@@ -246,6 +256,7 @@ impl ClusterState {
             pinned: None,
             rollback_target: None,
             ran_before: None,
+            allowed: None,
             carried: None,
             protected: Vec::new(),
             identities: Vec::new(),
@@ -321,6 +332,17 @@ impl ClusterState {
         let recorded = self.meaning.as_ref()?;
         let configured = self.configured_path.as_ref().map(|path| recorded.at(path));
         (recorded != ours && configured.as_ref() != Some(ours)).then_some(recorded)
+    }
+
+    /// Records the `[[allow]]` entries that take effect in the sync of a commit.
+    pub fn note_allowed(&mut self, commit: &Revision, entries: &[String]) {
+        self.allowed.take_if(|used| used.at != *commit);
+        if !entries.is_empty() {
+            self.allowed = Some(UsedAllowances {
+                at: commit.clone(),
+                entries: entries.to_vec(),
+            });
+        }
     }
 
     /// Notes that `commit` has the tree of `tree_sha256`.

@@ -96,7 +96,7 @@ fn harmless_changes_pass_in_silence() {
         </enum> => <value>staff</value></enum>
         TrieIntField => IntPointField
         type='shape' => type='shape' termVectors='true'
-        <!--Q--> => <filter name='synonymGraph' synonyms='unused.txt'/>
+        body^2 => id^2
         <!--S--> => <field name='new' type='de'/>
         <!--S--> => <dynamicField name='*' type='ignored'/>"#;
     for edit in edits.lines() {
@@ -114,7 +114,7 @@ fn a_change_without_a_rule_is_named() {
         body^2 => body^x
         1024 => 8
         15000 => -1
-        body^2 => id^2
+        <!--Q--> => <filter name='synonymGraph' synonyms='unused.txt'/>
         default='NOW/DAY' =>
         sofa => couch
         template => other
@@ -129,11 +129,11 @@ fn a_change_without_a_rule_is_named() {
     shop: not checked: update chain "tidy"
     shop: not checked: suggester "titles"
     shop: not checked: type "hints"
-    shop: not checked: handler "/a"
-    shop: not checked: handler "/a"
+    shop: not checked: sort of handler "/a"
+    shop: not checked: qf of handler "/a"
     shop: not checked: maxBooleanClauses
     shop: not checked: autoCommit, openSearcher
-    shop: not checked: handler "/a"
+    shop: not checked: query analyzer of type "de"
     shop: not checked: default of field "seen"
     shop: not checked: search component "top"
     shop: not checked: file "xslt/a.xsl"
@@ -187,13 +187,14 @@ fn likely_harm_has_a_rule() {
     bodi: not a field, but a suggester reads it. Requests to products that rely on it would fail.
     shop: not checked: suggester "titles"
     bodi: not a field, but named in qf of p. Requests to products that rely on it would fail.
-    shop: not checked: paramset "p"
+    shop: not checked: qf of paramset "p"
     cont: not a field, but named in df of /b. Requests to products that rely on it would fail.
-    shop: not checked: handler "/b"
+    shop: not checked: df of handler "/b"
     id: defined twice. Solr would fail to load products.
     new: of the undefined type strnig. Solr would fail to load products.
     gone: not a field, but named in a copyField. Solr would fail to load products.
     gone.txt: not in the configset, but a field type reads it. Solr would fail to load products.
+    shop: not checked: query analyzer of type "de"
     body, id: new copyField to count, heading. Searches in products can miss old documents until you reindex them.
     count, heading: single-valued, and now filled by copyField. products would refuse documents that also set them.
     count: a number or date, but copyField gives it text. products would refuse documents whose text does not parse.

@@ -25,6 +25,7 @@ fn without_files_everything_is_a_default() {
     bump = "commit"                              # default
     repair = false                               # default
     # on_drift                                   # not set: "overwrite", or "keep" for a daemon that reports drift
+    allow_from_git = []                          # default
     mount = []                                   # default
     after_sync = []                              # default
     before_sync = []                             # default

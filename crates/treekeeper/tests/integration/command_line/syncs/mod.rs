@@ -1,5 +1,6 @@
 //! Syncs: their gates, their writes and their limits.
 
+mod allowances;
 pub(super) mod before_sync;
 pub(super) mod losses;
 pub(super) mod minimal;

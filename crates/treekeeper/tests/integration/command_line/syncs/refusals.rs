@@ -320,7 +320,7 @@ fn configuration_that_is_wrong() {
         assert_eq!(fixture.freeze().len(), 1);
         fixture.words(&output.stderr)
     };
-    assert_snapshot!(said("lock = 'kazoo'\nlokc_wait = '3s'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:1: unknown key `lokc_wait`; expected `zookeeper`, `overlay`, `lock`, `lock_wait`, `bump`, `repair`, `on_drift`, `mount`, `after_sync`, `before_sync`, `cluster`, `notify`, `decrypt`, `stage`, `clusters`, `git`, `hosts`, `health`, `solr`, `roots`, `delete`, `ownership`, `backup`, `secrets`, `limits`, `auth`, `acl`, `serve`, `agent`, `commit_status`, `webhook`");
+    assert_snapshot!(said("lock = 'kazoo'\nlokc_wait = '3s'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:2:1: unknown key `lokc_wait`; expected `zookeeper`, `overlay`, `lock`, `lock_wait`, `bump`, `repair`, `on_drift`, `allow_from_git`, `mount`, `after_sync`, `before_sync`, `cluster`, `notify`, `decrypt`, `stage`, `clusters`, `git`, `hosts`, `health`, `solr`, `roots`, `delete`, `ownership`, `backup`, `secrets`, `limits`, `auth`, `acl`, `serve`, `agent`, `commit_status`, `webhook`");
     assert_snapshot!(said("[git]\nurl = 'x'\nbrunch = 'main'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:3:1: unknown key `brunch`; expected `url`, `branch`, `path`, `mirror`, `history`, `retries`, `retry_pause`, `environment`");
     assert_snapshot!(said("lock = 'flock'\n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:1:8: lock must be one of `zktools`, `kazoo`, `both`, not `flock`");
     assert_snapshot!(said("lock = \n"), @"error[TK1110]: HOME/.config/treekeeper/treekeeper.toml:1:8: string values must be quoted, expected literal string");

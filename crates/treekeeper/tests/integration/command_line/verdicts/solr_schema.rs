@@ -178,7 +178,7 @@ fn only_a_handler_that_answered_before_fails_a_commit() {
         (200, 400, "", 9, "/select now responds with 400"),
         (200, 500, "", 9, "Rolled back"),
         (200, 503, "", 0, "/select (URL responded with 503)"),
-        (503, 400, "", 0, "warning: /select of shop responds with 400"),
+        (503, 400, "", 8, "/select of shop responds with 400"),
         (400, 500, "", 0, "Reloaded"),
         (403, 400, "", 0, "permission `read`"),
         (200, 404, "check_handlers = false", 0, "Reloaded"),
@@ -297,4 +297,66 @@ fn solr_is_asked_between_the_plan_and_the_write() {
     commit_schema(&shop, "Float", "");
     assert_snapshot!(shop.fixture.requests_of("sync", 3), @"read fetch relate files hosts lock hosts observe collections indexes release");
     assert_snapshot!(shop.fixture.requests_of("sync --allow-reindex shop", 0), @"read fetch relate files hosts lock hosts observe collections indexes baseline commit");
+}
+
+#[test]
+fn an_allowed_reindex_excuses_only_the_server_errors_of_a_lifted_block() {
+    for (kind, status, exit) in [("Float", 500, 0), ("Float", 400, 9), ("Int", 500, 9)] {
+        let shop = indexed();
+        commit_schema(&shop, kind, &format!("<x responds='{status}'/>"));
+        shop.run("sync --allow-reindex shop").expect(exit);
+        assert_eq!(
+            shop.said("status", 0).contains("reindex the collection"),
+            exit == 0
+        );
+    }
+}
+
+#[test]
+fn the_return_from_files_that_never_loaded_has_no_findings() {
+    let shop = indexed();
+    commit_schema(&shop, "Float", "<x class='SerchHandler'/>");
+    let said = shop.said("sync --allow-reindex shop", 9);
+    assert!(
+        said.contains("Int -> Float") && !said.contains("Float -> Int"),
+        "{said}"
+    );
+}
+
+#[test]
+fn a_failure_without_a_baseline_withholds_each_verdict_until_it_ends() {
+    for way_out in ["sync", "sync --drop-reload", "rollback 3"] {
+        let shop = indexed();
+        let good = shop.version();
+        shop.node()
+            .loaded
+            .insert("shop".to_owned(), "responds='503'".to_owned());
+        for handler in [
+            "<x responds='400'/>",
+            "<y responds='400'/>",
+            "<y responds='503'/>",
+        ] {
+            let commit = commit_schema(&shop, "Int", handler);
+            shop.run("sync").expect(8);
+            assert_eq!(shop.verdict(&commit), "watching");
+            let status = shop.said("status --json", 0);
+            assert!(status.contains("treekeeper rollback"), "{status}");
+        }
+        shop.fixture
+            .session()
+            .set("/configs/shop/solrconfig.xml", b"<config/>");
+        shop.run("sync --repair").expect(8);
+
+        if way_out == "sync" {
+            commit_schema(&shop, "Int", "<fixed/>");
+        }
+        shop.run(way_out).expect(0);
+        assert_eq!(shop.version() == good, way_out == "rollback 3");
+        let status = shop.said("status", 0);
+        assert!(
+            status.contains("state     ok") || status.contains("state     pinned"),
+            "{status}"
+        );
+        assert!(!status.contains("no verdict"), "{status}");
+    }
 }

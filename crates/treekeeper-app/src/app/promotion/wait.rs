@@ -15,7 +15,7 @@ use treekeeper_core::promotion::{HostsState, Verdict, VerdictState};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::progress::CommitProgress;
-use treekeeper_core::report::{Line, Word};
+use treekeeper_core::report::{Line, Word, follow_up};
 
 use crate::app::problem::{Kind, Problem};
 use crate::engine::Connection;
@@ -57,6 +57,7 @@ impl Wait {
         cancel: &CancellationToken,
     ) -> Conclusion {
         let mut connection = None::<Connection>;
+        let mut of_rollback = Vec::new();
         let poll = async || {
             // The wait outlasts a lost session: the next poll opens another one.
             let usable = match connection.take().filter(Connection::is_usable) {
@@ -85,6 +86,9 @@ impl Wait {
             };
 
             let watched = Box::pin(watch.step(connection)).await?;
+            if let Some(rollback) = &watched.rollback {
+                of_rollback = follow_up::of_rollback(rollback);
+            }
             Ok(Some(DeploymentState {
                 hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then_some(watched.hosts),
                 verdict: watched.ledger.verdict(&self.commit).cloned(),
@@ -92,7 +96,8 @@ impl Wait {
             }))
         };
 
-        let ended = self.until_decided(poll, cancel).await;
+        let mut ended = self.until_decided(poll, cancel).await;
+        ended.lines.splice(..0, of_rollback);
         if let Some(connection) = connection {
             connection.close().await;
         }

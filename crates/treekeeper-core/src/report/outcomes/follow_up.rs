@@ -35,12 +35,19 @@ pub fn planned_reloads(reloads: &[NeededReload]) -> Option<String> {
     (!collections.is_empty()).then(|| format!("Solr will reload {}.", named(&collections)))
 }
 
+/// Returns what an automatic rollback has left or overwritten.
+pub fn of_rollback(rollback: &Receipt) -> Vec<Line> {
+    let warnings = rollback.warnings.iter().cloned().map(Line::Warning);
+    warnings
+        .chain(crate::report::cluster::backup::backup(rollback))
+        .collect()
+}
+
 /// Returns the errors of the steps, which come after all other lines.
 pub fn errors(receipt: &Receipt) -> Vec<Line> {
     let mut lines = Vec::new();
     if let Some(rollback) = &receipt.follow_up.rollback {
-        lines.extend(rollback.warnings.iter().cloned().map(Line::Warning));
-        lines.extend(crate::report::cluster::backup::backup(rollback));
+        lines.extend(of_rollback(rollback));
     }
 
     // An unfinished step is the error if the operation itself has succeeded, and otherwise only a warning.

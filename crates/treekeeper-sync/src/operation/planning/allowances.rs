@@ -57,7 +57,8 @@ impl<'a> Deployment<'a> {
     pub fn over_budget(&self, plan: &Plan, receipt: &mut Receipt) -> Vec<OverBudget> {
         let mut all = self.over_budget_with(plan, &self.covering(plan));
         for over in &mut all {
-            for under in over.excessive_roots() {
+            for root in over.excessive_roots() {
+                let under = self.top_of_losses(plan, &root).unwrap_or(root);
                 let count = self.losses_under(plan, &under);
                 over.unused_allowances
                     .extend(self.explain(Allowed::Delete { count, under }, receipt));
@@ -88,12 +89,36 @@ impl<'a> Deployment<'a> {
     }
 
     fn covered_by(&self, entry: &'a Allowance, plan: &Plan) -> Option<&'a ZnodePath> {
-        let Allowed::Delete { count, under } = &entry.allowed else {
+        let Allowed::Delete { under, .. } = &entry.allowed else {
             return None;
         };
-        (1..=*count)
+
+        // A later stage can get the entries of several commits in one sync.
+        let total = self
+            .allowances()
+            .fold(0_usize, |total, entry| match &entry.allowed {
+                Allowed::Delete { count, under: other } if other == under => total.saturating_add(*count),
+                _ => total,
+            });
+        (1..=total)
             .contains(&self.losses_under(plan, under))
             .then_some(under)
+    }
+
+    /// Returns the smallest subtree that has all losses of a root.
+    fn top_of_losses(&self, plan: &Plan, root: &ZnodePath) -> Option<ZnodePath> {
+        let losing = plan
+            .changes
+            .iter()
+            .filter(|change| change.path().is_within(root) && change.losses(self.desired) != (0, 0));
+        let mut paths = losing.map(Change::path);
+        let mut top = paths.next()?.clone();
+        for path in paths {
+            while !path.is_within(&top) {
+                top = top.parent()?;
+            }
+        }
+        Some(top)
     }
 
     /// Returns the number of znodes that a subtree loses, or that of its properties if it is greater.
@@ -144,7 +169,9 @@ impl<'a> Deployment<'a> {
             if self.takes_effect(entry, plan, &reindexed) {
                 plan.allowed.push(entry.to_string());
             } else {
-                receipt.note_once([format!("the [[allow]] with {entry} has no effect in this sync")]);
+                receipt.note_once([format!(
+                    "the [[allow]] with {entry} has no effect in this sync, which uses it up"
+                )]);
             }
         }
         receipt.note_once(plan.allowed_notes());
@@ -202,17 +229,18 @@ impl<'a> Deployment<'a> {
     }
 
     fn excuse(&self, entry: &Allowance) -> String {
+        let kind = entry.allowed.kind();
         let why = match self.why_unused(entry) {
+            Some(Unused::Deployed) if !self.options.allow_from_git.contains(&kind) => {
+                format!("is already used, and `allow_from_git` lacks \"{kind}\"")
+            }
             Some(Unused::Deployed) => {
                 "is already used: the deployed commit has it, so add one with a new reason".to_owned()
             }
             Some(Unused::NoDeployedCommit) => {
                 "does not count, because no deployed commit can be read".to_owned()
             }
-            Some(Unused::NotAccepted) => format!(
-                "is not accepted here: `allow_from_git` lacks \"{}\"",
-                entry.allowed.kind()
-            ),
+            Some(Unused::NotAccepted) => format!("is not accepted here: `allow_from_git` lacks \"{kind}\""),
             None => "does not cover these deletions".to_owned(),
         };
         format!("the [[allow]] with {entry} {why}")

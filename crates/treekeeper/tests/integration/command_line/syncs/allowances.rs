@@ -129,3 +129,26 @@ fn a_faulty_entry_is_an_error() {
         expect(&fixture, "sync", 1, words);
     }
 }
+
+#[test]
+fn the_entries_of_one_sync_add_up() {
+    let fixture = synced(&root("jobs", 60), ACCEPT);
+    fixture.commit_with_settings("first", &root("jobs", 30), DELETE);
+    fixture.commit_with_settings("second", &root("jobs", 0), &(DELETE.replace("12", "14") + DELETE));
+    expect(&fixture, "sync", 0, "60 deleted");
+}
+
+#[test]
+fn the_suggested_entry_is_no_wider_than_the_change() {
+    let fixture = synced(
+        &format!("/jobs\n  {}", root("old", 30).replace("  /", "    /")),
+        ACCEPT,
+    );
+    fixture.commit_with_settings("tidy", "/jobs\n", "");
+    expect(
+        &fixture,
+        "plan --format markdown",
+        0,
+        "delete = 31\nunder = \"/jobs/old\"\n",
+    );
+}

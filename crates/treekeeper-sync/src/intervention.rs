@@ -38,7 +38,7 @@ pub enum Command {
         force: bool,
     },
     /// Holds the hosts until the next sync.
-    Pause,
+    Pause { reason: Option<String> },
     /// Lifts a pin.
     Unpin,
     /// Writes a pin again that a restore of the servers has lost, if the state is still older than `generation`.
@@ -106,6 +106,8 @@ pub enum Ending {
         state_fault: Option<RecordFault>,
         /// The version that was replaced, where no state keeps it.
         unkept: Option<ClusterVersion>,
+        /// False once the cluster is known to have no hosts.
+        has_hosts: bool,
     },
     /// The cluster has the pin that it had lost, or a newer state.
     Repinned,
@@ -118,6 +120,8 @@ pub enum Ending {
         tree_at: Option<Revision>,
         /// The failed deploy that hosts now repeat.
         failed: Option<FailedDeploy>,
+        /// False once the cluster is known to have no hosts.
+        has_hosts: bool,
     },
     /// The stop is lifted, and hosts hold: the version that was named is not that of the tree.
     Held {

@@ -189,6 +189,21 @@ pub fn new_branch(former: &str, branch: &TargetBranch) -> String {
     .into_owned()
 }
 
+/// Returns whether git's message says that the host has refused a credential, or has asked for one in vain.
+pub fn is_refused_credential(message: &str) -> bool {
+    const WORDS: [&str; 8] = [
+        "uthentication fail",
+        "could not read Username",
+        "could not read Password",
+        "ermission denied (",
+        "ccess denied",
+        "nvalid credentials",
+        "returned error: 401",
+        "returned error: 403",
+    ];
+    WORDS.iter().any(|words| message.contains(words))
+}
+
 /// Returns the warning for a pruning sync that a pin refuses.
 pub fn pruning_under_pin(pinned: &Revision) -> String {
     format!("this is not the pinned commit; to prune that, add `--revision {pinned:.12}`")

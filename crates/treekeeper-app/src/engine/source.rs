@@ -579,6 +579,11 @@ impl RepositorySource {
         mirror.count_between(older, newer).map_err(failure)
     }
 
+    /// See [`Mirror::last_failure`].
+    pub fn last_failure(&mut self) -> Option<(jiff::Timestamp, String)> {
+        self.mirror().ok()?.last_failure()
+    }
+
     /// See [`Mirror::parents_between`].
     ///
     /// # Errors

@@ -2,6 +2,8 @@
 //!
 //! Git runs with `LC_ALL=C`, so its messages are never translated. An unknown error may be transient, so it is retried.
 
+use treekeeper_core::report::remedies::is_refused_credential;
+
 /// Messages of permanent errors, from git, ssh, curl and the well-known forges.
 const LASTING: &[&str] = &[
     // The repository, or the request to it.
@@ -14,14 +16,8 @@ const LASTING: &[&str] = &[
     "couldn't find remote ref",
     "dubious ownership",
     // Credentials and rights.
-    "uthentication failed",
-    "uthentication failures",
-    "could not read Username",
-    "could not read Password",
     "terminal prompts disabled",
     "ermission denied",
-    "ccess denied",
-    "nvalid credentials",
     "returned error: 40",
     // Keys and certificates.
     "ost key verification failed",
@@ -53,7 +49,10 @@ const FULL: &[&str] = &["No space left on device", "Disk quota exceeded", "isk f
 
 /// Returns whether another attempt would fail in the same way.
 pub(super) fn is_permanent(detail: &str) -> bool {
-    is_disk_full(detail) || is_object_error(detail) || LASTING.iter().any(|words| detail.contains(words))
+    is_disk_full(detail)
+        || is_object_error(detail)
+        || is_refused_credential(detail)
+        || LASTING.iter().any(|words| detail.contains(words))
 }
 
 /// Returns whether the error is about a bad object, which may be on a branch that treekeeper does not need.
@@ -79,6 +78,8 @@ pub(super) fn fetch_hint(url: &str, detail: &str) -> String {
     let mentions = |text: &str| detail.contains(text);
     if mentions("Host key verification failed") {
         "connect once with ssh as this user, and verify the host key before you accept it".to_owned()
+    } else if is_refused_credential(detail) {
+        format!("renew the git credential of this user, and check it: git ls-remote {url}")
     } else if mentions("dubious ownership") {
         // Git names the directory that it means, quoted for a shell: `.git` where there is a work tree.
         let named = detail.split_once("safe.directory ").map(|(_, rest)| rest);

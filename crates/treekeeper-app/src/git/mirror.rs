@@ -298,12 +298,23 @@ impl Mirror {
         let url = self.options.url.to_string();
         let branch = match (branch, &fetched.head) {
             (Some(branch), _) => branch,
-            (None, Some(head)) => fetched.refs.default_branch(head, &url)?,
+            (None, Some(head)) => match fetched.refs.default_branch(head, &url) {
+                Err(GitError::RepositoryEmpty { url }) if self.tracks_branches() => {
+                    return Err(GitError::NoDefaultBranch {
+                        url,
+                        kind: super::error::HeadKind::Unborn,
+                        available: Vec::new(),
+                    });
+                }
+                branch => branch?,
+            },
             (None, None) => unreachable!("HEAD is asked for whenever no branch is set"),
         };
         let Some(id) = fetched.refs.branch(branch) else {
             return Err(match fetched.refs.branches() {
-                available if available.is_empty() => GitError::RepositoryEmpty { url },
+                available if available.is_empty() && !self.tracks_branches() => {
+                    GitError::RepositoryEmpty { url }
+                }
                 available => GitError::BranchMissing {
                     branch: escape(branch),
                     available,

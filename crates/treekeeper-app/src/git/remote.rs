@@ -25,6 +25,9 @@ const SHALLOW: &str = "shallow roots are not allowed";
 /// How git reports a redirect that it may not follow.
 const REDIRECT: &str = "returned error: 30";
 
+/// The extension of the file beside the mirror that exists while fetches fail.
+const FAILURE: &str = "failure";
+
 /// The time limits of one attempt.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct AttemptLimits {
@@ -226,10 +229,53 @@ impl Mirror {
         }
     }
 
+    /// Returns since when and why this machine cannot fetch, if its last attempt has failed.
+    pub fn last_failure(&self) -> Option<(jiff::Timestamp, String)> {
+        let text = std::fs::read_to_string(self.place.beside(FAILURE)).ok()?;
+        let (since, reason) = text.split_once(' ')?;
+        Some((
+            jiff::Timestamp::from_second(since.parse().ok()?).ok()?,
+            reason.to_owned(),
+        ))
+    }
+
+    /// Returns whether the remote is a clone that has the branches of its own remote.
+    pub(super) fn tracks_branches(&self) -> bool {
+        let limits = AttemptLimits {
+            until: Instant::now() + self.options.fetch_max,
+            silence_max: None,
+        };
+        self.options.url.transport() == Transport::Local
+            && self
+                .list_remote(&[], None, limits)
+                .is_ok_and(|remote| !remote.tracked().is_empty())
+    }
+
+    /// Sends a request to the remote, and records its result for [`Mirror::last_failure`].
+    pub(super) fn with_retries<T>(
+        &self,
+        deadline: Instant,
+        attempt: impl Fn(&Mirror, AttemptLimits) -> Result<T, GitError>,
+    ) -> Result<T, GitError> {
+        let result = self.retry(deadline, attempt);
+        match &result {
+            Ok(_) => drop(std::fs::remove_file(self.place.beside(FAILURE))),
+            Err(GitError::Interrupted | GitError::MirrorDamaged { .. }) => {}
+            Err(error) => {
+                let since = self
+                    .last_failure()
+                    .map_or_else(jiff::Timestamp::now, |(since, _)| since);
+                self.place
+                    .note(FAILURE, &format!("{} {error}", since.as_second()));
+            }
+        }
+        result
+    }
+
     /// Runs `attempt` until it succeeds, fails permanently, or is out of retries or time.
     ///
     /// For a remote that is silent or unreachable, one time limit covers all attempts.
-    pub(super) fn with_retries<T>(
+    fn retry<T>(
         &self,
         deadline: Instant,
         attempt: impl Fn(&Mirror, AttemptLimits) -> Result<T, GitError>,

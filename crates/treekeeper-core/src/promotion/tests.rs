@@ -34,6 +34,7 @@ fn reading(digit: char, tree: char, is_pinned: bool) -> ClusterReading {
     let mut state = ClusterState::initial(LockStyle::default(), "ada", "");
     (state.commit, state.tree_sha256) = (Some(commit(digit)), Some(tree.to_string()));
     state.pinned = is_pinned.then(|| Pin {
+        reason: None,
         commit: commit(digit),
         by: "ada".to_owned(),
         at: String::new(),

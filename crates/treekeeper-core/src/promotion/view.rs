@@ -41,6 +41,21 @@ impl Facts {
 }
 
 impl StageView<'_> {
+    /// Returns whether a cluster waits for a commit because of a gate that a promotion skips.
+    pub fn has_gate_to_skip(&self, member: &Member, commit: &Revision) -> bool {
+        match self.wait(member, commit) {
+            None
+            | Some(Wait::OffBranch | Wait::Turn { .. } | Wait::Witnesses { .. } | Wait::UnreadStops { .. }) => {
+                false
+            }
+            Some(Wait::Rejected(Rejection {
+                cause: super::records::Cause::Invalid { .. },
+                ..
+            })) => false,
+            Some(_) => member.current() != Some(commit),
+        }
+    }
+
     /// Returns why the stage has rejected a commit, if it has.
     pub fn rejection(&self, commit: &Revision) -> Option<Rejection> {
         self.judge.rejection(commit)

@@ -23,7 +23,7 @@ pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, s
 pub use output::line::{Line, Word};
 pub use output::{exit, hint, line, page, reply, shapes};
 pub use plans::{markdown, masked_plan, plan};
-pub use stages::{fleet, fleet_action, fleet_plan, progress};
+pub use stages::{actions, fleet, fleet_action, fleet_plan, progress};
 pub use treekeeper_model::model::subjects;
 pub use treekeeper_sync::remedies::{self, Command};
 

@@ -364,6 +364,7 @@ fn every_refusal_is_explained_in_its_own_words() {
         },
         Blocker::Pinned {
             pin: Pin {
+                reason: None,
                 commit: revision("c0ffee1decaf"),
                 by: "ops@bastion".to_owned(),
                 at: "2026-01-02T03:04:05Z".to_owned(),

@@ -20,7 +20,7 @@ pub async fn operator(scene: Rc<Scene>) {
         world.sleep(world.between(500 * MILLISECOND, 3 * SECOND)).await;
         let wanted = match world.below(12) {
             0 => stop(&scene),
-            1 => Command::Pause,
+            1 => Command::Pause { reason: None },
             2..=7 => Command::Resume {
                 version: None,
                 force: false,

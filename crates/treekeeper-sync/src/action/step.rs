@@ -45,6 +45,8 @@ pub enum StepAction {
     Apply(Box<Overrides>),
     /// Writes the live side of these znodes, or of all drift, into a clone.
     Capture(Vec<ZnodePath>),
+    /// Writes all drift into a clone, and keeps its undeployed edits.
+    CaptureDrift,
     Show(Subject),
 }
 
@@ -54,6 +56,8 @@ pub enum Subject {
     Status,
     /// The status after a fetch.
     NewStatus,
+    /// Whether git can be fetched again.
+    Fetch,
     Plan,
     /// The plan of this rollback.
     Rollback(Box<RollbackBody>),

@@ -4,8 +4,8 @@ use jiff::Timestamp;
 
 use super::{Command, Ending, Refusal};
 use crate::code::Code;
-use crate::model::cluster::StateNode;
 use crate::model::cluster::{CarriedVersion, ClusterReading, ClusterState, STATE_PATH, StopNote};
+use crate::model::cluster::{PauseNote, StateNode};
 use crate::model::secret::masked_text;
 use crate::model::{
     ClusterVersion, DataVersion, Observed, Properties, Revision, Text, Value, ZnodePath, encode, json_value,
@@ -45,7 +45,7 @@ pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &Clust
             stop(cluster, by, at, reason.as_deref(), Cause::Operator)
         }
         Command::Resume { version, force } => resume(cluster, version.as_deref(), *force),
-        Command::Pause => pause(cluster),
+        Command::Pause { reason } => pause(cluster, by, at, reason.as_deref()),
         Command::Unpin => unpin(cluster),
         // Put back a pin that a restore of the servers has lost, unless the state has caught up since.
         Command::Repin { pin, generation } => match state_of(cluster) {
@@ -118,6 +118,7 @@ fn stop(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>,
     let already = is_stopped(cluster);
     let mut state = state_of(cluster);
     let ending = Ending::Stopped {
+        has_hosts: true,
         already,
         is_reason_kept: state.is_some() || reason.is_none(),
         state_fault: cluster.state.fault().cloned(),
@@ -191,6 +192,7 @@ fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool) -> Decisi
     let mut state = state_of(cluster);
     if let Some(state) = &mut state {
         state.stop = None;
+        state.pause.take_if(|_| version != Value::Bool(false));
     }
 
     let resumed = ClusterVersion::from_value(&version);
@@ -221,6 +223,7 @@ fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool) -> Decisi
         state.carried = None;
     }
     let ending = Ending::Resumed {
+        has_hosts: true,
         failed: None,
         is_applying: cluster.state.is_applying(),
         tree_at,
@@ -261,19 +264,23 @@ fn running(cluster: &ClusterReading) -> Option<ClusterVersion> {
     (!matches!(version, ClusterVersion::Stop | ClusterVersion::Paused)).then_some(version)
 }
 
-fn pause(cluster: &ClusterReading) -> Decision {
+fn pause(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>) -> Decision {
     if is_stopped(cluster) {
         return Decision::End(Ending::Refused(Refusal::Stopped));
     }
     if cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Paused) {
         return Decision::End(Ending::Paused);
     }
-    write(
-        cluster,
-        Some(Value::Bool(false)),
-        state_of(cluster),
-        Ending::Paused,
-    )
+    let mut state = state_of(cluster);
+    if let Some(state) = &mut state {
+        state.pause = state.carried.map(|carried| PauseNote {
+            by: by.to_owned(),
+            at: utc(at),
+            reason: reason.map(masked_text),
+            chosen: carried.chosen,
+        });
+    }
+    write(cluster, Some(Value::Bool(false)), state, Ending::Paused)
 }
 
 fn unpin(cluster: &ClusterReading) -> Decision {

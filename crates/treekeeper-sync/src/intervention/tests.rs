@@ -274,13 +274,13 @@ fn whoever_was_faster_is_read_again_but_not_for_ever() {
         answers.extend([running.clone(), refused()]);
     }
     answers.push(running.clone());
-    let said = conversation(Command::Pause, &answers);
+    let said = conversation(Command::Pause { reason: None }, &answers);
     assert_eq!(
         said.lines().filter(|line| line.starts_with("write")).count(),
         TRIES_MAX
     );
     assert_snapshot!(said.lines().last().unwrap(), @"failed: cannot set the version: other clients changed it 5 times in a row");
-    assert_snapshot!(conversation(Command::Pause, &[running, Answer::Refused(OpFault::NoAuth)]), @r#"
+    assert_snapshot!(conversation(Command::Pause { reason: None }, &[running, Answer::Refused(OpFault::NoAuth)]), @r#"
     read Versions
     write /hosts@7 {"note":1,"version":false}, /treekeeper/state@3 stop null, pin null
     failed: permission denied when setting the version
@@ -341,11 +341,11 @@ fn what_can_not_be_resumed_or_paused_is_refused() {
     read Versions
     refused[TK1117]: no previous version is recorded
     ");
-    assert_snapshot!(conversation(Command::Pause, &[Cluster::at("null").answer()]), @"
+    assert_snapshot!(conversation(Command::Pause { reason: None }, &[Cluster::at("null").answer()]), @"
     read Versions
     refused[TK1001]: the cluster is stopped, and pausing would lift the stop
     ");
-    assert_snapshot!(conversation(Command::Pause, &[Cluster::at("false").answer()]), @"
+    assert_snapshot!(conversation(Command::Pause { reason: None }, &[Cluster::at("false").answer()]), @"
     read Versions
     paused
     ");
@@ -353,7 +353,7 @@ fn what_can_not_be_resumed_or_paused_is_refused() {
         hosts: None,
         state: None,
     };
-    assert_snapshot!(conversation(Command::Pause, &[absent.answer(), Answer::Written]), @r#"
+    assert_snapshot!(conversation(Command::Pause { reason: None }, &[absent.answer(), Answer::Written]), @r#"
     read Versions
     write create /hosts {"version":false}
     paused
@@ -364,6 +364,7 @@ fn what_can_not_be_resumed_or_paused_is_refused() {
 fn an_unpin_leaves_the_version_alone() {
     let pinned = Cluster::at("\"v1\"").with_state(|state| {
         state.pinned = Some(Pin {
+            reason: None,
             commit: Revision::parse(&"c0ffee".repeat(7)[..40]).unwrap(),
             by: "jim@web".to_owned(),
             at: AT.to_owned(),

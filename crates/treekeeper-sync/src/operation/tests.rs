@@ -390,6 +390,7 @@ fn finished(sync_id: &str) -> ClusterState {
 
 fn pin(commit: &str) -> Pin {
     Pin {
+        reason: None,
         commit: revision(commit),
         by: "jim@host".to_owned(),
         at: "then".to_owned(),

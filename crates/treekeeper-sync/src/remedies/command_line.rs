@@ -85,6 +85,7 @@ impl Step {
             StepAction::Capture(paths) => {
                 CommandLine::new("capture --take-live").with_all(paths.iter().map(ZnodePath::as_str))
             }
+            StepAction::CaptureDrift => CommandLine::new("capture"),
             StepAction::Show(subject) => subject.command(),
         })
     }
@@ -109,7 +110,7 @@ impl Subject {
     pub fn command(&self) -> CommandLine {
         match self {
             Subject::Status => CommandLine::new("status"),
-            Subject::NewStatus => CommandLine::new("status --fetch"),
+            Subject::NewStatus | Subject::Fetch => CommandLine::new("status --fetch"),
             Subject::Plan => CommandLine::new("plan"),
             Subject::Rollback(rollback) => CommandLine::new("rollback")
                 .with(short_version(&rollback.target))

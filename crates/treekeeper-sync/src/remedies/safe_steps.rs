@@ -23,8 +23,8 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         }
         LiftBlocker::Convergence => return vec![await_hosts()],
         LiftBlocker::Pin => return vec![unpin()],
-        LiftBlocker::Drift => return drift(&[]),
-        LiftBlocker::Conflict(paths) => return drift(paths),
+        LiftBlocker::Drift => return drift(&[], true),
+        LiftBlocker::Conflict(paths) => return drift(paths, true),
         LiftBlocker::FailedCommit => return vec![push_fix()],
         LiftBlocker::Rejected(commit) => {
             return failed(&format!("`retry {commit:.12}` gives it another chance"));
@@ -139,7 +139,9 @@ pub fn approve(stage: &str, commit: &Revision) -> Step {
 }
 
 /// Returns the steps that show drift and keep it, at these conflicts or everywhere.
-pub fn drift(conflicts: &[ZnodePath]) -> Vec<Step> {
+///
+/// If the branch `is_ahead`, it may edit the same znodes, which a plain capture refuses.
+pub fn drift(conflicts: &[ZnodePath], is_ahead: bool) -> Vec<Step> {
     let look = match conflicts {
         [] => Step::inspect("see what was changed outside git", Subject::Drift),
         // `diff` would miss a conflict in a mount that is not deployed yet.
@@ -153,9 +155,15 @@ pub fn drift(conflicts: &[ZnodePath]) -> Vec<Step> {
     let keep = Step::new(
         StepKind::Decide,
         "to keep the live values, capture them in a clone and commit",
-    )
-    .which("discards your undeployed edits of those znodes");
-    vec![look, keep.by(StepAction::Capture(named.to_vec()))]
+    );
+    if !is_ahead {
+        return vec![look, keep.by(StepAction::CaptureDrift)];
+    }
+    vec![
+        look,
+        keep.which("discards your undeployed edits of those znodes")
+            .by(StepAction::Capture(named.to_vec())),
+    ]
 }
 
 /// Returns the steps for a commit that has failed. No complete command deploys it again, since it would be pasted.

@@ -146,7 +146,7 @@ fn is_listed(list: &str, name: &str) -> bool {
     list.split(' ').any(|listed| listed == name)
 }
 
-/// Returns the page that `help options` or `help commands` asks for.
+/// Returns the page that `help options`, `help commands` or `help states` asks for.
 fn topic(line: &[OsString]) -> Option<clap::Error> {
     let [_, help, topic] = line else {
         return None;
@@ -158,6 +158,7 @@ fn topic(line: &[OsString]) -> Option<clap::Error> {
                 .override_usage("treekeeper [OPTIONS] <COMMAND>")
                 .disable_version_flag(true),
         ),
+        ("help", "states") => Command::new("treekeeper").override_help(include_str!("states.txt")),
         ("help", "commands") => {
             let program = Arguments::command();
             let groups = GROUPS.map(|(title, names)| group(&program, title, names));

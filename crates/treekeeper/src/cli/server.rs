@@ -68,7 +68,14 @@ impl ServerArgs {
     pub fn daemon_or_local(&self, global: &Global) -> Result<Daemon, Problem> {
         match &self.server {
             Some(url) => self.at(url, global),
-            None => self.at(&format!("http://{}", ServeKeys::default().listen), global),
+            None => {
+                let mut settings = Global {
+                    cluster: None,
+                    ..global.clone()
+                }
+                .settings_without_cluster()?;
+                self.at(&local_url(settings.serve_keys()), global)
+            }
         }
     }
 
@@ -115,6 +122,20 @@ impl ServerArgs {
             is_json: global.json,
             is_quiet: global.quiet,
         })
+    }
+}
+
+/// Returns the address at which this machine reaches its own daemon.
+fn local_url(keys: &ServeKeys) -> String {
+    let scheme = if keys.tls.certificate.is_some() {
+        "https"
+    } else {
+        "http"
+    };
+    match keys.listen.rsplit_once(':') {
+        Some(("0.0.0.0", port)) => format!("{scheme}://127.0.0.1:{port}"),
+        Some(("[::]", port)) => format!("{scheme}://[::1]:{port}"),
+        _ => format!("{scheme}://{}", keys.listen),
     }
 }
 

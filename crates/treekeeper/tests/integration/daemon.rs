@@ -194,8 +194,8 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
         .filter(|line| !line.starts_with("ALL STOP, by"))
         .collect();
     assert_snapshot!(certain.join("\n"), @r#"
-    Stop: ALL STOP: no host deploys and no sync runs.
-    Resume: Resumed: hosts should run COMMIT.
+    Stop: ALL STOP: no sync runs.
+    Resume: Resumed at COMMIT.
     Abort: Aborting the running operation.
     Interrupted; nothing was written.
     The tree is in sync.

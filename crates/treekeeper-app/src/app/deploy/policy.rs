@@ -33,6 +33,8 @@ use crate::zk::{self, SessionOptions};
 pub struct SyncPolicy {
     pub lock: LockStyle,
     pub lock_wait: Duration,
+    /// The reason of the action that is being run, with secrets masked.
+    pub reason: Option<String>,
     pub rules: Rules,
     /// Which commits change the version in `/hosts`.
     pub bump: Bump,
@@ -88,6 +90,7 @@ impl SyncPolicy {
             lock,
             lock_wait,
             rules,
+            reason: None,
             bump: config.bump,
             delete_budget: DeleteBudget {
                 znodes_max: config.delete.znodes_max,
@@ -200,6 +203,7 @@ impl SyncPolicy {
                 Some(_) => CommitChoice::Named,
                 None => CommitChoice::Newest,
             },
+            reason: self.reason.clone(),
             bump: self.bump,
             within: None,
             reverts: None,

@@ -187,6 +187,21 @@ async fn is_sync_running(connection: &Connection) -> Result<bool, Problem> {
         .is_ok_and(|version| version.revision().is_some()))
 }
 
+/// Returns false if a quick read shows that no host is online or on the roster.
+pub async fn may_have_hosts(connection: &Connection) -> bool {
+    let read = tokio::time::timeout(
+        HOSTS_READ_MAX,
+        zk::read_cluster(connection.session(), Depth::Fleet),
+    );
+    let Ok(Ok(cluster)) = read.await else {
+        return true;
+    };
+    !cluster.hosts.is_empty()
+        || cluster
+            .fleet
+            .is_some_and(|fleet| !fleet.roster.known().is_ok_and(|roster| roster.is_empty()))
+}
+
 /// Returns the warning for a pause of the hosts during an interrupted sync.
 pub async fn pause_warning(connection: &Connection) -> Option<Line> {
     let cluster = zk::read_cluster(connection.session(), Depth::Versions)

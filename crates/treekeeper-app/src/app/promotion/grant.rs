@@ -236,7 +236,11 @@ pub async fn store_decision(
 pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
     let commit = &request.commit;
     match request.action {
-        CommitAction::Promote => facts.failure_warning(commit).into_iter().collect(),
+        CommitAction::Promote => facts
+            .failure_warning(commit)
+            .into_iter()
+            .chain(idle_promotion(request, facts))
+            .collect(),
         CommitAction::Reject => {
             let having = facts.members.iter().filter(|it| it.current() == Some(commit));
             let having: Vec<&str> = having.map(|it| &it.name[..]).collect();
@@ -260,6 +264,20 @@ pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
         }
         CommitAction::Approve | CommitAction::Retry => Vec::new(),
     }
+}
+
+/// Returns why a request is a promotion that deploys nothing.
+pub fn idle_promotion(request: &CommitRequest, facts: &Facts) -> Option<String> {
+    let stage = request
+        .stage
+        .filter(|_| request.action == CommitAction::Promote)?;
+    let view = facts.view(stage, Timestamp::now());
+    let has_effect = view.rejection(&request.commit).is_some()
+        || facts
+            .members_of(stage)
+            .any(|member| view.has_gate_to_skip(member, &request.commit));
+    (!has_effect)
+        .then(|| "the commit waits for no gate that a promotion skips, so this deploys nothing".to_owned())
 }
 
 /// Returns the messages for a request that was granted.

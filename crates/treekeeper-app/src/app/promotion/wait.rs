@@ -97,7 +97,7 @@ impl Wait {
         };
 
         let mut ended = self.until_decided(poll, cancel).await;
-        ended.lines.splice(..0, of_rollback);
+        ended.lines.extend(of_rollback);
         if let Some(connection) = connection {
             connection.close().await;
         }

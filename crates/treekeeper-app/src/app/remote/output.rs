@@ -53,7 +53,7 @@ impl DaemonClient {
                 .with_hint("upgrade it")
         };
 
-        if view.full || view.format == Format::Markdown {
+        if (view.full && !matches!(query, Query::Status { .. })) || view.format == Format::Markdown {
             return Err(too_old());
         }
         let (route, mut parameters) = old_route(query).ok_or_else(too_old)?;

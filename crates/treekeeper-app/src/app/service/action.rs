@@ -199,7 +199,7 @@ impl ClusterService {
                 version: version.clone(),
                 force: *force,
             },
-            Action::Pause(PauseBody(Hold::Hosts)) => Intervention::Pause,
+            Action::Pause(PauseBody(Hold::Hosts)) => Intervention::Pause { reason },
             Action::Unpin => Intervention::Unpin,
             Action::Heal(_) | Action::Abort | Action::Approve(_) | Action::Promote(_) | Action::Reject(_) => {
                 return Err(Problem::error("only a daemon or a fleet can run this action"));
@@ -235,6 +235,10 @@ impl ClusterService {
         .waiting(wait);
         if let Ok(syncer) = &mut service.syncer {
             syncer.actor = request.by.clone();
+            syncer.policy.reason = request
+                .reason
+                .as_deref()
+                .map(treekeeper_core::model::secret::masked_text);
             syncer.order = id.map(str::to_owned);
         }
         service
@@ -466,6 +470,10 @@ impl ClusterService {
             ));
         }
 
+        if let Ending::Stopped { has_hosts, .. } | Ending::Resumed { has_hosts, .. } = &mut ending {
+            *has_hosts = intervene::may_have_hosts(run.connection).await;
+        }
+
         // The ledger may know that the resumed version has failed.
         if let Ending::Resumed {
             version,
@@ -490,7 +498,11 @@ impl ClusterService {
                     // The cluster is not stopped, so the operator may have meant to end a pause.
                     let records = records::read(run.connection.session()).await;
                     let pauses = records.iter().filter_map(|records| records.pauses.partial());
-                    let hint = |pause: &Pause| Line::of_step(&next::end_of(pause));
+                    let hint = |pause: &Pause| {
+                        let mut step = next::end_of(pause);
+                        step.text += &format!(" ({})", pause.details());
+                        Line::of_step(&step)
+                    };
                     pauses
                         .flat_map(|pauses| pauses.lasting(Timestamp::now()))
                         .map(hint)

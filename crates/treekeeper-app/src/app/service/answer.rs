@@ -17,6 +17,7 @@ use treekeeper_core::report::history::{Commits, HistoryReport, KnownDeployment};
 use treekeeper_core::report::hosts::HostsReport;
 use treekeeper_core::report::lock::LockReport;
 use treekeeper_core::report::masked_plan::{MaskedPlan, MessageOptions};
+use treekeeper_core::report::reading::Rows;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::status::{ClusterStatus, MonitorReport, Observations};
 use treekeeper_core::report::subjects::Subjects;
@@ -174,7 +175,8 @@ impl Answer {
                 return plan.write_text(out, style, view.full);
             }
             (Answer::Status(answer), _) if answer.problem.is_none() => {
-                let text = answer.status.text(&answer.subjects, reader, now);
+                let rows = if view.full { Rows::All } else { Rows::Notable };
+                let text = answer.status.text(&answer.subjects, reader, rows, now);
                 if answer.is_published {
                     text + &answer.status.time_rows()
                 } else {

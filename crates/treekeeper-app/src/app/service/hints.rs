@@ -10,7 +10,7 @@ use treekeeper_core::report::Command;
 use treekeeper_core::report::remedies::SyncCommand;
 use treekeeper_core::report::status::{Attempt, Kind, next};
 
-use super::{ClusterService, Run};
+use super::{ClusterService, Run, blocking};
 
 impl ClusterService {
     /// Adds the operator's options to a receipt, and the next steps if it was refused or its commit has failed.
@@ -128,7 +128,13 @@ impl ClusterService {
             || Box::pin(self.incident(run))
                 .await
                 .is_some_and(|status| status.failed_tree().is_none());
-        let mut steps = next::for_drift(if is_sound { repair } else { None });
+        let mut is_branch_ahead = false;
+        if let (Ok(repository), Some(deployed)) = (self.repository(), receipt.revision.clone()) {
+            let mut source = repository.source(None);
+            let lead = blocking(move || Ok(source.ahead(&deployed)?)).await;
+            is_branch_ahead = lead.ok().flatten().is_some_and(|lead| lead.commits > 0);
+        }
+        let mut steps = next::for_drift(if is_sound { repair } else { None }, is_branch_ahead);
         steps.retain(|step| step.action != Some(StepAction::Show(Subject::Drift)));
         receipt.next_steps = Some(steps);
     }

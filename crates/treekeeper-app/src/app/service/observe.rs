@@ -13,7 +13,7 @@ use treekeeper_core::promotion::{Facts, SyncTarget};
 use treekeeper_core::report::Command;
 use treekeeper_core::report::drift::{Compared, Drift, UnknownDrift};
 use treekeeper_core::report::reading::{AheadReport, Reading};
-use treekeeper_core::report::status::{Attempt, ClusterStatus, Observations};
+use treekeeper_core::report::status::{Attempt, ClusterStatus, GitFailure, Observations};
 
 use super::answer::StatusAnswer;
 use super::{ClusterService, Run, blocking, unless};
@@ -111,6 +111,11 @@ impl ClusterService {
         ))
         .await;
         timer.abort();
+        let failure = self
+            .repository()
+            .ok()
+            .and_then(|repository| repository.source(None).last_failure());
+        known.git_failure = failure.map(|(since, reason)| GitFailure { since, reason });
         known.change = foresight::failed_change(self, &ClusterStatus::of(&known)).await;
 
         let status = ClusterStatus::of(&known);

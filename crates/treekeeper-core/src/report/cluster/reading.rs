@@ -54,6 +54,14 @@ pub struct Reading {
     pub missing: Vec<MissingReport>,
 }
 
+/// The rows of a status that are printed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Rows {
+    /// Those that repeat no other row, and say more than that nothing is the matter.
+    Notable,
+    All,
+}
+
 /// How far the branch is ahead of the deployed commit.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct AheadReport {
@@ -223,7 +231,13 @@ impl Reading {
     }
 
     /// Returns the report's rows in a status, with the row of the `branch`.
-    pub(crate) fn rows(&self, branch: Option<String>, subjects: &Subjects, now: Timestamp) -> Vec<String> {
+    pub(crate) fn rows(
+        &self,
+        branch: Option<String>,
+        subjects: &Subjects,
+        rows: Rows,
+        now: Timestamp,
+    ) -> Vec<String> {
         let cluster = &self.observation.cluster;
         let mut lines = Vec::new();
         lines.extend(
@@ -233,6 +247,7 @@ impl Reading {
         );
         if let Ok(version) = cluster.version()
             && cluster.hosts_node.is_some()
+            && (rows == Rows::All || self.names_another_version())
         {
             lines.push(format!("version   {}", version.in_words()));
         }
@@ -253,29 +268,31 @@ impl Reading {
             }
         }
 
-        if cluster.deployed().is_some() {
+        let has_no_drift = matches!(self.drift, Drift::Known(_)) && !self.drift.is_found();
+        if cluster.deployed().is_some() && (rows == Rows::All || !has_no_drift) {
             lines.push(format!("drift     {}", self.drift.reported()));
         }
 
         lines.extend(branch);
         lines.extend(self.files.iter().map(|files| format!("files     {files}")));
-        lines.extend(
-            self.pauses
-                .iter()
-                .map(|pause| format!("paused    {}", pause.line())),
-        );
+
         let denied = self.denied();
         let is_denied = |queue: &Queue| denied.iter().any(|path| path == queue.directory());
-        lines.push(match self.observation.contenders.first() {
-            None if Queue::of(LockStyle::Both).iter().any(is_denied) => "lock      unknown".to_owned(),
-            None => "lock      free".to_owned(),
-            Some(holder) => format!("lock      {}", CandidateReport::of(holder).line()),
-        });
+        match self.observation.contenders.first() {
+            None if Queue::of(LockStyle::Both).iter().any(is_denied) => {
+                lines.push("lock      unknown".to_owned())
+            }
+            None if rows == Rows::All => lines.push("lock      free".to_owned()),
+            None => {}
+            Some(holder) => lines.push(format!("lock      {}", CandidateReport::of(holder).line())),
+        }
 
         let rollout = RolloutReport::of(cluster);
         lines.extend(rollout.map(|rollout| format!("rollout   {}", rollout.text(now))));
         lines.extend(skipped_text(&skipped_canaries(cluster)).map(|text| format!("rollout   {text}")));
-        lines.extend(self.host_lines());
+        if rows == Rows::All || self.has_notable_hosts() {
+            lines.extend(self.host_lines());
+        }
 
         let listed = denied.iter().take(ROWS_MAX).map(|path| plain(path));
         lines.extend(listed.map(|path| format!("denied    no permission to read {path}")));
@@ -284,6 +301,15 @@ impl Reading {
             lines.push(format!("denied    and {more} more; `--json` lists them"));
         }
         lines
+    }
+
+    /// Returns whether any host is missing, or is not known to have converged without an error.
+    pub fn has_notable_hosts(&self) -> bool {
+        !self.missing.is_empty()
+            || self.hosts_unknown.is_some()
+            || self.hosts.iter().any(|host| {
+                host.state != HostState::Converged || host.error.is_some() || host.repair_error.is_some()
+            })
     }
 
     /// Returns a line for each host. With many hosts, returns lines for the first that need attention, and a summary.
@@ -390,9 +416,7 @@ fn state_lines(cluster: &ClusterReading, state: &ClusterState, subjects: &Subjec
     if let Some(seen) = seen.filter(|seen| Some(*seen) != state.commit.as_ref()) {
         lines.push(format!("seen      {seen:.12}, which has the same tree"));
     }
-    if let Some(pin) = &state.pinned {
-        lines.push(format!("pinned    {}", pin.reported()));
-    }
+
     if !state.orphans.is_empty() {
         let roots = state.orphans.iter().map(|root| format!("/{}", plain(root)));
         let roots: Vec<String> = roots.collect();

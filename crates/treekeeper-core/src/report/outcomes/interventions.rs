@@ -90,12 +90,21 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
             is_reason_kept,
             state_fault,
             unkept,
-        } => stopped(*already, *is_reason_kept, state_fault.as_ref(), unkept.as_ref()),
+            has_hosts,
+        } => {
+            let done = match (already, has_hosts) {
+                (true, _) => "The cluster is already stopped.",
+                (false, true) => "ALL STOP: no host deploys and no sync runs.",
+                (false, false) => "ALL STOP: no sync runs.",
+            };
+            stopped(done, *is_reason_kept, state_fault.as_ref(), unkept.as_ref())
+        }
         Ending::Resumed {
             version,
             is_applying,
             tree_at,
             failed,
+            has_hosts,
         } => {
             let warning = |commit: &Revision| {
                 Line::Warning(format!(
@@ -104,7 +113,7 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
                 ))
             };
             let warning = tree_at.as_ref().map(warning);
-            let done = Line::Text(resumed(version, *is_applying));
+            let done = Line::Text(resumed(version, *is_applying, *has_hosts));
             failed
                 .iter()
                 .flat_map(redeploying)
@@ -155,16 +164,11 @@ fn redeploying(failed: &FailedDeploy) -> [Line; 2] {
 }
 
 fn stopped(
-    already: bool,
+    done: &str,
     is_reason_kept: bool,
     state_fault: Option<&RecordFault>,
     unkept: Option<&ClusterVersion>,
 ) -> Vec<Line> {
-    let done = if already {
-        "The cluster is already stopped."
-    } else {
-        "ALL STOP: no host deploys and no sync runs."
-    };
     let warning = match state_fault {
         Some(fault) => format!("the reason was not recorded: {fault}"),
         None => "the reason was not recorded, because the cluster has never been synced".to_owned(),
@@ -179,8 +183,11 @@ fn stopped(
     lines
 }
 
-fn resumed(version: &ClusterVersion, is_incomplete: bool) -> String {
+fn resumed(version: &ClusterVersion, is_incomplete: bool, has_hosts: bool) -> String {
     match version {
+        ClusterVersion::Paused if is_incomplete && !has_hosts => {
+            "Resumed, but the tree is incomplete until the next sync finishes it.".to_owned()
+        }
         ClusterVersion::Paused if is_incomplete => {
             "Resumed, but paused: the tree is incomplete, so hosts wait until the \
              next sync finishes it."
@@ -189,7 +196,8 @@ fn resumed(version: &ClusterVersion, is_incomplete: bool) -> String {
         ClusterVersion::Paused => "Resumed: the cluster was paused before the stop, and is \
              paused again."
             .to_owned(),
-        version => format!("Resumed: hosts should run {version}."),
+        version if has_hosts => format!("Resumed: hosts should run {version}."),
+        version => format!("Resumed at {version}."),
     }
 }
 

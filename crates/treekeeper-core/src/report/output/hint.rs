@@ -11,10 +11,11 @@ use crate::model::{CommandLine, Phrase};
 const REMOTE: &str = "activity approve audit blame diff fleet history hosts lock monitor pause plan \
                       promote reject restore resume retry rollback status stop sync unpin";
 /// The other commands that work on one cluster.
-const LOCAL: &str = "acl agent apply capture doctor export get import init ln ls resolve set tree";
+const LOCAL: &str =
+    "acl agent apply capture collections doctor export get import init ln ls resolve set tree";
 /// The commands that read the repository.
-const READS_GIT: &str = "apply approve blame capture diff doctor fleet history plan promote reject retry \
-                         rollback serve status sync";
+const READS_GIT: &str = "apply approve blame capture collections diff doctor fleet history plan promote \
+                         reject restore retry rollback serve status sync";
 /// The commands that act on all clusters.
 const FLEET_ACTIONS: &str = "approve fleet promote reject";
 /// The options that keep a command from running in a daemon.

@@ -278,7 +278,7 @@ impl ClusterReport {
 }
 
 /// Returns a cluster's status with the newest decision of its stage, which a busy daemon has not published yet.
-fn in_fleet(
+pub(super) fn in_fleet(
     status: &ClusterStatus,
     facts: &Facts,
     member: &Member,
@@ -332,8 +332,10 @@ fn detail(status: &ClusterStatus) -> String {
         word => word == status.word() || condition.kind() == Kind::StopDue,
     });
 
-    let message = |condition: &Condition| match (condition, status.stop_origin()) {
-        (Condition::Stopped(_), Some(origin)) => format!("{} {origin}", condition.message()),
+    let message = |condition: &Condition| match (condition, status.hold_origin(condition)) {
+        (Condition::Stopped(_) | Condition::HostsPaused | Condition::SyncsPaused(_), Some(origin)) => {
+            format!("{} {origin}", condition.message())
+        }
         _ => condition.message(),
     };
     shown.into_iter().map(message).collect::<Vec<_>>().join("; ")

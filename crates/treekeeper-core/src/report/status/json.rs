@@ -278,6 +278,9 @@ pub struct NextStep {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct HoldReport {
+    /// Who has set it, when and why, as far as that is recorded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub origin: Option<String>,
     /// `stop`, `hosts`, `sync`, `heal` or `pin`.
     kind: String,
     /// The subtree of a pause of healing.
@@ -452,7 +455,7 @@ impl ClusterStatus {
     fn holds(&self, reader: &Invocation) -> Vec<HoldReport> {
         self.conditions
             .iter()
-            .filter_map(|condition| HoldReport::of(condition, reader))
+            .filter_map(|condition| HoldReport::of(condition, self.hold_origin(condition), reader))
             .collect()
     }
 
@@ -524,7 +527,7 @@ impl NextStep {
 
 impl HoldReport {
     /// Returns the hold that a condition is about, if any.
-    fn of(condition: &Condition, reader: &Invocation) -> Option<HoldReport> {
+    fn of(condition: &Condition, origin: Option<String>, reader: &Invocation) -> Option<HoldReport> {
         let (kind, text) = match condition {
             Condition::Stopped(Some(note)) => ("stop", format!("ALL STOP by {}", note.by)),
             Condition::Stopped(None) => ("stop", "ALL STOP".to_owned()),
@@ -544,6 +547,7 @@ impl HoldReport {
 
         let command = next::lifting(condition)?.command()?;
         Some(HoldReport {
+            origin,
             kind: kind.to_owned(),
             path,
             text: printable(&text).into_owned(),

@@ -3,6 +3,7 @@
 //! Text, JSON, pages, the fleet, `monitor`, metrics, notifications and exit codes only render these two lists.
 
 mod attempt;
+mod briefing;
 mod condition;
 mod evaluate;
 mod host_steps;
@@ -18,6 +19,7 @@ mod text;
 use std::sync::Arc;
 
 pub use attempt::Attempt;
+pub use briefing::Briefing;
 pub use condition::{Cause, Condition, FailedTree, Kind};
 pub use json::{FailedDeployReport, HoldReport, LocalStatus, NextStep, StatusReport};
 pub use monitoring::MonitorReport;

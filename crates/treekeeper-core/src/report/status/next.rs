@@ -144,8 +144,8 @@ pub fn after_preview(rollback: &Attempt) -> Option<Step> {
 }
 
 /// Returns the steps for drift: to look, to keep it, and to revert it if `repair` would be accepted.
-pub fn for_drift(repair: Option<SyncCommand>) -> Vec<Step> {
-    let mut steps = safe_steps::drift(&[]);
+pub fn for_drift(repair: Option<SyncCommand>, is_branch_ahead: bool) -> Vec<Step> {
+    let mut steps = safe_steps::drift(&[], is_branch_ahead);
     // Drift is no reason to lift a stop, or to write failed files again.
     let repair = repair.filter(|repair| !repair.overrides.force);
     steps.extend(repair.map(|repair| repair.step(Decide, "or revert the tree to")));
@@ -202,7 +202,7 @@ impl Situation<'_> {
             // A force push has removed the deployed commit, and the steps for that blocker replace it.
             Is::Incomparable(UnknownDrift::Removed(_)) if self.next_commit().is_some() => Vec::new(),
             Is::Stalled(_) | Is::Incomparable(_) => diagnose("check the repository and the servers"),
-            Is::GitDown(_) => vec![wait("wait until git can be fetched again")],
+            Is::GitDown(reason) => vec![for_failing_fetch(reason)],
             Is::OtherFiles(_) => safe_steps(&LiftBlocker::Takeover, Command::Sync),
 
             Is::Failed(_) | Is::FailedOnHosts(_) | Is::Suspect(_) => self.recovery(),
@@ -238,9 +238,7 @@ impl Situation<'_> {
             Is::Drifted { .. } if self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Conflict(_))) => {
                 Vec::new()
             }
-            // Over a failed tree, drift may be the hotfix.
-            Is::Drifted { .. } if self.failed.is_some() => for_drift(None),
-            Is::Drifted { repairable, .. } => for_drift(repairable.as_ref().map(SyncCommand::repair)),
+            Is::Drifted { repairable, .. } => self.for_drifted(repairable.as_ref()),
 
             Is::Refused(attempt) => self.past_blockers(attempt),
             Is::Withheld(next)
@@ -255,7 +253,7 @@ impl Situation<'_> {
             Is::HeldBack(HeldBack {
                 wait: Wait::Rejected(rejection),
                 ..
-            }) if self.failed.is_none() => rejected(rejection),
+            }) if self.failed.is_none() => self.for_rejected(rejection),
             Is::HeldBack(held) => vec![held_back(held)],
             Is::Behind(_) | Is::Applying { .. } if self.has(Kind::Locked) => {
                 vec![wait("wait for the holder of the lock").showing(Subject::Lock)]
@@ -522,6 +520,34 @@ impl Situation<'_> {
         Subject::Rollback(Box::new(RollbackBody::new(target.to_owned(), overrides)))
     }
 
+    /// Returns the steps for a commit that a stage has rejected.
+    fn for_rejected(&self, Rejection { commit, cause, .. }: &Rejection) -> Vec<Step> {
+        use crate::promotion::Cause::{Invalid, Reverted, SameChange};
+
+        let text = match cause {
+            Invalid { .. } | Reverted { .. } => return vec![push_fix()],
+            // A retry deploys nothing to a pinned cluster.
+            _ if self.has(Kind::Pinned) => return vec![push_fix()],
+            SameChange { .. } => FIXED_ELSEWHERE,
+            _ => "if the commit was not at fault, retry",
+        };
+        vec![
+            push_fix(),
+            safe_steps::retry(StepKind::Override, text, commit, None).which("lets the stage deploy it"),
+        ]
+    }
+
+    fn for_drifted(&self, repairable: Option<&Revision>) -> Vec<Step> {
+        // Over a failed tree, drift may be the hotfix.
+        let repair = repairable
+            .filter(|_| self.failed.is_none())
+            .map(SyncCommand::repair);
+        for_drift(
+            repair,
+            self.next_commit().is_some() || self.refused().is_some() || self.has(Kind::HeldBack),
+        )
+    }
+
     /// Returns the ways out of a commit whose searches fail without a verdict.
     fn for_failing_search(&self, commit: &Revision, last_loaded: Option<&Revision>) -> Vec<Step> {
         let mut steps = Vec::new();
@@ -749,16 +775,17 @@ fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
     vec![Step::new(Decide, text)]
 }
 
-/// Returns the steps for a commit that its stage has rejected.
-fn rejected(Rejection { commit, cause, .. }: &Rejection) -> Vec<Step> {
-    if !matches!(cause, crate::promotion::Cause::SameChange { .. }) {
-        return safe_steps(&LiftBlocker::Rejected(commit.clone()), Command::Serve);
-    }
-    vec![
-        push_fix(),
-        safe_steps::retry(StepKind::Override, FIXED_ELSEWHERE, commit, None)
-            .which("lets the stage deploy it"),
-    ]
+/// Returns the step for a fetch that fails for this reason.
+fn for_failing_fetch(reason: &str) -> Step {
+    let step = if crate::report::remedies::is_refused_credential(reason) {
+        Step::new(
+            Decide,
+            "renew the git credential, which the git host refuses, and fetch again",
+        )
+    } else {
+        Step::new(StepKind::Wait, "fetch again once git can be reached")
+    };
+    step.showing(Subject::Fetch)
 }
 
 fn held_back(HeldBack { commit, wait, .. }: &HeldBack) -> Step {

@@ -65,7 +65,7 @@ impl ClusterStatus {
     /// Returns the first line of a screen. In an incident it is short, because the commit and the cause follow.
     pub fn headline(&self) -> String {
         let Some(failed) = self.failed_tree() else {
-            return self.sentence();
+            return self.rollback_headline().unwrap_or_else(|| self.sentence());
         };
         let fate = match failed.cause {
             Cause::Stage(_) => "has failed elsewhere or was rejected",

@@ -204,8 +204,12 @@ fn a_released_commit_is_pending_before_a_poll_has_seen_it() {
     };
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
 
-    let text =
-        ClusterStatus::of(&known).text(&Default::default(), &Default::default(), Timestamp::UNIX_EPOCH);
+    let text = ClusterStatus::of(&known).text(
+        &Default::default(),
+        &Default::default(),
+        crate::report::reading::Rows::All,
+        Timestamp::UNIX_EPOCH,
+    );
     assert!(text.contains("\nstate     pending\n"), "{text}");
     assert!(text.contains("1 commit ahead, at feed1234feed"), "{text}");
 }

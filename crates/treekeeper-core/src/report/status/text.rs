@@ -5,9 +5,11 @@ use jiff::Timestamp;
 use super::ClusterStatus;
 use super::condition::{Condition, FailedTree, Kind};
 use crate::model::{Revision, listed, printable};
-use crate::promotion::FailedChange;
+use crate::promotion::{FailedChange, VerdictState};
+use crate::report::cluster::reading::Rows;
 use crate::report::drift::Drift;
 use crate::report::hint::Invocation;
+use crate::report::status::{HealthReason, SyncReason};
 use crate::report::subjects::Subjects;
 use crate::report::{age, counted};
 
@@ -33,21 +35,29 @@ impl ClusterStatus {
     }
 
     /// Returns the status as text; safe to print.
-    pub fn text(&self, subjects: &Subjects, reader: &Invocation, now: Timestamp) -> String {
-        let headline = self.headline();
-        let mut lines = vec![headline.clone(), row("state", self.word().into_str())];
-        if let Some(failed) = self.failed_tree() {
-            lines.push(row("failed", &subjects.name(failed.commit.as_str())));
+    pub fn text(&self, subjects: &Subjects, reader: &Invocation, rows: Rows, now: Timestamp) -> String {
+        let mut lines = vec![self.headline(), row("state", self.word().into_str())];
+        if let Some((commit, cause)) = self.failure() {
+            lines.push(row("failed", &subjects.name(commit.as_str())));
             lines.extend(
                 self.failed_change()
                     .and_then(FailedChange::origin)
                     .map(|origin| row("commits", &format!("the change comes from {origin}"))),
             );
             lines.extend(
-                changed(failed).map(|paths| row("changed", &format!("{paths} (since the last good commit)"))),
+                self.failed_tree()
+                    .and_then(changed)
+                    .map(|paths| row("changed", &format!("{paths} (since the last good commit)"))),
             );
-            lines.push(row("cause", &failed.reason()));
-            lines.extend(self.stop_origin().map(|origin| row("stopped", &origin)));
+            lines.push(row("cause", &cause));
+        }
+        for (name, text) in self.hold_rows() {
+            let origin = text.find("by ").map_or(&text[..], |start| &text[start..]);
+            let is_in_headline =
+                lines[0].contains(origin) && name == self.word().into_str() && self.hold_rows().len() == 1;
+            if rows == Rows::All || !is_in_headline {
+                lines.push(row(name, &text));
+            }
         }
         for step in self.steps() {
             lines.push(row(
@@ -58,7 +68,7 @@ impl ClusterStatus {
 
         // No row repeats the headline or the incident.
         let mut told = self.incident_messages();
-        told.push(headline);
+        told.push(self.headline());
         let is_told = |message: &str| {
             told.iter()
                 .any(|text| text.to_lowercase().contains(&message.to_lowercase()))
@@ -68,21 +78,43 @@ impl ClusterStatus {
             sync.message = "with the deployed commit; newer commits are unknown".to_owned();
         }
         let health = self.health();
-        for (name, word, message) in [
+        // The holds and the hosts have rows of their own.
+        let is_notable = [
+            !matches!(
+                sync.reason,
+                None | Some(SyncReason::Pinned | SyncReason::Drifted | SyncReason::Incomparable)
+            ) && !self.has(Kind::BlockedByStop),
+            !matches!(
+                health.reason,
+                None | Some(HealthReason::Stopped | HealthReason::Paused | HealthReason::Converging)
+            ),
+        ];
+        let parts = [
             ("sync", sync.status.into_str(), &sync.message),
             ("health", health.status.into_str(), &health.message),
-        ] {
-            lines.push(if is_told(message) {
-                row(name, word)
-            } else {
-                row(name, &format!("{word}: {message}"))
-            });
+        ];
+        for ((name, word, message), is_notable) in parts.into_iter().zip(is_notable) {
+            match (rows, is_told(message)) {
+                (Rows::All, true) => lines.push(row(name, word)),
+                (_, false) if rows == Rows::All || is_notable => {
+                    lines.push(row(name, &format!("{word}: {message}")))
+                }
+                _ => {}
+            }
         }
 
         if let Some(reading) = self.reading() {
-            lines.extend(reading.rows(self.branch_row(subjects, now), subjects, now));
+            let own = reading
+                .rows(self.branch_row(subjects, now), subjects, rows, now)
+                .into_iter();
+            lines.extend(own.filter(|line| {
+                rows == Rows::All
+                    || !["reload", "drift"]
+                        .iter()
+                        .any(|name| line.strip_prefix(&row(name, "")).is_some_and(is_told))
+            }));
         }
-        for (name, text) in self.details() {
+        for (name, text) in self.details(rows) {
             // Indented lines can be equal for two conflicts.
             if text.starts_with(' ') || !(is_told(&text) || lines.iter().any(|line| line.contains(&text))) {
                 lines.push(row(name, &text));
@@ -96,7 +128,7 @@ impl ClusterStatus {
 
     /// Returns the messages that would repeat the cause of an incident.
     pub fn incident_messages(&self) -> Vec<String> {
-        if self.failed_tree().is_none() {
+        if self.failure().is_none() {
             return Vec::new();
         }
         // In a stopped cluster, the first reason for a commit that is not deployed is the stop with its cause.
@@ -105,9 +137,27 @@ impl ClusterStatus {
         };
         self.conditions
             .iter()
-            .filter(|condition| condition.failed_tree().is_some() || quotes_stop(condition))
+            .filter(|condition| {
+                condition.failed_tree().is_some()
+                    || quotes_stop(condition)
+                    || self.repeats_rollback(condition)
+            })
             .map(Condition::message)
             .collect()
+    }
+
+    /// Returns whether a condition only says that a commit was rolled back, and is not deployed again.
+    fn repeats_rollback(&self, condition: &Condition) -> bool {
+        let Some(failed) = self.rolled_back().map(|verdict| &verdict.commit) else {
+            return false;
+        };
+        match condition {
+            Condition::RolledBack(_) | Condition::StillUnhealthy(_) => true,
+            Condition::HeldBack(held) => held.commit == *failed,
+            _ => condition
+                .blocked()
+                .is_some_and(|next| next.commit.as_ref() == Some(failed)),
+        }
     }
 
     /// Returns the rows that say when a daemon has made its observations.
@@ -125,13 +175,29 @@ impl ClusterStatus {
     }
 
     /// Returns the names and the texts of the last rows.
-    fn details(&self) -> Vec<(&'static str, String)> {
+    fn details(&self, shown: Rows) -> Vec<(&'static str, String)> {
         let known = &self.known;
-        let mut rows = Vec::from_iter(self.verdict().map(|verdict| ("verdict", verdict.sentence())));
+        let verdict = self
+            .verdict()
+            .filter(|verdict| shown == Rows::All || verdict.state != VerdictState::Passed);
+        let mut rows = Vec::from_iter(verdict.map(|verdict| ("verdict", verdict.sentence())));
         if known.is_behind() {
-            rows.extend(self.blockers().iter().map(|reason| ("blocked", reason.clone())));
+            let is_hold = |reason: &str| {
+                reason.starts_with("the cluster is stopped") || reason.starts_with("the cluster is pinned")
+            };
+            rows.extend(
+                self.blockers()
+                    .iter()
+                    .filter(|reason| shown == Rows::All || !is_hold(reason))
+                    .map(|reason| ("blocked", reason.clone())),
+            );
         }
-        for held in &known.held_back {
+        let sync = self.sync().message;
+        for held in known
+            .held_back
+            .iter()
+            .filter(|held| shown == Rows::All || !sync.ends_with(&held.reason))
+        {
             rows.push(("held", format!("{:.12} is held back: {}", held.commit, held.wait)));
         }
         if !known.contested.is_empty() {

@@ -7,7 +7,6 @@ use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
-use treekeeper_core::action::ActionKind;
 use treekeeper_core::model::Revision;
 use treekeeper_core::promotion::Facts;
 use treekeeper_core::report::counted;
@@ -15,7 +14,7 @@ use treekeeper_core::report::fleet::{ClusterCondition, ClusterReport, StageRepor
 
 use super::offers::{Offer, Offers};
 use super::pipeline::Pipeline;
-use super::{BAD, Frame, GOOD, PLAIN, Tag, WAIT, commit, overview, show, tags, tone};
+use super::{BAD, Frame, GOOD, PLAIN, WAIT, commit, overview, show, tone};
 use crate::server::RequestContext;
 use crate::server::gate::Caller;
 
@@ -73,11 +72,7 @@ pub(crate) async fn fleet(
     let known = commit::read(&context, rows.iter().map(Revision::to_string).collect()).await;
     let report = context.fleet_report(&caller);
     let facts = context.fleet.promoter.facts();
-    let offers = Offers {
-        context: &context,
-        caller: &caller,
-        facts: &facts,
-    };
+    let offers = Offers::new(&context, &caller, &facts);
 
     let attention = report.attention();
     let clusters = report.stages.iter().flat_map(|it| &it.clusters);
@@ -129,7 +124,7 @@ impl FleetPage {
             let cells = self.pipeline.rows.iter().filter_map(|row| row.cells.get(stage));
             cells
                 .flat_map(|cell| &cell.offers)
-                .find(|offer| offer.kind == ActionKind::Approve)
+                .find(|offer| offer.is_approval)
         };
         (0..self.pipeline.stages.len()).filter_map(newest).collect()
     }
@@ -137,13 +132,27 @@ impl FleetPage {
     fn tone(&self, state: &ClusterCondition) -> &'static str {
         tone(*state)
     }
-
-    fn tags(&self, cluster: &ClusterReport) -> [Tag; 2] {
-        tags(&cluster.sync, &cluster.health)
-    }
 }
 
 impl Card {
+    /// Returns the causes of a cluster's state that neither the stage's sentence nor an earlier cluster has given.
+    fn new_causes(&self, cluster: &ClusterReport) -> String {
+        let earlier = self
+            .report
+            .clusters
+            .iter()
+            .take_while(|other| other.name != cluster.name);
+        let told: Vec<&String> = earlier
+            .map(|other| &other.detail)
+            .chain([&self.report.sentence])
+            .collect();
+        let causes = cluster
+            .detail
+            .split("; ")
+            .filter(|cause| !told.iter().any(|text| text.contains(cause)));
+        causes.collect::<Vec<_>>().join("; ")
+    }
+
     fn tone(&self) -> &'static str {
         self.report
             .clusters

@@ -64,11 +64,7 @@ pub(crate) async fn page(
     );
 
     // The page shows this commit's row of the pipeline table, with the buttons that the caller may use.
-    let offers = Offers {
-        context: &context,
-        caller: &caller,
-        facts: &facts,
-    };
+    let offers = Offers::new(&context, &caller, &facts);
     let mut row = Pipeline::of(&offers, std::slice::from_ref(&commit), &known)
         .rows
         .remove(0);

@@ -149,27 +149,38 @@ async fn page(
             page.warnings = warnings(&request, &facts);
             // Decide the request without storing the result, to learn whether it would be refused.
             judged = ruling(&request, &facts).map(drop);
+            if judged.is_ok()
+                && let Some(why) = crate::app::promotion::grant::idle_promotion(&request, &facts)
+            {
+                page.warnings.clear();
+                judged = Err(Problem::error(why));
+            }
         }
     }
     page.denial = judged.err().map(|problem| problem.message().to_owned());
 
-    let offers = Offers {
-        context,
-        caller,
-        facts: &facts,
-    };
-    page.warnings.extend(cluster_warnings(&offers, form.kind, stage));
+    page.warnings.extend(cluster_warnings(
+        &Offers::new(context, caller, &facts),
+        form.kind,
+        stage,
+    ));
     if let Some(commit) = &commit {
         let reviewed_stage = if needs_stage { stage } else { None };
-        page.review(&offers, reviewed_stage, commit).await;
+        page.review(context, caller, &facts, reviewed_stage, commit).await;
     }
     Ok(page)
 }
 
 impl FormPage {
     /// Adds the commit and its changes in the stage, if there is one, and the checks of a rollback.
-    async fn review(&mut self, offers: &Offers<'_>, stage: Option<usize>, commit: &Revision) {
-        let Offers { context, facts, .. } = *offers;
+    async fn review(
+        &mut self,
+        context: &RequestContext,
+        caller: &Caller,
+        facts: &Facts,
+        stage: Option<usize>,
+        commit: &Revision,
+    ) {
         // An approval or a promotion also brings the earlier commits that the stage still lacks.
         let mut admitted: &[Revision] = match stage {
             Some(stage) if self.form.admits() => admitted(facts, stage, commit),
@@ -197,8 +208,8 @@ impl FormPage {
         let (plan, known) = tokio::join!(plan, commit::read(context, ids));
         self.plan = plan;
         self.commit = Commit::new(commit.as_str(), &known);
-        self.pipeline =
-            Pipeline::of(offers, admitted, &known).up_to(self.stage.as_deref().unwrap_or_default());
+        self.pipeline = Pipeline::of(&Offers::new(context, caller, facts), admitted, &known)
+            .up_to(self.stage.as_deref().unwrap_or_default());
 
         if let Some(stage) = stage
             && self.form.kind == ActionKind::Rollback

@@ -1,4 +1,4 @@
-//! The incident summary for a failed commit that is still live: the commit, its changes, and the cause.
+//! The incident summary for a failed commit: the commit, its changes, and the cause.
 
 use treekeeper_core::promotion::FailedChange;
 use treekeeper_core::report::history::Commits;
@@ -13,15 +13,14 @@ use crate::server::RequestContext;
 /// The most changes that are shown; more would push the next step off the screen.
 const CHANGES_MAX: usize = 3;
 
-/// A failed commit that is live.
+/// A failed commit that is live, or was rolled back.
 pub(super) struct Incident {
     pub(super) commit: Commit,
     /// The commits that made the change, unless it is that of `commit` alone.
     pub(super) origin: Option<String>,
     /// Such as the output of the health check.
     pub(super) cause: String,
-    /// The origin of the stop, if the cluster is stopped.
-    pub(super) stop: Option<String>,
+
     /// The first changes since the last good commit, each with the lines of its difference.
     pub(super) changes: Vec<ChangeView>,
     pub(super) omitted: usize,
@@ -34,18 +33,21 @@ impl Incident {
         status: &ClusterStatus,
         known: &Commits,
     ) -> Option<Incident> {
-        let failed = status.failed_tree()?;
+        let (failed, cause) = status.failure()?;
         let mut incident = Incident {
-            commit: Commit::new(failed.commit.as_str(), known),
+            commit: Commit::new(failed.as_str(), known),
             origin: status.failed_change().and_then(FailedChange::origin),
-            cause: failed.reason(),
-            stop: status.stop_origin(),
+            cause,
             changes: Vec::new(),
             omitted: 0,
         };
 
-        let query = Query::Change(failed.last_good.clone(), failed.commit.clone());
-        if failed.last_good.is_some()
+        let last_good = match status.failed_tree() {
+            Some(live) => live.last_good.as_ref(),
+            None => status.failed_range().map(|(since, _)| since),
+        };
+        let query = Query::Change(last_good.cloned(), failed.clone());
+        if last_good.is_some()
             && let Some(Answer::Plan(plan, _)) = read_optional(context, query).await.as_deref()
         {
             incident.changes = plan

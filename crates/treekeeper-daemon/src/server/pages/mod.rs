@@ -29,6 +29,7 @@ mod steps;
 pub(super) mod tree;
 
 use std::borrow::Cow;
+use std::collections::BTreeMap;
 
 use askama::Template;
 use axum::http::StatusCode;
@@ -39,6 +40,7 @@ use treekeeper_core::code::Code;
 use treekeeper_core::model::{CommandLine, Phrase, short_version, unprintable, with_hidden};
 use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::hint::Invocation;
+use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::{
     ClusterCondition, ClusterStatus, Health, HealthState, Kind, SyncState, SyncStatus,
 };
@@ -68,6 +70,8 @@ pub(crate) struct Frame {
     /// The sync status and the health, each with its label and its color.
     pub(crate) tags: Vec<Tag>,
     invocation: Invocation,
+    /// The quoted subjects that stand for commits in sentences, by short id.
+    subjects: BTreeMap<String, String>,
     pub(crate) is_stopped: bool,
     /// Whether the header has the stop button; without a sign-in, its form explains how to get one.
     pub(crate) may_stop: bool,
@@ -118,11 +122,14 @@ impl Frame {
             word: if is_of_one { state.into_str() } else { "" },
             tone: if report.health().is_bad() && report.commit().is_some() {
                 BAD
+            } else if state == ClusterCondition::Ok && !report.problems().is_empty() {
+                WAIT
             } else {
                 tone(state)
             },
             tags: tags(&report.sync(), &report.health()).into(),
             invocation: context.invocation(),
+            subjects: BTreeMap::new(),
             is_stopped,
             // On a stopped cluster, the button resumes it. A visitor who is not signed in sees the button
             // too, and its form explains how to sign in.
@@ -150,6 +157,7 @@ impl Frame {
             tone: PLAIN,
             tags: Vec::new(),
             invocation: Invocation::default(),
+            subjects: BTreeMap::new(),
             is_stopped: false,
             may_stop: false,
             has_fleet: false,
@@ -171,26 +179,56 @@ impl Frame {
     }
 
     /// Like [`Frame::words`], with the reader's options in each command.
-    pub(crate) fn phrase(&self, phrase: &Phrase) -> Vec<(bool, String)> {
+    pub(crate) fn phrase(&self, phrase: &Phrase) -> Vec<Part> {
         let mut parts = Vec::new();
         for (words, command) in phrase.parts() {
             parts.extend(self.words(words));
-            parts.extend(command.map(|command| (true, self.command(command))));
+            parts.extend(command.map(|command| Part::Code(self.command(command))));
         }
         parts
     }
 
-    /// Splits a sentence into parts, each with whether it is code, and formats its commits and times for display.
-    pub(crate) fn words(&self, text: impl AsRef<str>) -> Vec<(bool, String)> {
-        let parts = text
+    /// Splits a sentence into its text, its code and its times, and names its commits for display.
+    pub(crate) fn words(&self, text: impl AsRef<str>) -> Vec<Part> {
+        let mut parts = Vec::new();
+        for (place, part) in text
             .as_ref()
             .split('`')
             .enumerate()
-            .map(|(place, part)| match place % 2 {
-                0 => (false, readable(part)),
-                _ => (true, with_short_commits(part)),
-            });
-        parts.filter(|(_, part)| !part.is_empty()).collect()
+            .filter(|(_, part)| !part.is_empty())
+        {
+            if place % 2 == 1 {
+                parts.push(Part::Code(with_short_commits(part)));
+                continue;
+            }
+            for word in with_short_commits(part).split_inclusive(' ') {
+                let (bare, end) = word.split_at(word.trim_end_matches([' ', '.', ',', ':', ';', ')']).len());
+                // An age follows no "at".
+                if matches!(&parts[..], [.., Part::Text(before), _] if before == "at")
+                    && bare.parse::<Timestamp>().is_ok()
+                {
+                    parts.truncate(parts.len() - 2);
+                }
+                parts.push(match self.subjects.get(bare) {
+                    Some(subject) if !part.contains(subject) => Part::Text(subject.clone()),
+                    _ if bare.parse::<Timestamp>().is_ok() => Part::Time(bare.to_owned()),
+                    _ => Part::Text(if bare == "->" { "\u{2192}" } else { bare }.to_owned()),
+                });
+                parts.push(Part::Text(end.to_owned()));
+            }
+        }
+        parts
+    }
+
+    /// Makes sentences name these commits by their subjects.
+    fn naming(mut self, known: &Commits) -> Frame {
+        for (id, commit) in known.iter().filter(|(_, commit)| !commit.subject.is_empty()) {
+            self.subjects.insert(
+                short_version(id),
+                treekeeper_core::report::subjects::quoted_subject(&commit.subject),
+            );
+        }
+        self
     }
 
     fn live(self) -> Frame {
@@ -217,6 +255,14 @@ impl Frame {
     pub(crate) fn icon(&self) -> String {
         assets::ICON.address()
     }
+}
+
+/// A part of a sentence.
+pub(crate) enum Part {
+    Text(String),
+    Code(String),
+    /// RFC 3339.
+    Time(String),
 }
 
 /// A label, its word, and the word's color.
@@ -282,23 +328,6 @@ pub(crate) fn line_tone(line: &str) -> &'static str {
         Some("~ ") => WAIT,
         _ => PLAIN,
     }
-}
-
-/// Returns a text with its commit ids abbreviated, and its times formatted by [`time`].
-fn readable(text: &str) -> String {
-    let shown = |word: &str| {
-        if word == "-> " {
-            return "\u{2192} ".to_owned();
-        }
-        let bare = word.trim_end_matches([' ', '.', ',', ':', ';', ')']);
-        let at = time(bare);
-        if at == bare {
-            with_short_commits(word)
-        } else {
-            at + &word[bare.len()..]
-        }
-    };
-    text.split_inclusive(' ').map(shown).collect()
 }
 
 fn with_short_commits(text: &str) -> String {
@@ -377,15 +406,15 @@ mod tests {
         let parts = Frame::bare("").words(format!(
             "host a is at {commit} since 2026-01-05T11:00:00+02:00, run `sync {commit}` caf\u{e9}"
         ));
-        let expected = [
-            (
-                false,
-                "host a is at 0defaced0def since 2026-01-05 09:00:00 UTC, run ",
-            ),
-            (true, "sync 0defaced0def"),
-            (false, " caf\u{e9}"),
-        ];
-        assert_eq!(parts, expected.map(|(is_code, part)| (is_code, part.to_owned())));
+        let marked = parts.into_iter().map(|part| match part {
+            Part::Text(text) => text,
+            Part::Code(code) => format!("[{code}]"),
+            Part::Time(at) => format!("({})", time(&at)),
+        });
+        assert_eq!(
+            marked.collect::<String>(),
+            "host a is at 0defaced0def since (2026-01-05 09:00:00 UTC), run [sync 0defaced0def] caf\u{e9}"
+        );
     }
 
     #[test]

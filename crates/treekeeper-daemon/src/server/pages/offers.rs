@@ -1,11 +1,13 @@
-//! The buttons of the fleet's pages. A button appears only if its action would succeed and the caller may request it.
+//! The buttons of the fleet's pages: those of [`StageActions`] that the caller may request.
 
-use treekeeper_core::action::{ActionKind, StepKind};
+use treekeeper_core::access::Role;
+use treekeeper_core::action::ActionKind;
 use treekeeper_core::model::Revision;
 use treekeeper_core::operation::Timestamp;
-use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts, Grant};
-use treekeeper_core::report::progress::{CommitProgress, CommitState, StageProgress};
-use treekeeper_core::report::status::{ClusterStatus, Kind};
+use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
+use treekeeper_core::report::actions::{FirstStep, StageActions};
+use treekeeper_core::report::progress::{CommitProgress, StageProgress};
+use treekeeper_core::report::status::ClusterStatus;
 
 use super::fleet_actions::Form;
 use super::steps::Button;
@@ -15,7 +17,7 @@ use crate::server::gate::Caller;
 
 /// A link to the form of an action.
 pub(super) struct Offer {
-    pub(super) kind: ActionKind,
+    pub(super) is_approval: bool,
     pub(super) title: String,
     /// The title with its subject, for screen readers.
     pub(super) label: String,
@@ -29,32 +31,44 @@ pub(super) struct Offers<'a> {
     pub(super) context: &'a RequestContext,
     pub(super) caller: &'a Caller,
     pub(super) facts: &'a Facts,
+    /// By stage; a fleet without stages has one entry.
+    actions: Vec<StageActions<'a>>,
 }
 
-impl Offers<'_> {
-    /// Returns the actions on the clusters of a stage, or on all clusters of a fleet without stages.
-    pub(super) fn of_stage(&self, stage: Option<usize>) -> Vec<Offer> {
-        let statuses = self.statuses(stage);
-        let count = |kinds: &[Kind]| {
-            statuses
-                .iter()
-                .filter(|(_, status)| kinds.iter().any(|kind| status.has(*kind)))
-                .count()
+impl<'a> Offers<'a> {
+    /// Collects the actions of the stages that the caller sees.
+    pub(super) fn new(context: &'a RequestContext, caller: &'a Caller, facts: &'a Facts) -> Offers<'a> {
+        let mut offers = Offers {
+            context,
+            caller,
+            facts,
+            actions: Vec::new(),
         };
-        let stopped = count(&[Kind::Stopped, Kind::StopDue]);
-        let all = [
-            (ActionKind::Resume, stopped > 0),
-            (ActionKind::Unpin, count(&[Kind::Pinned]) > 0),
-            (ActionKind::Stop, stage.is_some() && stopped < statuses.len()),
-        ];
-
-        let mut offers = self.recoveries(stage, &statuses);
-        for (kind, is_useful) in all {
-            if is_useful && self.may(kind, stage) {
-                offers.push(self.offer(kind, stage, None));
-            }
+        for view in facts.views(Timestamp::now()) {
+            let statuses = offers.statuses(Some(view.index));
+            let actions = StageActions::of(facts, Some(view), &statuses);
+            offers.actions.push(actions);
+        }
+        if facts.stages.is_empty() {
+            offers.actions = vec![StageActions::of(facts, None, &offers.statuses(None))];
         }
         offers
+    }
+
+    /// Returns the actions on the clusters of a stage, or on all clusters of a fleet without stages.
+    pub(super) fn of_stage(&self, stage: Option<usize>) -> Vec<Offer> {
+        let actions = &self.actions[stage.unwrap_or_default()];
+        let first = actions
+            .first_step()
+            .and_then(|first| self.of_first_step(first, stage));
+        let permitted = actions
+            .on_stage()
+            .into_iter()
+            .filter(|kind| self.may(kind.role(), stage));
+        first
+            .into_iter()
+            .chain(permitted.map(|kind| self.offer(kind, stage, None)))
+            .collect()
     }
 
     /// Returns the name and the status of each cluster of a stage, or of all clusters.
@@ -72,55 +86,40 @@ impl Offers<'_> {
             .collect()
     }
 
-    /// Returns the rollback of a stage's failed clusters: one for all if that is safe for each, or else the first one's.
-    fn recoveries(&self, stage: Option<usize>, statuses: &[(&str, ClusterStatus)]) -> Vec<Offer> {
-        let failed = statuses.iter().filter(|(_, status)| {
-            status
-                .failed_tree()
-                .is_some_and(|failed| failed.last_good.is_some())
-        });
-        let steps: Vec<_> = failed
-            .filter_map(|(name, status)| Some((name, status.steps().into_iter().next()?)))
-            .collect();
-        let (Some((name, first)), true) = (steps.first(), self.may(ActionKind::Rollback, stage)) else {
-            return Vec::new();
+    fn of_first_step(&self, first: FirstStep<'_>, stage: Option<usize>) -> Option<Offer> {
+        let (name, step) = match first {
+            FirstStep::Rollback(commit) => {
+                let rollback = self.offer(ActionKind::Rollback, stage, Some(commit));
+                return self.may(ActionKind::Rollback.role(), stage).then_some(Offer {
+                    style: "",
+                    ..rollback
+                });
+            }
+            FirstStep::InCluster(name, step) => (name, step),
         };
 
-        let is_same = steps.len() == statuses.len()
-            && steps
-                .iter()
-                .all(|(_, step)| step.kind == StepKind::Act && step.commit == first.commit);
-        if let Some((stage, commit)) = stage.zip(first.commit.as_ref())
-            && is_same
-            && self.facts.can_roll_back(stage, commit)
-        {
-            return vec![Offer {
-                style: "",
-                ..self.offer(ActionKind::Rollback, Some(stage), Some(commit))
-            }];
-        }
+        // The table has the actions on commits.
+        let button = Button::of_step(step)
+            .filter(|button| self.may(button.role, stage) && !button.address.starts_with("/fleet"))?;
         // Only a configuration with `[clusters]` has shared git sources.
         let prefix = if self.context.fleet.sources.is_empty() {
             String::new()
         } else {
             format!("/clusters/{name}")
         };
-        Vec::from_iter(Button::of_step(first).map(|button| Offer {
-            kind: ActionKind::Rollback,
-            title: format!("{} in {name}", button.title),
-            label: format!("{} in {name}", button.title),
+        let title = format!("{} in {name}", button.title);
+        Some(Offer {
+            is_approval: false,
+            label: title.clone(),
+            title,
             address: prefix + &button.address,
             style: "",
-        }))
+        })
     }
 
     /// Returns the rejection of a commit that is still being promoted, in the first stage that the caller may act in.
     pub(super) fn of_commit(&self, progress: &CommitProgress) -> Option<Offer> {
-        use CommitState::{Blocked, Failed, Passed, Rejected, Superseded};
-        let states = || progress.stages.iter().map(|it| it.state);
-        let is_moving = states().any(|it| !matches!(it, Passed | Superseded))
-            && !states().any(|it| matches!(it, Failed | Rejected | Blocked));
-        if !is_moving {
+        if !progress.is_moving() {
             return None;
         }
 
@@ -132,44 +131,13 @@ impl Offers<'_> {
 
     /// Returns the actions that take a commit further in one stage.
     pub(super) fn of_cell(&self, progress: &StageProgress, commit: &Revision) -> Vec<Offer> {
-        use CommitState::{Blocked, Failed, Rejected, Waiting};
         let stage = self.facts.stage(&progress.name);
-        // A retry deploys nothing to a pinned cluster.
-        let is_rejected = matches!(progress.state, Failed | Rejected)
-            && !self
-                .statuses(stage)
-                .iter()
-                .any(|(_, status)| status.has(Kind::Pinned));
-        let is_promoted = || {
-            let mut approvals = self
-                .facts
-                .members
-                .iter()
-                .filter(|it| it.stage == stage)
-                .flat_map(|it| &it.health.ledger.approvals);
-            approvals.any(|it| it.commit == *commit && it.grant == Grant::Promote)
-        };
-        // A promotion is offered only while all clusters of the stage wait, or all are blocked.
-        let is_held = matches!(progress.state, Waiting | Blocked)
-            && progress.clusters.iter().all(|it| it.state == progress.state);
-
-        let all = [
-            (
-                CommitAction::Approve,
-                ActionKind::Approve,
-                progress.needs_approval,
-            ),
-            (CommitAction::Retry, ActionKind::Retry, is_rejected),
-            (
-                CommitAction::Promote,
-                ActionKind::Promote,
-                is_held && !is_promoted(),
-            ),
-        ];
-
         let mut offers = Vec::new();
-        for (action, kind, is_useful) in all {
-            if !is_useful || !self.works(action, kind, stage, commit) {
+        for kind in self.actions[stage.unwrap_or_default()].on_commit(commit, progress) {
+            let Some(action) = Form::of(kind).on_commit() else {
+                continue;
+            };
+            if !self.works(action, kind, stage, commit) {
                 continue;
             }
             // A manual rejection applies to every stage, and so does its retry.
@@ -183,14 +151,13 @@ impl Offers<'_> {
     /// Returns the rollback of a stage to a commit.
     pub(super) fn rollback(&self, progress: &StageProgress, commit: &Revision) -> Option<Offer> {
         let stage = self.facts.stage(&progress.name)?;
-        let works = self.may(ActionKind::Rollback, Some(stage)) && self.facts.can_roll_back(stage, commit);
+        let works =
+            self.may(ActionKind::Rollback.role(), Some(stage)) && self.facts.can_roll_back(stage, commit);
         works.then(|| self.offer(ActionKind::Rollback, Some(stage), Some(commit)))
     }
 
-    fn may(&self, kind: ActionKind, stage: Option<usize>) -> bool {
-        self.context
-            .permits(self.caller, self.facts, stage, kind.role())
-            .is_ok()
+    fn may(&self, role: Role, stage: Option<usize>) -> bool {
+        self.context.permits(self.caller, self.facts, stage, role).is_ok()
     }
 
     fn works(&self, action: CommitAction, kind: ActionKind, stage: Option<usize>, commit: &Revision) -> bool {
@@ -213,7 +180,7 @@ impl Offers<'_> {
         let commit = commit.map_or("", Revision::as_str);
         let subject = [stage, &format!("{commit:.12}")].join(" ");
         Offer {
-            kind,
+            is_approval: kind == ActionKind::Approve,
             title: form.title.to_owned(),
             label: format!("{} {}", form.title, subject.trim()),
             address: address(form.address, &[("stage", stage), ("commit", commit)]),

@@ -77,6 +77,9 @@ const fn grave(
     }
 }
 
+/// How long a submitted form waits for the daemon to read the cluster again.
+const REFRESH_MAX: std::time::Duration = std::time::Duration::from_secs(1);
+
 /// All forms.
 pub(crate) const ACTION_FORMS: [ActionForm; 12] = [
     act(
@@ -91,15 +94,14 @@ pub(crate) const ACTION_FORMS: [ActionForm; 12] = [
         "/orders/stop",
         ActionKind::Stop,
         "Stop everything",
-        "Blocks all host deploys and syncs until you resume. Hosts keep running their current \
-         version.",
+        "Blocks all syncs and deploys until you resume. Whatever is deployed keeps running.",
     ),
     act(
         "resume",
         "/orders/resume",
         ActionKind::Resume,
         "Resume",
-        "Restores the version from before the stop, so that hosts deploy again.",
+        "Lifts ALL STOP, or a pause of deploys. Any other hold stays.",
     ),
     act(
         "pause",
@@ -229,8 +231,7 @@ pub(crate) struct FormParams {
     path: String,
     /// The kind of pause to end.
     what: String,
-    /// Whether the override is ticked, which recovery from a failed deploy requires.
-    force: bool,
+
     prune_roots: bool,
     root: String,
     from: usize,
@@ -334,6 +335,9 @@ pub(crate) async fn show_form(
     let id = match act.name {
         "sync" | "heal" | "retry" | "resume" if !params.commit.is_empty() => Some(params.commit.as_str()),
         "sync" | "unpin" => report.target().map(Revision::as_str),
+        "resume" | "unpause" if report.known.is_behind() && params.what != "heal" => {
+            report.target().map(Revision::as_str)
+        }
         "heal" => report.commit().map(Revision::as_str),
         "rollback" => Some(params.target.as_str()),
         _ => None,
@@ -381,11 +385,9 @@ async fn planned(
         }
     }
 
-    let force = if params.force { "true" } else { "" };
     let parameters = [
         ("target", &params.target[..]),
         ("commit", &params.commit),
-        ("force", force),
         ("prune_roots", if params.prune_roots { "true" } else { "" }),
     ];
     let part = ChangeRange {
@@ -417,6 +419,8 @@ pub(crate) async fn submit(
         }
         Err(problem) => answer::problem(&problem),
     };
+    // The overview must not show the state from before the action.
+    let _ = tokio::time::timeout(REFRESH_MAX, context.handle.refresh()).await;
     match response.extensions().get::<actions::ActionId>() {
         Some(actions::ActionId(id)) => Redirect::to(&address("/", &[("order", id)])).into_response(),
         None => response,

@@ -46,7 +46,7 @@ struct PlanPage {
     outline: Outline,
     /// The link to all changes, if the page shows only some.
     whole: &'static str,
-    /// The choice between git and the drift.
+    /// The choice between git and the drift, or the removal of the pin that this plan is reviewed for.
     steps: Vec<StepView>,
     /// The sync, if it would be accepted from the caller.
     button: Option<Button>,
@@ -200,6 +200,7 @@ async fn page(
             steps: plan
                 .steps()
                 .iter()
+                .filter(|step| is_drift || matches!(step.run(), Some(treekeeper_core::action::Action::Unpin)))
                 .map(|step| StepView::new(step, &Commits::default(), |role| may(context, caller, role)))
                 .collect(),
             count: counted(plan.count(), "znode"),

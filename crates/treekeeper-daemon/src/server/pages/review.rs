@@ -51,15 +51,6 @@ impl Review {
         }
     }
 
-    /// Returns whether `--force` is the only override.
-    pub(super) fn needs_only_force(&self) -> bool {
-        self.overrides
-            == Overrides {
-                force: true,
-                ..Overrides::default()
-            }
-    }
-
     /// Returns the overrides as a form's field. JSON keeps the spaces and invisible characters of paths intact.
     pub(super) fn field(&self) -> String {
         let mut overrides = json!(self.overrides);

@@ -10,7 +10,7 @@ use crate::app::service::{Answer, Query};
 use crate::server::RequestContext;
 use crate::server::form::address;
 
-/// The collections of a cluster; those that need attention come first.
+/// The collections of a cluster that need attention.
 #[derive(Default)]
 pub(super) struct Collections {
     pub(super) rows: Vec<Row>,
@@ -75,8 +75,7 @@ impl Collections {
             }
         }
 
-        // Collections with a problem come first, so that truncating the table drops them last.
-        table.rows.sort_by_key(|row| row.reload.tone == GOOD);
+        table.rows.retain(|row| row.reload.tone != GOOD);
         table.omitted = table.rows.len().saturating_sub(ROWS_MAX);
         table.rows.truncate(ROWS_MAX);
         Some(table)

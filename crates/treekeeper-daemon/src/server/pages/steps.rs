@@ -19,6 +19,8 @@ pub(super) struct StepView {
     /// The role that the step needs, if the caller lacks it.
     pub(super) needs: Option<&'static str>,
     pub(super) command: Option<CommandLine>,
+    /// Whether the step ends with a fetch.
+    pub(super) fetches: bool,
 }
 
 /// A link to a form or to a page.
@@ -39,16 +41,16 @@ impl StepView {
             _ => short_version(id),
         };
         let is_permitted = may(step.role());
+        let fetches = matches!(
+            step.action,
+            Some(StepAction::Show(Subject::NewStatus | Subject::Fetch))
+        );
         StepView {
             text: capitalized(&step.description(name)),
             button: if is_permitted { Button::of_step(step) } else { None },
             needs: (!is_permitted).then(|| step.role().into_str()),
-            // A daemon fetches by itself.
-            command: if step.action == Some(StepAction::Show(Subject::NewStatus)) {
-                None
-            } else {
-                step.command()
-            },
+            fetches,
+            command: if fetches { None } else { step.command() },
         }
     }
 }
@@ -59,7 +61,7 @@ impl Button {
         let (title, address) = match step.action.as_ref()? {
             StepAction::Run(action) => form(action)?,
             StepAction::Show(subject) => page(subject)?,
-            StepAction::Apply(_) | StepAction::Capture(_) => return None,
+            StepAction::Apply(_) | StepAction::Capture(_) | StepAction::CaptureDrift => return None,
         };
         Some(Button {
             title,
@@ -73,7 +75,7 @@ impl Button {
 /// Returns the title and the address of an action's form.
 fn form(action: &Action) -> Option<(&'static str, String)> {
     let overrides = action.overrides();
-    let force = ("force", if overrides.force { "true" } else { "" });
+
     Some(match action {
         // The form of a sync has only the overrides that its plan needs.
         Action::Sync(_) if overrides.drop_reload => return None,
@@ -83,12 +85,12 @@ fn form(action: &Action) -> Option<(&'static str, String)> {
                 (true, false) => ("Heal", address("/orders/heal", &[commit])),
                 // A heal takes no overrides.
                 (true, true) => return None,
-                (false, _) => (sync_title(&overrides), address("/orders/sync", &[commit, force])),
+                (false, _) => (sync_title(&overrides), address("/orders/sync", &[commit])),
             }
         }
         Action::Rollback(rollback) => (
             "Roll back",
-            address("/orders/rollback", &[("target", &rollback.target), force]),
+            address("/orders/rollback", &[("target", &rollback.target)]),
         ),
         Action::Resume(resume) => (
             "Resume",
@@ -148,7 +150,9 @@ fn page(subject: &Subject) -> Option<(&'static str, String)> {
         Subject::Drift => ("Review the drift", "/drift".to_owned()),
         Subject::Hosts => ("Open the hosts", "/hosts".to_owned()),
         Subject::Fleet | Subject::Progress(_) => ("Open the pipeline", "/fleet".to_owned()),
-        Subject::Status | Subject::NewStatus | Subject::Lock | Subject::Diagnosis => return None,
+        Subject::Status | Subject::NewStatus | Subject::Fetch | Subject::Lock | Subject::Diagnosis => {
+            return None;
+        }
     })
 }
 
@@ -190,7 +194,7 @@ pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Stri
     match action {
         ActionKind::Resume if failed.is_none() => relapse(),
         ActionKind::Resume if status.has(Kind::Stopped) => Some(format!(
-            "resuming keeps {} live, and hosts deploy it; roll back instead, unless it is not the cause",
+            "resuming keeps {} live; roll back instead, unless it is not the cause",
             failed?
         )),
         ActionKind::Heal => Some(format!("this replaces any hotfix by the values of {}", failed?)),

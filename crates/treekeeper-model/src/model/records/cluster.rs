@@ -29,10 +29,10 @@ pub use hosts_write::{CarriedVersion, HostsWrite};
 pub use meaning::Meaning;
 pub use roots::RootNames;
 pub use state::{
-    ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, Phase, Pin, RanBefore, STATE_SCHEMA,
-    StateNode, StateReading,
+    ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, PauseNote, Phase, Pin, RanBefore,
+    STATE_SCHEMA, StateNode, StateReading, UsedAllowances,
 };
-pub use stop::{ERRORS_SHOWN_MAX, FailedDeploy, FailingHost, StopNote};
+pub use stop::{ERRORS_SHOWN_MAX, FailedDeploy, FailingHost, StopNote, hold_origin};
 
 /// The parent of treekeeper's own znodes.
 pub const OWN_PATH: &str = "/treekeeper";
@@ -233,6 +233,14 @@ pub struct OwnNodes<'a> {
 }
 
 impl ClusterReading {
+    /// Returns who has paused the hosts, when and why, if that is recorded; safe to print.
+    pub fn pause_origin(&self) -> Option<String> {
+        let state = self.state.state()?;
+        let chosen = self.hosts_node.as_ref()?.choosing_write(state.carried)?;
+        let note = state.pause.as_ref().filter(|note| note.chosen == chosen)?;
+        Some(hold_origin(&note.by, &note.at, note.reason.as_deref()))
+    }
+
     /// Returns the reading of a cluster that has none of these znodes.
     pub fn never_synced() -> ClusterReading {
         ClusterReading {

@@ -155,14 +155,17 @@ impl Pause {
         }
     }
 
-    fn details(&self) -> String {
+    /// Describes the end and the origin of the pause; safe to print.
+    pub fn details(&self) -> String {
         let until = match self.hold.until() {
             Some(until) if until == UNTIL_RESUMED => "further notice".to_owned(),
             Some(until) => utc(until),
             None => "the next sync".to_owned(),
         };
-        let reason = self.reason.as_ref().map(|reason| format!(": {reason}"));
-        format!("until {until} by {}{}", self.by, reason.unwrap_or_default())
+        format!(
+            "until {until} {}",
+            super::cluster::hold_origin(&self.by, &utc(self.at), self.reason.as_deref())
+        )
     }
 }
 
@@ -351,9 +354,9 @@ mod tests {
         assert_eq!(pauses.with(heal(None, 99), at(80)).operator_pause_count(), 2);
         let said: Vec<String> = pauses.lasting(at(1)).map(Pause::reported).collect();
         insta::assert_snapshot!(said.join("\n"), @"
-        Automatic syncs are paused until 1970-01-01T00:01:40Z by jim: a drill.
-        Self-healing of /a is paused until 1970-01-01T00:00:50Z by jim: a drill.
-        Self-healing is paused until 1970-01-01T00:01:10Z by jim: a drill.
+        Automatic syncs are paused until 1970-01-01T00:01:40Z by jim since 1970-01-01T00:00:00Z: a drill.
+        Self-healing of /a is paused until 1970-01-01T00:00:50Z by jim since 1970-01-01T00:00:00Z: a drill.
+        Self-healing is paused until 1970-01-01T00:01:10Z by jim since 1970-01-01T00:00:00Z: a drill.
         ");
     }
 

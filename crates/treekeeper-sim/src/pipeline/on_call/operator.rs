@@ -169,7 +169,7 @@ impl OnCall {
                 drop(actors::act(&scene, Who::Operator, Command::Stop { reason: None }, false).await)
             }
             Action::Pause(PauseBody(Hold::Hosts)) => {
-                drop(actors::act(&scene, Who::Operator, Command::Pause, false).await)
+                drop(actors::act(&scene, Who::Operator, Command::Pause { reason: None }, false).await)
             }
             Action::Resume(body) => {
                 let resume = Command::Resume {
@@ -288,7 +288,7 @@ impl OnCall {
             match (step.kind, &step.action) {
                 (StepKind::Override, _) => return self.blame("N2", cluster, "an override comes first"),
                 (_, Some(StepAction::Run(action))) => self.take(cluster, &step, action).await,
-                (_, Some(StepAction::Capture(_))) => {
+                (_, Some(StepAction::Capture(_) | StepAction::CaptureDrift)) => {
                     self.run(cluster, Action::Heal(HealBody::default())).await
                 }
                 (_, Some(StepAction::Show(Subject::NewStatus))) => drop(author::push_good(&scene)),

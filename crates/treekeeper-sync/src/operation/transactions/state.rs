@@ -63,6 +63,7 @@ impl Deployment<'_> {
         state.step = 0;
         state.steps = 0;
         state.stop = None;
+        state.pause = None;
         state.lock = self.policy.lock;
         state.hosts = self.cluster.hosts_path.clone();
         state.grants = KeptGrants::default();
@@ -129,6 +130,7 @@ impl Deployment<'_> {
         state.step = 0;
         state.steps = steps;
         state.stop = None;
+        state.pause = None;
         state.lock = self.policy.lock;
         state.hosts = self.cluster.hosts_path.clone();
         state.repository = Some(self.target.repository.clone());
@@ -219,6 +221,7 @@ impl Deployment<'_> {
         state.pinned = Some(Pin {
             commit: revision.clone(),
             by: self.context.actor.clone(),
+            reason: self.options.reason.clone(),
             at: utc(now),
         });
     }

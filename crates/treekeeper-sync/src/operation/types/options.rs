@@ -22,6 +22,8 @@ pub struct SyncOptions {
     /// The sync's intent, grants and lock style.
     pub policy: Policy,
     pub wanted: CommitChoice,
+    /// The operator's reason, with secrets masked, which the pin of a rollback keeps.
+    pub reason: Option<String>,
     /// Which commits move the version of `/hosts`.
     pub bump: Bump,
     /// Limits the plan to this subtree; such a plan is never applied.

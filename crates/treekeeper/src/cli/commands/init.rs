@@ -279,12 +279,8 @@ fn next_commands(global: &Global, settings: &Settings, directory: &Path) -> Vec<
     };
 
     let mut sync = command(global, "sync");
-    // The configured repository is this one only if it is among the remotes.
-    let is_pushed = global.url.is_none()
-        && settings
-            .git_url()
-            .is_some_and(|url| crate::git::has_remote(top, url));
-    if !is_pushed {
+    let configured = settings.git_url().filter(|_| global.url.is_none());
+    if configured.is_none() {
         sync.push_str(&format!(" --url {}", word(top)));
     }
 
@@ -298,11 +294,33 @@ fn next_commands(global: &Global, settings: &Settings, directory: &Path) -> Vec<
     }
 
     let mut commands = vec![format!("{git} commit -m 'Adopt the cluster'")];
-    if is_pushed {
-        commands.push(format!("{git} push origin HEAD"));
+    if let Some(remote) = configured.and_then(|url| push_target(top, url)) {
+        commands.push(format!("{git} push {remote} HEAD"));
     }
     commands.push(sync);
     commands
+}
+
+/// Returns the name of the configured repository for `git push`; `None` if it is the clone itself.
+fn push_target(top: &Path, url: &str) -> Option<String> {
+    if crate::git::has_remote(top, url) {
+        return Some("origin".to_owned());
+    }
+    if Path::new(url.trim_start_matches("file://"))
+        .canonicalize()
+        .is_ok_and(|path| path == top)
+    {
+        return None;
+    }
+
+    // An HTTP address can hold a token, before its host or in its query.
+    let public = match url.split_once("://") {
+        Some((scheme @ ("http" | "https"), rest)) => {
+            format!("{scheme}://{}", rest.rsplit('@').next()?.split('?').next()?)
+        }
+        _ => url.to_owned(),
+    };
+    Some(word(Path::new(&public)))
 }
 
 /// Returns a command with the options that locate the cluster.

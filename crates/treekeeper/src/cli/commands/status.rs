@@ -10,6 +10,8 @@ use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 
 /// Show the sync status, the health, hosts and the lock
+///
+/// It omits the rows that need no attention; -v shows all. `treekeeper help states` explains the states.
 #[derive(Debug, Args)]
 pub struct StatusArgs {
     /// Exit with 0 only if the cluster is in sync: 2 for drift, a pause, an incomplete sync, a failed or undeployed commit, 4
@@ -29,6 +31,7 @@ pub struct StatusArgs {
 pub fn run(global: &Global, options: &StatusArgs) -> Result<Exit, Problem> {
     let view = View {
         exit_code: options.exit_code,
+        full: global.verbose > 0,
         ..global.view()
     };
     show(

@@ -94,3 +94,25 @@ fn the_commands_in_messages_parse() {
     assert!(faults.is_empty(), "{}", faults.concat());
     assert!(fault("treekeeper rollback 1 --adopt").is_some());
 }
+
+#[test]
+fn every_command_gets_the_options_that_lead_to_its_cluster() {
+    const WITHOUT_CLUSTER: &str = "completions demo dev-server explain fmt man parse token validate";
+
+    let mut reader = Invocation::default();
+    reader.add(Scope::Server, "--server", Some("http://localhost"));
+    reader.add(Scope::Machine, "--config", Some("file"));
+    for command in <Arguments as clap::CommandFactory>::command().get_subcommands() {
+        let name = command.get_name();
+        let line = reader.command(&CommandLine::default().with(name));
+        let has_server = command
+            .get_arguments()
+            .any(|option| option.get_long() == Some("server"));
+        assert_eq!(line.has("--server"), has_server, "{name}");
+        assert_ne!(
+            line.has("--config"),
+            WITHOUT_CLUSTER.split(' ').any(|it| it == name),
+            "{name}"
+        );
+    }
+}

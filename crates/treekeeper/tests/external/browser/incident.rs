@@ -85,13 +85,14 @@ fn a_failed_canary_is_fixed_from_the_page_after_the_leader_has_died() {
     browser.click(&deploy);
     // A form does not update itself, and the standby may still be taking over.
     wait("the plan of the fix", || {
-        open(&format!("/orders/sync?commit={fix}&force=true"));
+        open(&format!("/orders/sync?commit={fix}"));
         browser.text().contains("threads = 0 -> 8")
     });
     browser.fill("#reason", "the fix");
+    browser.click("input[name=overrides]");
     browser.click("main form button");
     shows(&format!("Synced to {fix:.12}"));
-    shows(&format!("Converged: 2 of 2 hosts at {fix:.12}"));
+    shows("2 of 2 converged");
     assert!(!browser.text().contains("still live"));
 
     open("/activity");

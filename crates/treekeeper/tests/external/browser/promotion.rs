@@ -59,7 +59,7 @@ fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
     assert!(fixture.verdict("prod-1", &bad).is_null());
 
     browser.click("a[href='/clusters/prod-2/']");
-    see("has passed");
+    see("Up to date.");
     browser.click("nav a[href='/clusters/prod-2/activity']");
     see(&format!("Approved {fix:.12} for stage prod"));
     assert_eq!(browser.complaints(), [""; 0]);

@@ -138,7 +138,12 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
     for text in [
         said(&reading),
         status
-            .rows(None, &Default::default(), NOW.parse().unwrap())
+            .rows(
+                None,
+                &Default::default(),
+                crate::report::reading::Rows::All,
+                NOW.parse().unwrap(),
+            )
             .join("\n"),
     ] {
         assert!(

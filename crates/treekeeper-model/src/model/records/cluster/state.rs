@@ -8,10 +8,10 @@ use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
 use super::roots::{self, RootNames, Roots};
+use super::stop::hold_origin;
 use super::{HostsPath, LockStyle, Meaning, OWN_NODE_BYTES_MAX, ROOTS_PATH, STATE_PATH, StopNote};
 use crate::model::{
     ClusterVersion, DataVersion, Observed, RecordFault, Revision, SecretPaths, Zxid, hex, json_value,
-    printable,
 };
 
 /// The only schema of the state node that this release writes and reads.
@@ -71,17 +71,30 @@ pub struct Pin {
     pub by: String,
     /// When, RFC 3339.
     pub at: String,
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub reason: Option<String>,
 }
 
 impl Pin {
-    /// Describes the pinned commit, the author and the time, as the end of a sentence; safe to print.
+    /// Describes the pinned commit and the pin's origin, as the end of a sentence; safe to print.
     pub fn reported(&self) -> String {
-        printable(&format!(
-            "at {:.12} by {} since {}",
-            self.commit, self.by, self.at
-        ))
-        .into_owned()
+        format!(
+            "at {:.12} {}",
+            self.commit,
+            hold_origin(&self.by, &self.at, self.reason.as_deref())
+        )
     }
+}
+
+/// The record of a pause of the hosts.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct PauseNote {
+    pub by: String,
+    /// When, RFC 3339.
+    pub at: String,
+    pub reason: Option<String>,
+    /// The write of the version that was paused. After another such write, the note is that of an earlier pause.
+    pub chosen: super::HostsWrite,
 }
 
 /// Commits that were rolled back. Their ownership rules still apply while the older commit is deployed.
@@ -193,6 +206,9 @@ pub struct ClusterState {
     /// Set while an operator has stopped the cluster.
     #[serde(default)]
     pub stop: Option<StopNote>,
+    /// Set while an operator has paused the hosts.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub pause: Option<PauseNote>,
     /// The actor that wrote the state.
     pub by: String,
     /// When, RFC 3339.
@@ -266,6 +282,7 @@ impl ClusterState {
             seen: None,
             seen_sha256: None,
             stop: None,
+            pause: None,
             by: by.to_owned(),
             at: at.to_owned(),
             // Roots are the tops of the managed subtrees, and orphans are former roots that await pruning.

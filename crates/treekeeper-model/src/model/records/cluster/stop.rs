@@ -31,15 +31,16 @@ pub struct StopNote {
     pub is_failure: bool,
 }
 
+/// Returns who has set a hold, when and why, as the end of a sentence; safe to print.
+pub fn hold_origin(by: &str, at: &str, reason: Option<&str>) -> String {
+    let why = reason.map(|reason| format!(": {reason}")).unwrap_or_default();
+    printable(&format!("by {by} since {at}{why}")).into_owned()
+}
+
 impl StopNote {
     /// Returns who, when and why, as the end of a sentence about a stop; safe to print.
     pub fn reported(&self) -> String {
-        let why = self
-            .reason
-            .as_deref()
-            .map(|reason| format!(": {reason}"))
-            .unwrap_or_default();
-        printable(&format!("by {} since {}{why}", self.by, self.at)).into_owned()
+        hold_origin(&self.by, &self.at, self.reason.as_deref())
     }
 
     /// Returns whether this is the note of the stop that `/hosts` is at, and not of an earlier one.

@@ -70,13 +70,8 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     At version <second short>.
     state     ok
-    sync      synced
-    health    healthy
-    version   <second>
     deployed  <second short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     "#);
     fixture.said(&["hosts", "drain", "web-1", "--end"]);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
@@ -84,13 +79,8 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
     state     converging
     next      start the agent of web-1 again, or else drain it: `treekeeper hosts drain web-1`
     next      if web-1 is gone for good, remove it instead: `treekeeper hosts remove web-1`
-    sync      synced
-    health    progressing: hosts have not converged
-    version   <second>
     deployed  <second short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     host      web-1  missing since TIME
     "#);
 }

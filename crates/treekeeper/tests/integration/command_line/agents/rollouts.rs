@@ -51,13 +51,8 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
     Converging: 0 of 2 hosts at <second short>.
     state     converging
     next      wait until the hosts have converged: `treekeeper hosts`
-    sync      synced
-    health    progressing: hosts have not converged
-    version   <second>
     deployed  <second short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     rollout   waiting for the canary web-1, then 1 other host
     host      web-1  <first short>  behind
     host      web-2  <first short>  behind

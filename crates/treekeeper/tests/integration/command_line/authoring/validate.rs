@@ -281,12 +281,12 @@ fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
     error: found 1 error in the files
     "#);
     assert_snapshot!(said("# ours\nzookeeper = 'evil:2181'\n"), @"
-    error[TK1110]: unknown field `zookeeper`, expected one of `on_drift`, `delete`, `mount`, `validate`, `collection`, `ownership`, `acl`, `encrypted`
+    error[TK1110]: unknown field `zookeeper`, expected one of `on_drift`, `delete`, `mount`, `validate`, `collection`, `ownership`, `acl`, `allow`, `encrypted`
      --> trees/treekeeper.toml:2:1
       |
     2 | zookeeper = 'evil:2181'
       | ^^^^^^^^^
-      = help: check the spelling: the repository file accepts only [[mount]], [[validate]], [[acl.rule]], [[encrypted]], [[collection]], [ownership], `on_drift` and `delete.protect`; other keys belong in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
+      = help: check the spelling: the repository file accepts only [[mount]], [[validate]], [[acl.rule]], [[encrypted]], [[collection]], [[allow]], [ownership], `on_drift` and `delete.protect`; other keys belong in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
 
     error: found 1 error in the files
     ");

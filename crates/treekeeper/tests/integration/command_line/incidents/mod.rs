@@ -9,6 +9,7 @@ mod next_steps;
 mod offered;
 pub(super) mod operator;
 pub(super) mod rollback;
+mod screens;
 pub(super) mod status;
 pub(super) mod stops;
 pub(super) mod unreadable;

@@ -152,7 +152,7 @@ fn a_status_says_that_it_has_not_fetched_and_then_offers_a_revert() {
     fixture.commit_tree("/app\n");
     let laptop = Treekeeper::new(fixture.connect(), fixture.repository.path());
     laptop.configure("delete.znodes_max = 1");
-    assert!(laptop.stdout(&["status"]).contains("newer commits are unknown"));
+    assert!(laptop.stdout(&["status"]).contains("not fetched yet"));
     let status = laptop.stdout(&["status", "--fetch"]);
     assert!(
         status.contains("state     blocked") && status.contains("revert them in git"),

@@ -23,7 +23,7 @@ fn a_stop_is_ended_by_resume() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
     assert_snapshot!(fixture.said(&["stop", "--reason", "fire"]), @"
-    ALL STOP: no host deploys and no sync runs.
+    ALL STOP: no sync runs.
     hint: `treekeeper resume` lifts the stop
     ");
     assert_eq!(version(&fixture), json!(null));
@@ -31,27 +31,17 @@ fn a_stop_is_ended_by_resume() {
     ALL STOP, by MACHINE since TIME: fire.
     state     stopped
     next      once its cause is resolved, lift the stop: `treekeeper resume`
-    sync      synced
-    health    suspended: the cluster is stopped
-    version   stopped
     deployed  <first short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     "#);
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
     assert_eq!(version(&fixture), before);
     assert_eq!(stop_note(&fixture), json!(null));
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     At version <first short>.
     state     ok
-    sync      synced
-    health    healthy
-    version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     "#);
 }
 
@@ -72,7 +62,7 @@ fn a_second_stop_keeps_what_the_first_replaced() {
         "and flood",
         "a stop without a reason takes none away"
     );
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
     assert_eq!(version(&fixture), before);
 }
 
@@ -87,19 +77,14 @@ fn a_stop_raised_by_an_agent_is_resumed_to_the_deployed_commit() {
     ALL STOP, since TIME, by a host or by hand.
     state     stopped
     next      once its cause is resolved, lift the stop: `treekeeper resume`
-    sync      synced
-    health    suspended: the cluster is stopped
-    version   stopped
     deployed  <first short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     "#);
     assert_snapshot!(fixture.said(&["stop"]), @r"
     The cluster is already stopped.
     hint: `treekeeper resume` lifts the stop
     ");
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
     assert_eq!(
         fixture.session().json("/hosts"),
         json!({"version": before, "why": "disk"})
@@ -126,7 +111,7 @@ fn resume_to_a_named_version() {
     assert_eq!(version(&fixture), json!(null), "git knows that it is no commit");
     let blind = Treekeeper::without_repository(fixture.connect());
     assert_snapshot!(fixture.both(&blind.run(&["resume", other, "--force"])), @"
-    Resumed: hosts should run HEX.
+    Resumed at HEX.
     warning: the live tree is still at <first short>, the last deployed commit; the next sync updates it
     ");
     assert_eq!(version(&fixture), json!(other));
@@ -135,14 +120,11 @@ fn resume_to_a_named_version() {
     state     unknown
     next      see what the next sync would do: `treekeeper plan`
     next      check the repository and the servers: `treekeeper doctor`
-    sync      out-of-sync
-    health    healthy
     version   HEX
     deployed  <first short> "Edit" by MACHINE at TIME
               the version has since been changed manually
     drift     unknown: HEX is not a branch, tag or commit of the repository
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     problem   the tree cannot be compared: HEX is not a branch, tag or commit of the repository
     "#);
 }
@@ -152,7 +134,7 @@ fn resume_to_an_abbreviated_commit_means_that_commit() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let deployed = version(&fixture);
     fixture.said(&["stop"]);
-    assert_snapshot!(fixture.said(&["resume", &deployed.as_str().expect("a commit")[..12]]), @"Resumed: hosts should run <first>.");
+    assert_snapshot!(fixture.said(&["resume", &deployed.as_str().expect("a commit")[..12]]), @"Resumed at <first>.");
     assert_eq!(version(&fixture), deployed);
 }
 
@@ -172,17 +154,14 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
     state     stopped
     next      once its cause is resolved, lift the stop: `treekeeper resume`
     sync      out-of-sync: a sync is incomplete
-    health    suspended: the cluster is stopped
-    version   stopped
     deployed  <first short> "Edit"
     applying  HEX, 3 of 9 batches applied
               started by MACHINE at TIME
     drift     unknown: a sync is incomplete
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     "#);
     assert_snapshot!(fixture.said(&["resume"]), @"
-    Resumed, but paused: the tree is incomplete, so hosts wait until the next sync finishes it.
+    Resumed, but the tree is incomplete until the next sync finishes it.
     3 of 9 batches of 012345678901 were applied: `treekeeper status` shows how to finish it.
     ");
     assert_eq!(version(&fixture), json!(false));
@@ -191,14 +170,11 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
     state     pending
     next      finish the sync: `treekeeper sync`
     sync      out-of-sync: a sync is incomplete
-    health    progressing: a sync is incomplete
-    version   paused
     deployed  <first short> "Edit"
     applying  HEX, 3 of 9 batches applied
               started by MACHINE at TIME
     drift     unknown: a sync is incomplete
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     "#);
     assert_snapshot!(fixture.said(&["sync"]), @r#"
     INFO VCS Version: <first>
@@ -219,10 +195,9 @@ fn a_stop_before_the_first_sync_holds_it() {
     next      see what the next sync would do: `treekeeper plan`
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
-    lock      free
     ");
     assert_snapshot!(fixture.said(&["stop"]), @"
-    ALL STOP: no host deploys and no sync runs.
+    ALL STOP: no sync runs.
     hint: `treekeeper resume initial` lifts the stop
     ");
     assert_eq!(version(&fixture), json!(null));
@@ -236,7 +211,7 @@ fn a_stop_before_the_first_sync_holds_it() {
     error[TK1117]: no previous version is recorded
     hint: run `treekeeper resume VERSION` with the commit that the hosts run
     ");
-    assert_snapshot!(fixture.said(&["resume", "initial"]), @"Resumed: hosts should run initial.");
+    assert_snapshot!(fixture.said(&["resume", "initial"]), @"Resumed at initial.");
     fixture.said(&["sync"]);
 }
 
@@ -249,14 +224,10 @@ fn a_pause_ends_with_the_next_sync() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Paused: hosts will not deploy, and the next sync does not wait for them.
     state     paused
+    paused    host deploys by MACHINE since TIME
     next      end the pause of the hosts: `treekeeper resume`
-    sync      synced
-    health    suspended: host deploys are paused
-    version   paused
     deployed  <first short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     "#);
     fixture.said(&["pause"]);
     assert_snapshot!(fixture.said(&["sync"]), @r#"
@@ -274,7 +245,7 @@ fn a_pause_ends_with_resume() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
     fixture.said(&["pause"]);
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
     assert_eq!(version(&fixture), before);
 }
 
@@ -307,7 +278,7 @@ fn resume_of_a_cluster_that_runs_changes_nothing() {
     error[TK1117]: the hosts are not stopped or paused: their version is by-hand
     hint: to set another version, pass it as an argument; `resume --sync` and `resume --heal` resume automatic syncs and self-healing
     ");
-    assert_snapshot!(fixture.said(&["resume", before.as_str().unwrap()]), @"Resumed: hosts should run <first>.");
+    assert_snapshot!(fixture.said(&["resume", before.as_str().unwrap()]), @"Resumed at <first>.");
 }
 
 #[test]

@@ -233,14 +233,8 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
     state     pinned
     next      check the next sync, and first push a revert if it brings back what was rolled back: `treekeeper plan`
     next      once the branch has a fix, remove the pin, which lets the next sync deploy the newest commit: `treekeeper unpin`
-    sync      out-of-sync
-    health    healthy
-    version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
-    pinned    at <first short> by MACHINE since TIME
-    drift     none
     branch    main, 1 commit ahead, at <second short> "Edit" (fetched 0s ago; --fetch refreshes)
-    lock      free
     "#);
     assert_snapshot!(table(&fixture).lines().nth(1).unwrap_or_default(), @"TIME rollback +1 ~1 -1 MACHINE");
     // The command that the last deployment suggested for undoing it is what was run.

@@ -20,14 +20,8 @@ fn status_shows_hosts_and_what_ails_them() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     Converged: 1 of 1 hosts at <first short>.
     state     ok
-    sync      synced
-    health    healthy
-    version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
-    host      web-1  <first short>
     "#);
     fixture.session().create(
         "/hosts/web-2",
@@ -46,11 +40,7 @@ fn status_shows_hosts_and_what_ails_them() {
     cause     the deploy failed on web-2; 2 hosts succeeded
     next      preview the rollback to the previous deployment: `treekeeper rollback 1 --dry-run --force`
     next      push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
-    sync      synced
-    health    degraded
-    version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     lock      /ZktoolsLocks/,hosts/HEX-lock--SEQUENCE  since TIME  session 0xSESSION  0
     host      web-1  <first short>
@@ -297,7 +287,6 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
     next      see what the next sync would do: `treekeeper plan`
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
-    lock      free
     ");
     assert_snapshot!(fixture.printed(&["status", "--json"]), @r#"
     {
@@ -382,7 +371,6 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
     next      see what the next sync would do: `treekeeper plan`
     sync      unknown: the cluster's state cannot be read
     health    unknown: the cluster's state cannot be read
-    lock      free
     ");
     fixture.session().set("/hosts", br#"{"version":0}"#);
     assert_snapshot!(fixture.printed(&["status"]), @"
@@ -391,7 +379,5 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
     next      see what the next sync would do: `treekeeper plan`
     sync      out-of-sync: no commit is deployed
     health    unknown: no commit is deployed
-    version   0
-    lock      free
     ");
 }

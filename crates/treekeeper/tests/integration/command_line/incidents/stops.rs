@@ -23,14 +23,9 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     ALL STOP, since TIME, by a host or by hand.
     state     stopped
     next      once its cause is resolved, lift the stop: `treekeeper resume`
-    sync      synced
-    health    suspended: the cluster is stopped
-    version   stopped
     deployed  <first short> "Edit" by MACHINE at TIME
     note      an earlier stop, by MACHINE since TIME: fire; a version has been set since
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     "#);
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
     CRITICAL ALL STOP, cluster version is None
@@ -50,7 +45,7 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
     refused[TK1001]: the cluster is stopped by MACHINE since TIME: flood
     hint: once its cause is resolved, lift the stop: `treekeeper resume`
     ");
-    assert_snapshot!(fixture.said(&["resume"]), @"Resumed: hosts should run <first>.");
+    assert_snapshot!(fixture.said(&["resume"]), @"Resumed at <first>.");
     assert_eq!(version(&fixture), before);
 }
 
@@ -90,13 +85,8 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     next      preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
     next      if it is the fix, deploy <next short> "Edit", which lifts ALL STOP: `treekeeper sync --revision <next short> --force`
     next      only if the commit is not the cause, lift the stop with `resume`, which leaves the failed commit live
-    sync      out-of-sync
-    health    degraded
-    version   stopped
     deployed  <first short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, 1 commit ahead, at <next short> "Edit" (fetched 0s ago; --fetch refreshes)
-    lock      free
     host      web-1  012345678901  error: disk\u{1b}[31m full
     host      web-2  fine
     host      web-3  no version  error: xxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxxx...
@@ -189,7 +179,7 @@ fn resume_says_what_comes_next() {
 fn a_reason_before_the_first_sync_has_no_place() {
     let fixture = Fixture::new();
     assert_snapshot!(fixture.said(&["stop", "--reason", "fire"]), @"
-    ALL STOP: no host deploys and no sync runs.
+    ALL STOP: no sync runs.
     warning: the reason was not recorded, because the cluster has never been synced
     hint: `treekeeper resume initial` lifts the stop
     ");
@@ -207,23 +197,18 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
         "--reason",
         "a drill",
     ]);
-    assert_snapshot!(said, @"Automatic syncs are paused until TIME by MACHINE: a drill.");
+    assert_snapshot!(said, @"Automatic syncs are paused until TIME by MACHINE since TIME: a drill.");
     fixture.said(&["pause", "--heal", "/a", "--until", "2126-01-02T18:00Z"]);
     assert_eq!(version(&fixture), before);
     assert_snapshot!(fixture.printed(&["status"]), @r#"
-    Automatic syncs are paused until TIME by MACHINE: a drill.
+    Automatic syncs are paused until TIME by MACHINE since TIME: a drill.
     state     paused
+    paused    automatic syncs until TIME by MACHINE since TIME: a drill
+    paused    self-healing of /a until TIME by MACHINE since TIME
     next      end the pause of automatic syncs: `treekeeper resume --sync`
     next      end the pause of self-healing: `treekeeper resume --heal /a`
-    sync      synced
-    health    suspended
-    version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    paused    automatic syncs until TIME by MACHINE: a drill
-    paused    self-healing of /a until TIME by MACHINE
-    lock      free
     "#);
     assert_snapshot!(fixture.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused.");
     assert!(!fixture.printed(&["status"]).contains("daemons"));

@@ -55,7 +55,7 @@ fn a_diff_shows_what_others_changed_and_when() {
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
     assert_snapshot!(fixture.words(&output.stderr), @"
-    hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes: `treekeeper capture --take-live`
+    hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     ");
     let (_, stat) = fixture.session().try_get("/a").expect("/a is there");
@@ -209,7 +209,7 @@ fn an_equal_version_is_not_compared_and_says_so() {
     Plan for commit <first short> "Edit" (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
     note: the cluster is already at <first short>, so these changes are drift, which a plain sync leaves
-    hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes: `treekeeper capture --take-live`
+    hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     fixture.configure("repair = true\n");

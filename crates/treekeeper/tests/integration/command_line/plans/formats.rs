@@ -147,6 +147,15 @@ fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
 
     Hint: ``otherwise the sync after the merge needs `--allow-delete 30`, which allows the deletions once``
 
+    If this is intended, add these lines to treekeeper.toml (for clusters with `allow_from_git`):
+
+    ```toml
+    [[allow]]
+    delete = 30
+    under = "/a"
+    reason = "say why"
+    ```
+
     **Deletes 30 znodes:**
 
 

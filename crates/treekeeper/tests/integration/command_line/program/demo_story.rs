@@ -110,8 +110,7 @@ fn the_whole_story() {
        Plan: 0 to create, 1 to change, 0 to delete (1 transaction, 74 bytes).
        note: 1 znode would be backed up first, because the data is not in git
        note: the cluster is already at ce9c027d9c94, so these changes are drift, which a plain sync leaves
-       hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes:
-           `treekeeper capture --take-live`
+       hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
        hint: or revert the tree to ce9c027d9c94, which overwrites all drift (with a backup): `treekeeper sync --revision ce9c027d9c94 --repair`
        $ treekeeper sync --repair
        ...
@@ -167,13 +166,8 @@ fn the_whole_story() {
            `treekeeper rollback a8bcc9df25be --force`
        next      push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
        next      only if the commit is not the cause, lift the stop, which leaves the failed commit live: `treekeeper resume`
-       sync      synced
-       health    degraded
-       version   stopped
        deployed  741c0bc6c378 "No workers" by MACHINE at TIME
-       drift     none
        branch    main, up to date (fetched 0s ago; --fetch refreshes)
-       lock      free
        host      web-1  a8bcc9df25be  error: /bin/sh exited with code 1
        host      web-2  a8bcc9df25be
        $ git revert --no-edit HEAD

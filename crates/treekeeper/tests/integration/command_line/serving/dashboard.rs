@@ -89,6 +89,9 @@ impl Dashboard {
             }
         }
 
+        if form.contains("<option value=\"prod\" selected") {
+            body += "&stage=prod";
+        }
         let head = self.head(&format!("POST {prefix}{}", between(form, "", "\"")));
         exchange(&self.address, &head, &body)
     }
@@ -214,7 +217,7 @@ fn every_offered_form_is_accepted() {
     pin: []
     pin conflict: ["Heal"]
     lag conflict: ["Heal", "Let git win"]
-    failure stop: ["Roll back", "Sync anyway", "Sync anyway"]
+    failure stop: ["Roll back", "Sync anyway"]
     "#);
 }
 
@@ -337,7 +340,8 @@ fn collections_show_their_last_reload() {
     let shop = Shop::new("[health]\non_failure = 'report'\n");
     let (_daemon, address) = shop.serve(&[]);
     let shows = |text: &str| wait(text, || get(&address, "/").1.contains(text));
-    shows("shop</a></td><td><span class=\"tag good\">no failure");
+    shows("Up to date");
+    assert!(!get(&address, "/").1.contains("Solr collections"));
 
     shop.commit("bad", BAD);
     shows("shop</a></td><td><span class=\"tag bad\">failed");
@@ -382,4 +386,106 @@ fn a_failed_stage_offers_its_rollback_and_warns_before_a_resume() {
         result.contains(">succeeded<")
     });
     assert_eq!(fixture.version_of("prod-1"), good);
+}
+
+/// Returns a stage with approvals after an event, its daemon, and its newest commit.
+fn pipeline_after(event: &str) -> (Fixture, Dashboard, String) {
+    let fixture = Fixture::builder().clusters(&["prod-1"]).build();
+    fixture.configure_clusters("[[stage]]\nname = 'prod'");
+    for workers in [1, 2] {
+        fixture.push(workers);
+        fixture.run("sync --wait").expect(0);
+    }
+    fixture.configure_clusters(
+        "delete.protect = ['/app']\ndelete.prune_roots = true\n[[stage]]\nname = 'prod'\napprove = true",
+    );
+    if event == "force push" {
+        fixture.repository.git(&["reset", "--hard", "HEAD~"]);
+    }
+    let newest = if event == "protected" {
+        fixture.commit_tree("/other\n")
+    } else {
+        fixture.push(3)
+    };
+    if !["nothing", "force push", "protected"].contains(&event) {
+        fixture.run(&event.replace("NEWEST", &newest)).expect(0);
+    }
+
+    let token = fixture.token("admin --role admin");
+    let (daemon, address) = fixture.serve(&["--poll", "1s", "--tokens", "tokens"]);
+    let dashboard = Dashboard {
+        _daemon: daemon,
+        address,
+        token,
+    };
+    wait("the stage's decision", || {
+        let status = dashboard.json("/api/v1/status");
+        status["held_back"].to_string().contains(&newest)
+            && (event.starts_with("reject") || status["codes"] != serde_json::json!([]))
+    });
+    (fixture, dashboard, newest)
+}
+
+/// Submits each button of the pipeline in a fleet of its own, checks its effect, and returns the actions.
+fn effective_buttons(event: &str) -> String {
+    let mut actions = Vec::new();
+    loop {
+        let (fixture, dashboard, newest) = pipeline_after(event);
+        let page = dashboard.page("/fleet");
+        let links = page
+            .split("<a class=\"button")
+            .skip(1)
+            .map(|link| between(link, "href=\"", "\""));
+        let links: std::collections::BTreeSet<String> = links
+            .filter(|link| link.starts_with("/fleet/") && link.contains('?'))
+            .collect();
+        let link = links.iter().nth(actions.len()).expect(&page);
+        let form = dashboard.page(link);
+        assert!(!form.contains(" checked"), "{form}");
+        dashboard.post(&form, "/fleet/");
+
+        let action = between(link, "/fleet/", "?");
+        let named = link
+            .split_once("commit=")
+            .map_or(&newest[..], |(_, commit)| commit);
+        let is_listed = |key: &str| {
+            fixture.json("prod-1", "/treekeeper/promotion")[key]
+                .to_string()
+                .contains(named)
+        };
+        wait(&format!("{action} after {event}"), || match action.as_str() {
+            "promote" | "rollback" => fixture.version_of("prod-1") == named,
+            "approve" => is_listed("approvals"),
+            "reject" => is_listed("rejections"),
+            "retry" => !is_listed("rejections"),
+            "stop" => fixture.version_of("prod-1").is_null(),
+            "resume" => fixture.version_of("prod-1").is_string(),
+            "unpin" => fixture.state()["pinned"].is_null(),
+            other => panic!("no effect is known for {other}"),
+        });
+        actions.push(action);
+        if actions.len() == links.len() {
+            return format!("{event}: {}", actions.join(", "));
+        }
+    }
+}
+
+#[test]
+fn every_button_of_the_pipeline_does_what_it_says() {
+    let events = [
+        "nothing",
+        "force push",
+        "protected",
+        "stop",
+        "rollback 1",
+        "reject NEWEST --reason late",
+    ];
+    insta::assert_snapshot!(events.map(effective_buttons).join("\n"), @"
+    nothing: approve, promote, reject, rollback, stop
+    force push: approve, reject, stop
+    protected: approve, reject, rollback, stop
+    stop: approve, reject, resume, rollback
+    rollback 1: approve, reject, stop, unpin
+    reject NEWEST --reason late: retry, rollback, stop
+    ");
 }

@@ -245,7 +245,7 @@ fn another_repository() {
     INFO ZK Version: <first>
     INFO Version mismatch detected, resyncing
     INFO Importing a.zk
-    Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
+    Saved 1 znode in backup 2; `treekeeper restore 2 --url OTHER` restores the data.
     ~ /a
     Synced to <other short>: 0 created, 1 changed, 0 deleted in 1 transaction (branch main, "Edit").
     "#);

@@ -278,7 +278,7 @@ fn what_lasts_is_reported_at_once_and_what_may_pass_is_tried_again_aloud() {
     ");
     assert_snapshot!(said_by_ssh("git@git.example.com: Permission denied (publickey)."), @"
     error[TK1204]: cannot fetch git@git.example.com:trees after 1 attempt: git@git.example.com: Permission denied (publickey); fatal: Could not read from remote repository
-    hint: check that git can reach it as this user: git ls-remote git@git.example.com:trees
+    hint: renew the git credential of this user, and check it: git ls-remote git@git.example.com:trees
     ");
     assert_snapshot!(fixture.refusal(&["sync", "--url", "/srv/no/such.git"], 1), @"
     error[TK1204]: there is no repository at /srv/no/such.git

@@ -159,8 +159,9 @@ fn a_rollback_removes_new_roots_names_the_others_and_is_checked() {
     wait_until_shown(
         &fixture,
         "status --cluster dev-1",
-        ", which left /older: the health check exited with 1; the cluster is still unhealthy",
+        "Rolled back, but the cluster is still unhealthy",
     );
+    wait_until_shown(&fixture, "status --cluster dev-1", "the rollback has left /older");
     assert!(session.try_get("/new").is_none() && session.try_get("/older").is_some());
     fixture.run("monitor --cluster dev-1").expect(2);
     wait_for_event(
@@ -211,9 +212,9 @@ fn the_overview_names_the_newest_commit_while_its_stage_holds_it_back() {
     wait("the overview", || {
         let head = "GET /clusters/dev-1/ HTTP/1.1\r\nHost: localhost";
         let page = http::exchange(fixture.address(), head, "").expect("an answer");
-        let after = page.split_once("newest commit").unwrap_or_default().1;
-        let git = after.split_once("held back by its stage").unwrap_or_default().0;
-        git.contains(&newest[..12])
+        let after = page.split_once("<dt>newest</dt>").unwrap_or_default().1;
+        let row = after.split_once("</dd>").unwrap_or_default().0;
+        row.contains(&newest[..12]) && page.contains("<dt>held back</dt>")
     });
 }
 

@@ -68,7 +68,7 @@ fn a_failed_commit_is_not_announced_and_a_stopped_stage_says_so() {
     fixture.run("resume --stage prod").expect(0);
 
     fixture.commit_value("bad-prod");
-    wait_until_shown(&fixture, "status --cluster prod-1", "will not be deployed");
+    wait_until_shown(&fixture, "status --cluster prod-1 --json", "will not be deployed");
     let refusal = fixture.run("sync --force --cluster prod-1").expect(3).stderr;
     let retry = refusal.split('`').find(|span| span.starts_with("retry")).unwrap();
     fixture.run(retry).expect(0);

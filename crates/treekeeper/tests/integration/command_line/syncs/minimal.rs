@@ -242,14 +242,9 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     At version <second short>.
     state     ok
-    sync      synced
-    health    healthy
-    version   <second>
     deployed  <second short> "Edit" by MACHINE at TIME
     orphans   /b /d
-    drift     none
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     "#);
     fixture.commit("third", &[("a.zk", "/a\n"), ("d.zk", "/d\n")]);
     assert_snapshot!(fixture.printed(&["plan", "--prune-roots"]), @"
@@ -320,7 +315,7 @@ fn drift_stays_until_it_is_repaired() {
     Plan for commit <first short> "Edit" (branch main):
     note: 2 znodes would be backed up first, because the data is not in git
     note: the cluster is already at <first short>, so these changes are drift, which a plain sync leaves
-    hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes: `treekeeper capture --take-live`
+    hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--repair"]), @r#"

@@ -37,7 +37,7 @@ fn another_path_of_the_same_repository() {
     INFO VCS Version: <first>
     INFO ZK Version: <first>
     INFO Importing a.zk
-    Saved 2 znodes in backup 2; `treekeeper restore 2` restores the data.
+    Saved 2 znodes in backup 2; `treekeeper restore 2 --path staging` restores the data.
     ~ /app
     - /app/keep
     Synced to <first short>: 0 created, 1 changed, 1 deleted in 1 transaction (branch main, "Edit").

@@ -102,8 +102,8 @@ fn settings_of_the_repository_that_hold_anything_else() {
     assert_snapshot!(refused("zookeeper = 'evil:2181'\n"), @"
     INFO VCS Version: <bad>
     INFO ZK Version: <first>
-    error[TK1110]: treekeeper.toml:1 in commit <bad short>: unknown field `zookeeper`, expected one of `on_drift`, `delete`, `mount`, `validate`, `collection`, `ownership`, `acl`, `encrypted`
-    hint: check the spelling: the repository file accepts only [[mount]], [[validate]], [[acl.rule]], [[encrypted]], [[collection]], [ownership], `on_drift` and `delete.protect`; other keys belong in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
+    error[TK1110]: treekeeper.toml:1 in commit <bad short>: unknown field `zookeeper`, expected one of `on_drift`, `delete`, `mount`, `validate`, `collection`, `ownership`, `acl`, `allow`, `encrypted`
+    hint: check the spelling: the repository file accepts only [[mount]], [[validate]], [[acl.rule]], [[encrypted]], [[collection]], [[allow]], [ownership], `on_drift` and `delete.protect`; other keys belong in the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE)
     ");
     assert_snapshot!(refused("[delete]\nprotect = ['roles/**']\n"), @r#"
     INFO VCS Version: <bad>

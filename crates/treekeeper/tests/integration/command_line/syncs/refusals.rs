@@ -369,10 +369,8 @@ fn a_state_of_another_release() {
     next      repair the znodes that cannot be read: `treekeeper doctor`
     sync      unknown: the cluster's state cannot be read
     health    unknown: the cluster's state cannot be read
-    version   <first>
     drift     unknown: cannot read /treekeeper/state: its schema is 99, but this release reads 1
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
-    lock      free
     problem   the tree cannot be compared: cannot read /treekeeper/state: its schema is 99, but this release reads 1
     ");
     fixture.session().set("/treekeeper/state", b"not json");

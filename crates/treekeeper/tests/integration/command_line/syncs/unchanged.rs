@@ -55,14 +55,9 @@ fn a_unchanged_tree_does_not_move_the_version() {
     Converging: 0 of 1 hosts at <first short>.
     state     converging
     next      wait until the hosts have converged: `treekeeper hosts`
-    sync      synced
-    health    progressing: hosts have not converged
-    version   <first>
     deployed  <first short> "Edit" by MACHINE at TIME
     seen      <readme short>, which has the same tree
-    drift     none
     branch    main, 1 commit ahead, with the same tree (fetched 0s ago; --fetch refreshes)
-    lock      free
     host      web  older  behind
     "#);
     let reported: Value =

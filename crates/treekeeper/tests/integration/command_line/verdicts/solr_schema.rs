@@ -325,7 +325,7 @@ fn the_return_from_files_that_never_loaded_has_no_findings() {
 
 #[test]
 fn a_failure_without_a_baseline_withholds_each_verdict_until_it_ends() {
-    for way_out in ["sync", "sync --drop-reload", "rollback 3"] {
+    for way_out in ["sync", "sync --drop-reload --wait", "rollback 3"] {
         let shop = indexed();
         let good = shop.version();
         shop.node()

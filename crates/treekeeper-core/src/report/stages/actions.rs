@@ -1,0 +1,200 @@
+//! The actions that the pipeline offers: the next steps of a stage's clusters, and those that are always available.
+
+use super::progress::{CommitProgress, CommitState, StageProgress};
+use crate::action::{Action, ActionKind, Step, StepKind};
+use crate::gate::Blocker;
+use crate::model::Revision;
+use crate::promotion::{Facts, Member, StageView};
+use crate::report::status::{ClusterStatus, Kind};
+
+/// The conditions under which no promotion deploys anything.
+const HOLDS: [Kind; 10] = [
+    Kind::Unreachable,
+    Kind::Stopped,
+    Kind::StopDue,
+    Kind::Pinned,
+    Kind::HostsPaused,
+    Kind::SyncsPaused,
+    Kind::FailedOnHosts,
+    Kind::HostsBroken,
+    Kind::HostsAbsent,
+    Kind::OtherFiles,
+];
+
+/// The clusters of a stage, or of a fleet without stages, with the most troubled first.
+pub struct StageActions<'a> {
+    facts: &'a Facts,
+    view: Option<StageView<'a>>,
+    clusters: Vec<Cluster<'a>>,
+}
+
+struct Cluster<'a> {
+    member: &'a Member,
+    status: ClusterStatus,
+    steps: Vec<Step>,
+}
+
+/// The step that a troubled stage needs first.
+pub enum FirstStep<'a> {
+    /// All clusters can safely roll back to this commit.
+    Rollback(&'a Revision),
+    InCluster(&'a str, &'a Step),
+}
+
+impl<'a> StageActions<'a> {
+    /// Collects the steps of these clusters.
+    pub fn of(
+        facts: &'a Facts,
+        view: Option<StageView<'a>>,
+        statuses: &[(&str, ClusterStatus)],
+    ) -> StageActions<'a> {
+        let mut clusters = Vec::new();
+        for (name, status) in statuses {
+            if let Some(member) = facts.member(name) {
+                let status = super::fleet::in_fleet(status, facts, member, view.as_ref());
+                clusters.push(Cluster {
+                    member,
+                    steps: status.steps(),
+                    status,
+                });
+            }
+        }
+        clusters.sort_by_key(|cluster| {
+            (
+                cluster.status.failed_tree().is_none(),
+                cluster.status.word().rank(),
+            )
+        });
+        StageActions {
+            facts,
+            view,
+            clusters,
+        }
+    }
+
+    /// Returns the first step of the most troubled cluster, unless an action on the whole stage covers it.
+    pub fn first_step(&self) -> Option<FirstStep<'_>> {
+        let worst = self
+            .clusters
+            .first()
+            .filter(|cluster| cluster.status.word().is_troubled())?;
+        let step = worst
+            .steps
+            .first()
+            .filter(|step| !step.run().is_some_and(lifts_hold))?;
+        let is_shared = self.clusters.iter().all(|cluster| {
+            cluster
+                .steps
+                .first()
+                .is_some_and(|own| own.kind == StepKind::Act && own.commit == step.commit)
+        });
+        match (step.run(), &step.commit, &self.view) {
+            (Some(Action::Rollback(_)), Some(commit), Some(view))
+                if is_shared && self.facts.can_roll_back(view.index, commit) =>
+            {
+                Some(FirstStep::Rollback(commit))
+            }
+            _ => Some(FirstStep::InCluster(&worst.member.name, step)),
+        }
+    }
+
+    /// Returns the actions on all clusters.
+    pub fn on_stage(&self) -> Vec<ActionKind> {
+        let mut kinds = vec![ActionKind::Resume, ActionKind::Unpin];
+        kinds.retain(|kind| {
+            self.next_actions()
+                .any(|action| lifts_hold(action) && action.kind() == *kind)
+        });
+
+        // Only the stage can lift a stop that is stored for a cluster.
+        if !kinds.contains(&ActionKind::Resume)
+            && self
+                .clusters
+                .iter()
+                .any(|cluster| cluster.status.has(Kind::StopDue))
+        {
+            kinds.push(ActionKind::Resume);
+        }
+        if self.view.is_some()
+            && self
+                .clusters
+                .iter()
+                .any(|cluster| !cluster.status.has(Kind::Stopped) && !cluster.status.has(Kind::StopDue))
+        {
+            kinds.push(ActionKind::Stop);
+        }
+        kinds
+    }
+
+    /// Returns the actions that take a commit further in the stage.
+    pub fn on_commit(&self, commit: &Revision, progress: &StageProgress) -> Vec<ActionKind> {
+        let names_commit = |action: &Action| match action {
+            Action::Approve(approval) => commit.as_str().starts_with(&approval.commit),
+            Action::Retry(retry) => commit.as_str().starts_with(&retry.commit),
+            _ => false,
+        };
+        let mut kinds = vec![ActionKind::Approve, ActionKind::Retry];
+        kinds.retain(|kind| {
+            self.next_actions()
+                .any(|action| names_commit(action) && action.kind() == *kind)
+        });
+
+        if matches!(progress.state, CommitState::Waiting | CommitState::Blocked)
+            && self
+                .clusters
+                .iter()
+                .any(|cluster| self.would_promote(cluster, commit))
+        {
+            kinds.push(ActionKind::Promote);
+        }
+        kinds
+    }
+
+    fn next_actions(&self) -> impl Iterator<Item = &Action> {
+        self.clusters
+            .iter()
+            .flat_map(|cluster| &cluster.steps)
+            .filter_map(Step::run)
+    }
+
+    /// Returns whether the gates of the stages are all that is known to keep a commit from a cluster.
+    fn would_promote(&self, Cluster { member, status, .. }: &Cluster<'_>, commit: &Revision) -> bool {
+        let is_gated = self
+            .view
+            .as_ref()
+            .is_some_and(|view| view.has_gate_to_skip(member, commit));
+        let passes_other_gates = match status
+            .known
+            .poll
+            .as_ref()
+            .filter(|poll| poll.commit.as_ref() == Some(commit))
+        {
+            Some(poll) => {
+                !poll.needs_another_commit
+                    && poll
+                        .blockers
+                        .iter()
+                        .all(|blocker| matches!(blocker, Blocker::Withheld(_)))
+            }
+            None => member
+                .current()
+                .is_none_or(|current| self.facts.branch.age(current).is_some()),
+        };
+        is_gated && passes_other_gates && !HOLDS.iter().any(|kind| status.has(*kind))
+    }
+}
+
+impl CommitProgress {
+    /// Returns whether the commit is still on its way, so that a rejection would keep it from a stage.
+    pub fn is_moving(&self) -> bool {
+        use CommitState::{Blocked, Failed, Passed, Rejected, Superseded};
+
+        let states = || self.stages.iter().map(|stage| stage.state);
+        states().any(|state| !matches!(state, Passed | Superseded))
+            && !states().any(|state| matches!(state, Failed | Rejected | Blocked))
+    }
+}
+
+fn lifts_hold(action: &Action) -> bool {
+    matches!(action, Action::Unpin) || matches!(action, Action::Resume(resume) if resume.version.is_none())
+}

@@ -376,6 +376,10 @@ codes! {
     STRAY_FILE = "TK1361";
     /// An encrypted file was not decrypted.
     NOT_COMPARED = "TK1362";
+/// A warning: a key that Spring ignores in ZooKeeper, or cannot bind.
+SPRING_KEY = "TK1363";
+/// A warning: a rule that Dubbo ignores.
+DUBBO_RULE = "TK1364";
     /// A document that names a profile, in a mount without `profiles`.
     NO_PROFILES = "TK1370";
     /// YAML aliases that expand to too much, or without end.

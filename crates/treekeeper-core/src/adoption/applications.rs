@@ -6,7 +6,7 @@
 
 use crate::document::{Document, Format};
 use crate::model::protect::name_matches;
-use crate::model::{LiveTree, NodeId, OwnedKeys};
+use crate::model::{LiveTree, NodeId, OwnedKeys, dubbo};
 use crate::solr::layout;
 
 use At::{Anywhere, Below, Named, Recognized, Root, Top, WithXml};
@@ -79,7 +79,7 @@ pub(super) static TREEKEEPER: Application = state_only(
 );
 
 #[rustfmt::skip]
-static APPLICATIONS: [Application; 16] = [
+static APPLICATIONS: [Application; 17] = [
     Application {
         reason: "Solr's runtime state",
         system: System::Solr,
@@ -121,11 +121,12 @@ static APPLICATIONS: [Application; 16] = [
         signatures: &[
             (Top("dubbo"), ""), (Below, "*.*/providers *.*/configurators"), (Below, "*.*/providers/*%3A%2F%2F*"),
             (Below, "*.*/consumers/consumer%3A*"), (Below, "config/*/dubbo.properties"),
-            (Below, "config/*/*.configurators"), (Below, "config/*/*.condition-router"), (Below, "config/*/*.tag-router"),
+(Recognized(has_dubbo_rules), ""),
         ],
         configuration: "config",
         state: "",
     },
+    state_only("Dubbo's metadata center", &[(Recognized(is_dubbo_metadata), "")], ""),
     // Each child is the context of an application, or of one of its profiles.
     Application {
         reason: "not a context of Spring Cloud",
@@ -203,6 +204,33 @@ pub(super) fn at_home(tree: &LiveTree, id: NodeId) -> impl Iterator<Item = &'sta
     let is_candidate = !tree.children(id).is_empty() || tree.parent(id) == tree.root();
     let all = std::iter::once(&TREEKEEPER).chain(&APPLICATIONS);
     all.filter(move |it| is_candidate && it.signatures.iter().any(fits))
+}
+
+fn has_dubbo_rules(tree: &LiveTree, id: NodeId) -> bool {
+    let is_rule = |rule| {
+        dubbo::RuleKind::of_name(tree.name(rule))
+            .is_some_and(|kind| kind.group == tree.name(tree.parent(rule)))
+    };
+    id != tree.root() && find(tree, id, "config/*/*").into_iter().any(is_rule)
+}
+
+/// Returns whether a znode is a part of a metadata center, whose root can have any name.
+fn is_dubbo_metadata(tree: &LiveTree, id: NodeId) -> bool {
+    let is_interface = |id| dubbo::is_interface(tree.name(id));
+    let has_definition = |id| {
+        is_interface(id)
+            && tree
+                .walk_from(id)
+                .any(|side| is_listed("provider consumer", tree.name(side)))
+    };
+    let is_revision = |id| tree.name(id).len() == 32 && tree.content(id).data.starts_with(b"{\"app\"");
+    match tree.name(id) {
+        "mapping" => !tree.children(id).is_empty() && tree.children(id).all(is_interface),
+        "metadata" => tree
+            .children(id)
+            .any(|child| has_definition(child) || tree.children(child).any(is_revision)),
+        _ => false,
+    }
 }
 
 /// Returns whether a list has a name.

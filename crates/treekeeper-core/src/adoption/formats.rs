@@ -2,6 +2,7 @@
 
 use super::{Skipped, System};
 use crate::document::{Document, Format};
+use crate::model::dubbo::{KINDS, RuleKind};
 use crate::model::protect::Glob;
 use crate::model::{LiveTree, NodeId, ZnodePath};
 
@@ -9,15 +10,12 @@ use crate::model::{LiveTree, NodeId, ZnodePath};
 pub const EXCLUDED_MAX: usize = 1_000;
 
 /// File name extensions, each with its format and the format's name in a rule.
-const FORMATS: [(&str, Format, &str); 8] = [
+const FORMATS: [(&str, Format, &str); 5] = [
     ("xml", Format::Xml, "xml"),
     ("json", Format::Json, "json"),
     ("yaml", Format::Yaml, "yaml"),
     ("yml", Format::Yaml, "yaml"),
     ("properties", Format::Properties, "properties"),
-    ("configurators", Format::Yaml, "yaml"),
-    ("condition-router", Format::Yaml, "yaml"),
-    ("tag-router", Format::Yaml, "yaml"),
 ];
 
 /// A rule for a new repository.
@@ -25,7 +23,9 @@ const FORMATS: [(&str, Format, &str); 8] = [
 pub struct FormatRule {
     pub glob: String,
     pub format: &'static str,
-    /// The znodes that match and do not parse.
+    /// The kind of Dubbo's rules whose schema applies.
+    pub kind: Option<&'static RuleKind>,
+    /// The znodes that match and are invalid.
     pub exclude: Vec<String>,
 }
 
@@ -49,6 +49,13 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
             .chain(by_name.skip(1))
             .collect(),
         System::Patroni => vec![(path.to_owned(), Format::Json, "json")],
+        System::Dubbo => by_name
+            .chain(
+                KINDS
+                    .iter()
+                    .map(|kind| (format!("{path}/**/*.{}", kind.suffix), Format::Yaml, "yaml")),
+            )
+            .collect(),
         _ => Vec::from_iter(by_name),
     };
 
@@ -58,14 +65,19 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
         let is_directory = |id: &NodeId| tree.content(*id).data.is_empty() && !tree.children(*id).is_empty();
         let mut found = Glob::parse(&glob).map(|glob| glob.find(tree)).unwrap_or_default();
         found.retain(|id| !is_directory(id));
-        let fails = |id: &&NodeId| Document::new(&tree.content(**id).data, format).check().is_err();
+        let kind = RuleKind::of_name(&glob).filter(|_| system == System::Dubbo);
+        let fails = |id: &&NodeId| match (kind, &tree.content(**id).data) {
+            (Some(kind), data) => !crate::layer::validation::is_valid_rule(kind, data),
+            (None, data) => Document::new(data, format).check().is_err(),
+        };
         let failed: Vec<ZnodePath> = found.iter().filter(fails).map(|id| tree.path(*id)).collect();
 
         let exclude: Vec<String> = failed.iter().map(|it| it.as_str().to_owned()).collect();
         let is_expressible =
             exclude.len() <= EXCLUDED_MAX && exclude.iter().all(|it| Glob::parse(it).is_ok());
         // The new repository must pass its own rules, so a rule has to exclude every znode that fails.
-        let has_rule = failed.len() < found.len() && is_expressible;
+        let has_rule = (kind.is_some() || failed.len() < found.len()) && is_expressible;
+        let expected = kind.map_or_else(|| format.to_string(), |_| "a valid rule of Dubbo".to_owned());
 
         let consequence = if has_rule {
             "the rule excludes it".to_owned()
@@ -75,12 +87,13 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
         unchecked.extend(
             failed
                 .iter()
-                .map(|it| Skipped::new(it, &format!("it is not {format}; {consequence}"))),
+                .map(|it| Skipped::new(it, &format!("it is not {expected}; {consequence}"))),
         );
         if has_rule {
             rules.push(FormatRule {
                 glob,
                 format: name,
+                kind,
                 exclude,
             });
         }

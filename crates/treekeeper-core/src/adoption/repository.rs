@@ -7,6 +7,7 @@ use std::path::Path;
 use super::System;
 use super::existing::allows_directory_files;
 use super::root::{AdoptedSubtree, Form};
+use crate::model::dubbo::RuleKind;
 use crate::model::{Layout, SharedBytes, json_object, printable};
 
 /// The git attributes that keep the bytes of a file as they are.
@@ -80,9 +81,25 @@ pub fn repository(roots: &[AdoptedSubtree], entries: &BTreeSet<String>) -> Repos
             }));
         made.places.push(place);
     }
+
+    let kinds = roots
+        .iter()
+        .flat_map(|root| &root.validate)
+        .filter_map(|rule| rule.kind);
+    for (file, schema) in kinds
+        .map(|kind| (schema_file(kind), kind.schema))
+        .collect::<BTreeSet<_>>()
+    {
+        made.created.push(file.clone());
+        made.files.push((file, schema.as_bytes().to_vec().into()));
+    }
     made.settings = settings(roots, &made.places);
     made.readme = readme(roots, &made.places);
     made
+}
+
+fn schema_file(kind: &RuleKind) -> String {
+    format!("dubbo/schemas/{}.json", kind.suffix)
 }
 
 fn directory(root: &AdoptedSubtree) -> Option<&'static str> {
@@ -168,11 +185,14 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
         let glob = quoted(&rule.glob);
         let format = rule.format;
         let _ = write!(text, "\n[[validate]]\npaths = [{glob}]\nformat = \"{format}\"\n");
+        if let Some(kind) = rule.kind {
+            let _ = writeln!(text, "schema = {}", quoted(&schema_file(kind)));
+        }
         if !rule.exclude.is_empty() {
             let lines = rule.exclude.iter().map(|path| format!("  {},\n", quoted(path)));
             let _ = write!(
                 text,
-                "# These do not parse.\nexclude = [\n{}]\n",
+                "# These are invalid, and not checked.\nexclude = [\n{}]\n",
                 lines.collect::<String>()
             );
         }

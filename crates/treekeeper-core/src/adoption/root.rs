@@ -8,7 +8,10 @@ use crate::document::Format;
 use crate::layer::{Rules, export_files, print_leaves};
 use crate::model::protect::Glob;
 use crate::model::secret::{Neighbors, first_secret, has_secrets};
-use crate::model::{Layout, LiveTree, NodeData, NodeId, SharedBytes, ZnodePath, decode, json_layout};
+use crate::model::{
+    Layout, LiveTree, NODE_DATA_FILE, NodeData, NodeId, SharedBytes, ZnodePath, decode, dubbo, json_layout,
+    spring,
+};
 use crate::solr::layout;
 use crate::treefile::{PrintOptions, export};
 
@@ -112,6 +115,9 @@ impl Adopter<'_> {
             }
             tree.detach(id);
         }
+        if system == System::Spring {
+            adopted.ignore_partial_lists();
+        }
         adopted.detach_ignored(tree, top);
 
         if let Some(keys) = system.owned_keys() {
@@ -187,6 +193,42 @@ impl AdoptedSubtree {
             .iter()
             .map(|glob| Skipped::new(&self.path.join(glob), reason));
         self.ignored.extend(ignored);
+    }
+
+    /// Ignores each list with a member that is left out, since that member would not move with its item.
+    fn ignore_partial_lists(&mut self) {
+        let left_out = self
+            .secrets
+            .iter()
+            .map(|it| it.path.as_str())
+            .chain(self.ignored.iter().map(|it| it.path.as_str()));
+        let lists: BTreeSet<String> = left_out
+            .filter_map(spring::list_of)
+            .map(spring::items_of)
+            .collect();
+        self.ignored.extend(lists.into_iter().map(|path| Skipped {
+            path,
+            reason: "a member of this list is left out; adopt it only as a whole".to_owned(),
+            is_guess: false,
+        }));
+    }
+
+    /// Makes Dubbo's empty groups directories, and keeps the default group's directory after its last rule.
+    fn keep_groups(&mut self) {
+        for (name, data) in &mut self.files {
+            if data.is_empty() && !name.is_empty() && !name.contains('/') && name != NODE_DATA_FILE {
+                *name = format!("{name}/{NODE_DATA_FILE}");
+            }
+        }
+
+        let marker = format!("{}/{NODE_DATA_FILE}", dubbo::DEFAULT_GROUP);
+        if !self
+            .files
+            .iter()
+            .any(|(name, _)| ["", dubbo::DEFAULT_GROUP, &marker].contains(&name.as_str()))
+        {
+            self.files.push((marker, SharedBytes::default()));
+        }
     }
 
     /// Removes the ignored znodes from the tree. A glob cannot escape a star, so a name with a star also covers its
@@ -297,6 +339,9 @@ impl AdoptedSubtree {
             self.ignored.push(skipped);
         }
         self.files = exported.files;
+        if self.system == System::Dubbo {
+            self.keep_groups();
+        }
         Ok(())
     }
 }

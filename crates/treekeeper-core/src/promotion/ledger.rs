@@ -169,6 +169,12 @@ pub(super) struct Progress {
     /// Whether the cluster has not been healthy since it was rolled back from this commit.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub is_rechecking: bool,
+    /// How many checks in a row have succeeded since that rollback.
+    #[serde(skip_serializing_if = "is_zero")]
+    pub healthy_checks: u32,
+    /// Whether the commit has the tree of a rollback from which the cluster has not recovered, as a revert does.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_recovery: bool,
     /// The top-level znodes that no file defined when the commit was deployed.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub orphans: Vec<String>,
@@ -335,7 +341,8 @@ impl Ledger {
         let current = self
             .current_verdict()
             .filter(|it| it.state == VerdictState::Failed);
-        current.or(self.verdicts.last())
+        let unrecovered = self.rechecked().filter(|failed| failed.still_unhealthy.is_some());
+        current.or(unrecovered).or(self.verdicts.last())
     }
 
     /// Returns the commit to roll back to if the current commit fails.
@@ -401,6 +408,7 @@ impl Ledger {
             .map(|root| printable(&format!("/{root}")).into_owned())
             .collect();
 
+        let is_recovering = self.rechecked().is_some();
         // `left` and `place` are the indexes of the old and the new commit in the verdicts, which are oldest
         // first.
         let left = self
@@ -422,6 +430,7 @@ impl Ledger {
             // A commit that changes nothing in the cluster continues the watch of the previous one.
             if new.watch.tree.is_some() && new.watch.tree == previous.watch.tree && !has_changed_acls {
                 new.inherit(previous);
+                new.watch.awaits_recovery = is_recovering;
             }
             previous.end_watch();
             if previous.state == VerdictState::Watching {

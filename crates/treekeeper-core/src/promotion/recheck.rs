@@ -9,11 +9,13 @@ use crate::model::Revision;
 use crate::model::cluster::FailedDeploy;
 
 impl Ledger {
-    /// Returns the verdict of the commit that the cluster was rolled back from, until a later health check succeeds.
+    /// Returns the verdict of the commit that the cluster was rolled back from, until it has recovered.
     pub fn rechecked(&self) -> Option<&Verdict> {
-        self.verdicts
-            .last()
-            .filter(|it| it.watch.is_rechecking && it.rolled_back_to == self.current)
+        let last = self.verdicts.last()?;
+        if last.watch.awaits_recovery && last.state == VerdictState::Watching {
+            return self.verdicts.iter().rfind(|it| it.watch.is_rechecking);
+        }
+        Some(last).filter(|it| it.watch.is_rechecking && it.rolled_back_to == self.current)
     }
 
     /// Returns whether a check or a response is due, now or later.
@@ -56,17 +58,25 @@ impl Ledger {
         rules: &WatchRules,
         now: Timestamp,
     ) {
-        // After a rollback, the last verdict is that of the failed commit.
-        let Some(verdict) = self.verdicts.last_mut() else {
+        let Some(verdict) = self.verdicts.iter_mut().rfind(|it| it.watch.is_rechecking) else {
             return;
         };
         verdict.watch.checked_at = Some(now);
+        let healthy_checks = std::mem::take(&mut verdict.watch.healthy_checks).saturating_add(1);
         match (hosts, result) {
             (HostsState::Converging | HostsState::Unknown(_) | HostsState::Broken(_), _) => {}
             (HostsState::Failed(reason), _) => verdict.still_unhealthy = Some(shortened(reason)),
+            // A broken application can answer a single check, as Spring does during a refresh.
+            (HostsState::Converged, Ok(())) if healthy_checks < rules.failures => {
+                verdict.watch.healthy_checks = healthy_checks
+            }
             (HostsState::Converged, Ok(())) => {
                 verdict.watch.is_rechecking = false;
                 verdict.still_unhealthy = None;
+                verdict.watch.healthy_checks = rules.failures;
+                if let Some(revert) = self.current_verdict_mut() {
+                    revert.watch.awaits_recovery = false;
+                }
             }
             (HostsState::Converged, Err(reason)) => {
                 verdict.watch.failed_checks = verdict.watch.failed_checks.saturating_add(1);
@@ -75,5 +85,22 @@ impl Ledger {
                 }
             }
         }
+    }
+}
+
+impl Verdict {
+    /// Returns whether the cluster has yet to recover after the rollback of this commit.
+    pub fn is_rechecking(&self) -> bool {
+        self.watch.is_rechecking
+    }
+
+    /// Returns whether health checks have confirmed that recovery.
+    pub fn has_recovered(&self) -> bool {
+        !self.watch.is_rechecking && self.watch.healthy_checks > 0
+    }
+
+    /// Returns how many checks have failed during the watch, or since the rollback.
+    pub fn failed_checks(&self) -> u32 {
+        self.watch.failed_checks
     }
 }

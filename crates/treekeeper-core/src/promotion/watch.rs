@@ -29,7 +29,7 @@ pub struct WatchRules {
     pub period: Duration,
     /// The soak of the cluster's stage.
     pub soak: Duration,
-    /// The number of consecutive failed checks that fails a deployment.
+    /// The number of consecutive failed checks that fails a deployment, and of healthy ones that ends a recheck.
     pub failures: u32,
     pub on_failure: OnFailure,
     /// The timeout of the cluster's stage.
@@ -89,6 +89,7 @@ impl WatchRules {
 impl Ledger {
     /// Records the state of the hosts, which can decide a watch without a check.
     pub fn note_hosts(&mut self, hosts: &HostsState, rules: &WatchRules) {
+        let is_recovering = self.rechecked().is_some();
         // A pass without any host says nothing about the hosts. It may be old, so there is no automatic response.
         if let (HostsState::Failed(_), Some(verdict)) = (hosts, self.current_verdict_mut())
             && verdict.state == VerdictState::Passed
@@ -107,7 +108,7 @@ impl Ledger {
                 verdict.watch.has_failed_on_hosts = true;
             }
             HostsState::Converged if verdict.owed.is_some() => verdict.watch.is_counting = false,
-            HostsState::Converged if verdict.watch.is_proven => {
+            HostsState::Converged if verdict.watch.is_proven && !is_recovering => {
                 verdict.state = VerdictState::Passed;
                 verdict.overdue = false;
             }
@@ -304,6 +305,9 @@ impl Verdict {
             ),
             (VerdictState::Watching, ..) if self.failures > 0 => {
                 format!("{commit:.12} is unhealthy: {reason}")
+            }
+            (VerdictState::Watching, ..) if self.watch.awaits_recovery => {
+                format!("{commit:.12} is waiting for the recovery after the rollback")
             }
             // A proven commit has the tree of one that has passed.
             (VerdictState::Watching, ..) if self.watch.checked_at.is_none() && !self.watch.is_proven => {

@@ -58,3 +58,4 @@ pub use znodes::shared_json::{JsonRule, OwnedKeys, json_bytes, json_fault, json_
 pub use znodes::subtrees::Subtrees;
 pub use znodes::tree::{Children, NodeId, Pair, Stamp, Tree};
 pub use znodes::{acl, links, protect};
+pub use znodes::{dubbo, spring};

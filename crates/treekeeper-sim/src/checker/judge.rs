@@ -301,7 +301,7 @@ impl Checker {
     }
 
     /// Returns whether a node is as the deployed commit, an interrupted one or a failed one has created it.
-    fn is_newly_added(&self, path: &str) -> bool {
+    pub(super) fn is_newly_added(&self, path: &str) -> bool {
         let Some(commit) = self.added.get(path).map(|commit| Value::from(commit.as_str())) else {
             return false;
         };

@@ -41,7 +41,9 @@ impl Checker {
         {
             let is_managed = losses.managed.contains(root_of(path_of(change)));
             let (deleted, removed) = (matches!(change, Applied::Deleted(_)), self.removed(change));
-            losses.deleted += usize::from(deleted);
+            let is_undone =
+                self.records[operation.0].permit.is_rollback && self.is_newly_added(path_of(change));
+            losses.deleted += usize::from(deleted && !is_undone);
             if !is_managed {
                 losses.unmanaged[0] += usize::from(deleted);
                 losses.unmanaged[1] += removed;

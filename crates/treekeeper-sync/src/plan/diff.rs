@@ -18,6 +18,7 @@ use super::memory::DiffCache;
 use super::property::removed;
 use super::reach::ManagedAs;
 use super::{Change, Obstacle, Plan};
+use crate::model::dubbo::is_empty_group;
 use crate::model::protect::Protection;
 use crate::model::{DesiredTree, LiveTree, NodeId, RootScope, Tree, ZnodePath, decode};
 use smart_default::SmartDefault;
@@ -251,6 +252,9 @@ impl Differ<'_> {
                     self.enter(desired, live, reach, &mut stack);
                 }
                 DiffStep::Desired(id) => self.create(id, &mut stack),
+                DiffStep::Extra(id)
+                    if is_empty_group(self.live, id, &self.live.content(id).data)
+                        && !self.live.content(id).is_unread() => {}
                 DiffStep::Extra(id) => self.delete(id),
                 DiffStep::Leave(entered) => drop(self.leave(&entered)),
                 DiffStep::Blocked { desired, ephemeral } => {
@@ -310,7 +314,7 @@ impl Differ<'_> {
                         is_same,
                     });
                 }
-                (Some(desired), None) if self.is_ignored(desired) => {}
+                (Some(desired), None) if self.may_be_absent(desired) => {}
                 // An ephemeral znode cannot have children.
                 (Some(desired), None) if ephemeral => stack.push(DiffStep::Blocked {
                     desired,
@@ -413,8 +417,14 @@ impl Differ<'_> {
         });
     }
 
+    fn may_be_absent(&self, id: NodeId) -> bool {
+        let tree = &self.desired.tree;
+        self.is_ignored(id)
+            || (is_empty_group(tree, id, &tree.content(id).data) && self.desired.is_mounted(&tree.path(id)))
+    }
+
     fn create(&mut self, id: NodeId, stack: &mut Vec<DiffStep>) {
-        if self.is_ignored(id) {
+        if self.may_be_absent(id) {
             return;
         }
         let path = self.desired_path(id);

@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Change, Plan, added};
+use crate::model::dubbo::is_empty_group;
 use crate::model::{
     DesiredNode, DesiredTree, KEEP_FILE, LiveTree, RootScope, Share, SharedBytes, ZnodePath, decode,
 };
@@ -38,6 +39,15 @@ fn specified_state<'a>(tree: &'a DesiredTree, path: &ZnodePath) -> SpecifiedStat
         }
         (_, Some(Share::Ignore | Share::CreateOnly)) | (None, Some(Share::MountIgnore)) => {
             SpecifiedState::Nothing
+        }
+        (Some(data), _)
+            if data.is_empty()
+                && tree
+                    .tree
+                    .find(path)
+                    .is_some_and(|id| is_empty_group(&tree.tree, id, data)) =>
+        {
+            SpecifiedState::Absent
         }
         (Some(data), _) => SpecifiedState::Data(data),
         (None, None) if trims(tree, path) => SpecifiedState::Absent,

@@ -85,6 +85,13 @@ impl WaitArgs {
         };
         let exit = print_performed(global, &performed, json)?;
         let Some((receipt, commit)) = synced else {
+            // Without a daemon, nothing else would notice the recovery after a rollback.
+            if matches!(exit, Exit::Unhealthy | Exit::Refused)
+                && let Ok(Some(ended)) =
+                    block_on(async |cancel| service.await_recovery(self.wait_timeout, &cancel).await)
+            {
+                say::lines(&recovery(ended).lines);
+            }
             return Ok(exit);
         };
 
@@ -103,7 +110,8 @@ impl WaitArgs {
     /// # Errors
     /// The system provides no threads.
     fn after_action(self, entry: AuditEntry, daemon: &Daemon) -> Result<AuditEntry, Problem> {
-        if entry.exit_code != Some(Exit::Done as u8) {
+        let has_failed = entry.exit_code == Some(Exit::Unhealthy as u8);
+        if entry.exit_code != Some(Exit::Done as u8) && !has_failed {
             return Ok(entry);
         }
         let Some(commit) = entry.commit.as_deref().and_then(Revision::parse) else {
@@ -115,10 +123,22 @@ impl WaitArgs {
             timeout: self.wait_timeout.unwrap_or(REMOTE_TIMEOUT),
         };
         let mut ended = block_on(async |cancel| Ok(wait.remotely(daemon.remote(), &cancel).await))?;
+        if has_failed {
+            ended = recovery(ended);
+        }
         ended.lines.splice(..0, entry.lines());
         ended.commit = Some(wait.commit);
         Ok(entry.concluded(&ended, Timestamp::now()))
     }
+}
+
+/// Returns what a wait adds to a sync that has reported its own failure.
+fn recovery(mut waited: Conclusion) -> Conclusion {
+    waited
+        .lines
+        .retain(|line| matches!(line, Line::Note(_) | Line::Warning(_)));
+    waited.exit = Exit::Unhealthy;
+    waited
 }
 
 /// Returns the receipt for JSON output, in which a failed wait becomes the outcome.

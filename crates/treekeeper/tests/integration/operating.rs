@@ -186,8 +186,3 @@ fn the_workflow_runs_no_command_that_the_page_does_not_run() {
         assert!(before.contains("- run: sh ci/install-treekeeper "), "{job}");
     }
 }
-
-#[test]
-fn every_command_of_the_page_on_spring_does_what_the_page_says() {
-    play(&ADOPTING.replace("init.md", "spring.md"), &mut Shell::new(), 5);
-}

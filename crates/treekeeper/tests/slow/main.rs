@@ -16,6 +16,7 @@ mod adopted;
 mod clickhouse;
 mod gitea;
 mod helm;
+mod java;
 mod kerberos;
 mod large_znodes;
 mod laws;

@@ -118,8 +118,11 @@ impl Shell {
         // The sizes of transactions in the pages count the name of the chroot, so its length is fixed.
         static SHELLS: AtomicU8 = AtomicU8::new(0);
         let name = format!("d{}", char::from(b'a' + SHELLS.fetch_add(1, Ordering::Relaxed)));
-        let connect = named_chroot_on(&Server::shared().address(), &name);
-        let fixture = Fixture::builder().on(&connect).build();
+        Shell::on(&named_chroot_on(&Server::shared().address(), &name))
+    }
+
+    pub fn on(connect: &str) -> Shell {
+        let fixture = Fixture::builder().on(connect).build();
         let repository = &fixture.repository;
         repository.git(&["config", "receive.denyCurrentBranch", "updateInstead"]);
         repository.git(&["commit", "--quiet", "--allow-empty", "-m", "Trees"]);

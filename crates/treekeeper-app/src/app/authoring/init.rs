@@ -43,6 +43,7 @@ pub fn example(tops: &[String]) -> AdoptedSubtree {
     }
     AdoptedSubtree {
         validate: vec![FormatRule {
+            kind: None,
             glob: format!("/{name}/**/*.yaml"),
             format: "yaml",
             exclude: Vec::new(),

@@ -229,7 +229,9 @@ impl TreeFiles {
         };
 
         findings.extend(checks.violations(desired, None, &rules.secret_names));
-        findings.extend(checks.content_warnings(desired, &rules.secret_names));
+        let mut warnings = checks.content_warnings(desired, &rules.secret_names);
+        warnings.retain(|warning| !findings.iter().any(|error| warning.repeats(error)));
+        findings.extend(warnings);
         findings.extend(solr::contradictions(desired, &rules.secret_names));
 
         // The findings name znodes, while a diagnostic must point into a file.

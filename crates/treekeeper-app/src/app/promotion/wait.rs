@@ -46,6 +46,8 @@ pub(in crate::app) struct DeploymentState {
     pub hosts: Option<HostsState>,
     /// `None` if the cluster is not watched.
     pub verdict: Option<Verdict>,
+    /// The verdict of a commit that was rolled back, until the cluster has recovered from it.
+    pub rechecked: Option<Verdict>,
     pub is_stopped: bool,
 }
 
@@ -80,6 +82,7 @@ impl Wait {
                 ));
                 return Ok(Some(DeploymentState {
                     hosts: (cluster.current().as_ref() == Some(&self.commit)).then_some(hosts),
+                    rechecked: None,
                     verdict: None,
                     is_stopped: cluster.version() == Ok(ClusterVersion::Stop),
                 }));
@@ -90,8 +93,13 @@ impl Wait {
                 of_rollback = follow_up::of_rollback(rollback);
             }
             Ok(Some(DeploymentState {
-                hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then_some(watched.hosts),
+                hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then(|| watched.hosts.clone()),
                 verdict: watched.ledger.verdict(&self.commit).cloned(),
+                rechecked: watched
+                    .ledger
+                    .rechecked()
+                    .filter(|_| !matches!(watched.hosts, HostsState::Failed(_) | HostsState::Broken(_)))
+                    .cloned(),
                 is_stopped: watched.is_stopped,
             }))
         };
@@ -113,6 +121,7 @@ impl Wait {
         let began = Instant::now();
         let commit = &self.commit;
         let mut denial = Denial::default();
+        let mut earlier_failures = None;
         loop {
             let seen = poll().await;
             // A failed poll is retried, but a lasting denial of access ends the wait before the timeout.
@@ -121,7 +130,19 @@ impl Wait {
             }
 
             if let Ok(Some(seen)) = &seen {
-                if let Some(ended) = self.decided(seen) {
+                let rechecked = seen
+                    .rechecked
+                    .as_ref()
+                    .filter(|it| !seen.is_stopped && (it.commit == *commit || seen.hosts.is_some()));
+                let ended = match rechecked {
+                    Some(failed) => self.unrecovered(
+                        failed,
+                        *earlier_failures.get_or_insert(failed.failed_checks()),
+                        began.elapsed() >= self.timeout || cancel.is_cancelled(),
+                    ),
+                    None => self.decided(seen),
+                };
+                if let Some(ended) = ended {
                     return ended;
                 }
                 // The stop or rollback after a failure gets a grace period beyond the timeout.
@@ -178,6 +199,14 @@ impl Wait {
         }
     }
 
+    /// Returns the conclusion of a wait that ends during a recheck. Only a failure after `earlier_failures` ends it
+    /// early, since the application may have been restarted.
+    fn unrecovered(&self, verdict: &Verdict, earlier_failures: u32, is_over: bool) -> Option<Conclusion> {
+        let has_failed_again =
+            verdict.still_unhealthy.is_some() && verdict.failed_checks() > earlier_failures;
+        (has_failed_again || (is_over && verdict.commit == self.commit)).then(|| rejected(verdict))
+    }
+
     /// Returns the conclusion of the wait, or `None` if it must continue.
     fn decided(&self, seen: &DeploymentState) -> Option<Conclusion> {
         let commit = &self.commit;
@@ -186,9 +215,7 @@ impl Wait {
         Some(match (&seen.verdict, &seen.hosts) {
             // The commit has failed, but the resulting stop or rollback is still pending.
             (Some(verdict), _) if verdict.is_responding() => return None,
-            (Some(verdict), _) if verdict.is_rejected() => {
-                failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, verdict.sentence())
-            }
+            (Some(verdict), _) if verdict.is_rejected() => rejected(verdict),
             (_, Some(HostsState::Broken(why))) => {
                 failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, why.clone())
             }
@@ -240,6 +267,25 @@ impl Denial {
         );
         (self.0?.elapsed() >= DENIED_MAX).then(|| failed(Exit::Unknown, Code::OUTCOME_UNKNOWN, text))
     }
+}
+
+/// Returns the failure of a commit, and whether the service is back after its rollback.
+fn rejected(verdict: &Verdict) -> Conclusion {
+    let mut ended = failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, verdict.sentence());
+    if verdict.still_unhealthy.is_some() {
+        ended.lines.push(Line::Warning(
+            "the service is not back: it may hold the failed value until a restart".to_owned(),
+        ));
+    } else if verdict.is_rechecking() {
+        ended.lines.push(Line::Warning(
+            "the recovery after the rollback is not confirmed yet".to_owned(),
+        ));
+    } else if verdict.has_recovered() {
+        ended.lines.push(Line::Note(
+            "the service is healthy again after the rollback".into(),
+        ));
+    }
+    ended
 }
 
 fn failed(exit: Exit, code: Code, text: String) -> Conclusion {

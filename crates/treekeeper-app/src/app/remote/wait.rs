@@ -1,7 +1,7 @@
 //! `sync --wait` through a daemon.
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::promotion::HostsState;
+use treekeeper_core::promotion::{HostsState, Verdict};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::published::Published;
@@ -21,7 +21,8 @@ impl Wait {
                 .verdict
                 .clone()
                 .filter(|verdict| verdict.commit == self.commit);
-            let hosts = if status.verdict.is_none() || verdict.is_some() {
+            let rechecked = status.verdict.clone().filter(Verdict::is_rechecking);
+            let hosts = if status.verdict.is_none() || rechecked.is_some() || verdict.is_some() {
                 status.hosts_at(self.commit.as_str())
             } else {
                 None
@@ -34,6 +35,7 @@ impl Wait {
             Ok(was_seen.then(|| DeploymentState {
                 hosts,
                 verdict,
+                rechecked,
                 is_stopped: last.exit() == Exit::Stopped,
             }))
         };

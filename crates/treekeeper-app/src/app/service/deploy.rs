@@ -93,6 +93,31 @@ impl ClusterService {
         Ok(ended)
     }
 
+    /// Waits for the recovery after a rollback; `None` if none is awaited.
+    ///
+    /// # Errors
+    /// Fails if the cluster cannot be read.
+    pub async fn await_recovery(
+        &self,
+        timeout: Option<Duration>,
+        cancel: &CancellationToken,
+    ) -> Result<Option<Conclusion>, Problem> {
+        if self.rules().watch.is_none() {
+            return Ok(None);
+        }
+
+        let connection = Service::connect(self).await?;
+        let reading = self.read_cluster(connection.session()).await;
+        connection.close().await;
+        let Some(commit) = reading?
+            .ledger()
+            .and_then(|ledger| Some(ledger.rechecked()?.commit.clone()))
+        else {
+            return Ok(None);
+        };
+        self.wait(commit, timeout, cancel).await.map(Some)
+    }
+
     /// Checks that a saved plan can be applied with these options, before anything connects.
     pub(super) fn check_saved(&self, saved: &SavedPlan, on_drift: Option<OnDrift>) -> Result<(), Problem> {
         let keeps = |mode: OnDrift| mode.keeps().then_some(mode);

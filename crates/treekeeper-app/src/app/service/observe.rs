@@ -192,7 +192,7 @@ impl ClusterService {
         Some(Meaning::new(repository.path(), rules.overlay).with_mounts(rules.mounts.clone()))
     }
 
-    async fn read_cluster(&self, session: &Session) -> Result<Reading, Problem> {
+    pub(super) async fn read_cluster(&self, session: &Session) -> Result<Reading, Problem> {
         self.health()?;
         let rules = self.rules();
         let mut observation = status::observe(session, &rules).await?;

@@ -50,9 +50,14 @@ impl<'a, S: Service> Watch<'a, S> {
     /// Returns the watch of a service, if its deployments are watched. `cancel` cancels the steps.
     pub fn of(service: &'a S, cancel: &'a Cancel<S>) -> Option<Watch<'a, S>> {
         let settings = service.rules();
+        let mut rules = settings.watch?;
+        if !settings.has_probe {
+            // There is no check whose results could be counted.
+            rules.failures = 0;
+        }
         Some(Watch {
             service,
-            rules: settings.watch?,
+            rules,
             settings,
             cancel,
         })

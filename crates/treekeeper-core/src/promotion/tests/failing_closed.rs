@@ -154,6 +154,10 @@ fn the_check_runs_after_a_rollback_until_it_is_healthy() {
         ledger.due(&HostsState::Converged, &RULES, at(30)),
         WatchStep::CheckIn(RULES.every)
     );
+    for (result, time) in [(Ok(()), 32), (Err("still down"), 34), (Ok(()), 36)] {
+        check(&mut ledger, result, [time]);
+        assert!(ledger.latest().unwrap().still_unhealthy.is_some());
+    }
     check(&mut ledger, Ok(()), [40]);
     assert_eq!(ledger.latest().unwrap().still_unhealthy, None);
     assert_eq!(

@@ -767,12 +767,14 @@ fn plain_sync(text: &str) -> Step {
 
 /// Returns the steps after a rollback that has not made the cluster healthy.
 fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
-    let text = if verdict.left.is_empty() {
-        "look for a cause outside the tree: the rollback has not helped"
-    } else {
-        "check the znodes that the rollback has left; `--prune-roots` deletes them"
-    };
-    vec![Step::new(Decide, text)]
+    let left = (!verdict.left.is_empty())
+        .then_some("check the znodes that the rollback has left; `--prune-roots` deletes them");
+    let restart = "restart the application before you deploy a fix, since it may still hold the failed value; \
+                   a daemon or `sync --wait` then checks it again";
+    left.into_iter()
+        .chain([restart])
+        .map(|text| Step::new(Decide, text))
+        .collect()
 }
 
 /// Returns the step for a fetch that fails for this reason.

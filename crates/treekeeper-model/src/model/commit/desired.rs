@@ -60,6 +60,8 @@ pub struct Mounted {
     pub has_content_warnings: bool,
     /// The first warnings about its files, each one line that is safe to print.
     pub warnings: Vec<String>,
+    /// Likewise, but only for a plan that changes the subtree.
+    pub change_warnings: Vec<String>,
 }
 
 impl DesiredTree {

@@ -65,8 +65,13 @@ pub fn is_secret_place(path: &ZnodePath, extra: &SecretNames) -> bool {
     };
     let own = joined.as_deref().unwrap_or(own);
 
-    let is_named =
-        looks_secret(own, extra) && (!harmless::is_descriptive_file(own) || names::is_configured(own, extra));
+    // A rule of Dubbo is named after its service, such as `TokenService`.
+    let is_rule = || {
+        crate::model::dubbo::RuleKind::of_name(own)
+            .is_some_and(|kind| path.names().nth_back(1) == Some(kind.group))
+    };
+    let is_named = looks_secret(own, extra)
+        && (!(harmless::is_descriptive_file(own) || is_rule()) || names::is_configured(own, extra));
     (is_named || above.any(|above| holds_secrets(above, extra))) && !names::is_exempt(path.as_str(), extra)
 }
 

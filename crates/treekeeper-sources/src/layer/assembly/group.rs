@@ -24,6 +24,7 @@ pub struct MountEdit {
 pub(super) struct MountGroup {
     layers: Vec<Layer>,
     warnings: Vec<String>,
+    change_warnings: Vec<String>,
 }
 
 #[derive(Clone)]
@@ -54,6 +55,7 @@ impl MountGroup {
         let group = |layers: &[Layer]| MountGroup {
             layers: layers.to_vec(),
             warnings: Vec::new(),
+            change_warnings: Vec::new(),
         };
         groups.map(group).collect()
     }
@@ -71,6 +73,7 @@ impl MountGroup {
             trims: mount.trim,
             has_content_warnings: mount.content_warnings,
             warnings: self.warnings.clone(),
+            change_warnings: self.change_warnings.clone(),
         }
     }
 
@@ -114,13 +117,19 @@ impl MountGroup {
         });
         let empty = DesiredTree::new(Tree::new(DesiredNode::default()), Arc::default());
         let (mut alone, _) = mount(empty, sealed.collect::<Option<_>>()?, limits).ok()?;
-        let Mounted { at, warnings, .. } = alone.mounted.pop()?;
+        let Mounted {
+            at,
+            warnings,
+            change_warnings,
+            ..
+        } = alone.mounted.pop()?;
         let mut tree = alone.tree.map(|node| Part::File(node.data));
         for above in std::iter::successors(at.parent(), ZnodePath::parent) {
             *tree.content_mut(tree.find(&above)?) = Part::AncestorOnly;
         }
         self.layers[0].tree = tree;
         self.warnings = warnings;
+        self.change_warnings = change_warnings;
         Some(())
     }
 }

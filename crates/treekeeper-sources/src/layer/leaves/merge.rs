@@ -7,6 +7,7 @@ use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
 use super::{Fault, Leaf, property_name};
+use crate::model::spring::indexes;
 
 /// The keys of the documents or layers after the current one.
 #[derive(Default)]
@@ -19,9 +20,9 @@ struct LaterKeys {
 }
 
 /// Returns the leaves that no later part overrides, or a fault with the index of its part.
-pub(super) fn merge(mut parts: Vec<Vec<Leaf>>) -> Result<Vec<Leaf>, (usize, Fault)> {
+pub(super) fn merge(mut parts: Vec<Vec<Leaf>>) -> Result<Vec<Vec<Leaf>>, (usize, Fault)> {
     if parts.len() == 1 {
-        return Ok(parts.swap_remove(0));
+        return Ok(parts);
     }
     let mut later = LaterKeys::default();
     for (index, part) in parts.iter_mut().enumerate().rev() {
@@ -36,7 +37,7 @@ pub(super) fn merge(mut parts: Vec<Vec<Leaf>>) -> Result<Vec<Leaf>, (usize, Faul
         let mut stays = stays.into_iter();
         part.retain(|_| stays.next() == Some(true));
     }
-    Ok(parts.into_iter().flatten().collect())
+    Ok(parts)
 }
 
 impl LaterKeys {
@@ -70,13 +71,4 @@ impl LaterKeys {
         }
         self.names.insert(name);
     }
-}
-
-/// Returns each index in a name with the text before it: `a[1].b[0]` has (`a`, `1`) and (`a[1].b`, `0`).
-fn indexes(name: &str) -> impl Iterator<Item = (&str, &str)> {
-    name.match_indices('[').filter_map(|(at, _)| {
-        let rest = &name[at + 1..];
-        let (index, after) = rest.split_at(rest.bytes().take_while(u8::is_ascii_digit).count());
-        (!index.is_empty() && after.starts_with(']')).then_some((&name[..at], index))
-    })
 }

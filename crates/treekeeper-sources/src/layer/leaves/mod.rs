@@ -11,6 +11,7 @@ mod nested;
 mod print;
 mod profiles;
 mod properties;
+mod spring;
 #[cfg(test)]
 mod tests;
 
@@ -44,6 +45,8 @@ pub struct Leaf {
     /// The path of its znode below the mount.
     pub path: String,
     pub text: String,
+    /// Whether the empty text stands for `{}`.
+    pub is_empty_map: bool,
     /// The bytes of the key in the file.
     pub at: Range<usize>,
 }
@@ -85,9 +88,21 @@ pub fn leaves(
 }
 
 /// Returns the merged leaves of several layers, given the lowest layer first, or the errors of the merge.
-pub(super) fn overlaid(layers: Vec<Leaves>) -> Result<Vec<Leaf>, Vec<Diagnostic>> {
+///
+/// If Spring reads them at `spring_at`, they come with the warnings about that.
+pub(super) fn overlaid(
+    layers: Vec<Leaves>,
+    spring_at: Option<&crate::model::ZnodePath>,
+) -> Result<(Vec<Leaf>, Vec<Diagnostic>), Vec<Diagnostic>> {
     let (sources, leaves): (Vec<_>, Vec<_>) = layers.into_iter().map(|it| (it.source, it.leaves)).unzip();
-    merge::merge(leaves).map_err(|(layer, fault)| vec![fault.in_file(&sources[layer])])
+    let placed = |(layer, fault): (usize, Fault)| fault.in_file(&sources[layer]);
+    let layers = merge::merge(leaves).map_err(|fault| vec![placed(fault)])?;
+    let warnings = spring_at
+        .into_iter()
+        .flat_map(|at| spring::warnings(at, &layers))
+        .map(placed)
+        .collect();
+    Ok((layers.into_iter().flatten().collect(), warnings))
 }
 
 /// Parses a file in the format that its extension names.
@@ -143,7 +158,8 @@ fn applied(documents: Vec<Vec<Leaf>>, mount: &Mount, limits: &LayerLimits) -> Re
         return Err(faults);
     }
 
-    let leaves = merge::merge(active).map_err(|(_, fault)| vec![fault])?;
+    let merged = merge::merge(active).map_err(|(_, fault)| vec![fault])?;
+    let leaves: Vec<Leaf> = merged.into_iter().flatten().collect();
     if leaves.is_empty() {
         let fault = Fault::syntax("no key in the file applies to the mount's profiles", 0..0);
         return Err(vec![fault.with_help("correct `profiles`, or remove the mount")]);

@@ -143,7 +143,12 @@ impl Flattener<'_> {
                     _ => String::new(),
                 };
                 let at = at.clone();
-                leaves.push(Leaf { path, text, at });
+                leaves.push(Leaf {
+                    path,
+                    text,
+                    at,
+                    is_empty_map: matches!(node.value, Value::Map(_)),
+                });
             }
         }
         Ok(())

@@ -27,9 +27,32 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
         });
     }
 
-    let children = |id: NodeId, depth: usize| tree.children(id).rev().map(move |child| (child, depth));
-    let mut stack: Vec<(NodeId, usize)> = children(start, 0).collect();
-    while let Some((id, depth)) = stack.pop() {
+    let is_printed =
+        |id| tree.content(id).ephemeral_owner.is_none() && reason(tree, start, id, limits).is_none();
+    let children = |id: NodeId, depth: usize| entries(tree, id, depth, &is_printed).into_iter().rev();
+    let mut stack: Vec<(Entry<'_>, usize)> = children(start, 0).collect();
+    // The depth of the keys of an item whose dash is the last line.
+    let mut open_item = None;
+    while let Some((entry, depth)) = stack.pop() {
+        let mut line = |text: &str| {
+            let indent = if open_item.take() == Some(depth) {
+                printed.text.pop();
+                " ".to_owned()
+            } else {
+                "  ".repeat(depth)
+            };
+            // Writing to a string never fails.
+            let _ = writeln!(printed.text, "{indent}{text}");
+            open_item = (text == "-").then_some(depth + 1);
+        };
+        let (id, head) = match entry {
+            Entry::Key(id) => (id, format!("{}:", scalar(tree.name(id)))),
+            Entry::Item(id) => (id, "-".to_owned()),
+            Entry::List(name) => {
+                line(&format!("{}:", scalar(name)));
+                continue;
+            }
+        };
         let node = tree.content(id);
         if node.ephemeral_owner.is_some() {
             continue;
@@ -47,20 +70,55 @@ pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> Pri
         }
 
         let text = std::str::from_utf8(&node.data).unwrap_or_default();
-        let indent = "  ".repeat(depth);
-        let name = scalar(tree.name(id));
-        // Writing to a string never fails.
-        let _ = match text {
-            "" => writeln!(printed.text, "{indent}{name}:"),
+        match text {
+            "" => line(&head),
             // The empty key holds the value of a key that also has children.
-            text if has_children => {
-                writeln!(printed.text, "{indent}{name}:\n{indent}  \"\": {}", scalar(text))
-            }
-            text => writeln!(printed.text, "{indent}{name}: {}", scalar(text)),
-        };
+            text if has_children => line(&format!(
+                "{head}\n{}\"\": {}",
+                "  ".repeat(depth + 1),
+                scalar(text)
+            )),
+            text => line(&format!("{head} {}", scalar(text))),
+        }
         stack.extend(children(id, depth + 1));
     }
     printed
+}
+
+/// A line of the file.
+enum Entry<'a> {
+    Key(NodeId),
+    /// The name of the list whose items follow.
+    List(&'a str),
+    Item(NodeId),
+}
+
+/// Returns the lines of a znode's children with their depths; `name[0]` and its successors become a list.
+fn entries<'a>(
+    tree: &'a LiveTree,
+    id: NodeId,
+    depth: usize,
+    is_printed: &dyn Fn(NodeId) -> bool,
+) -> Vec<(Entry<'a>, usize)> {
+    let mut entries = Vec::new();
+    let mut listed = std::collections::BTreeSet::new();
+    for child in tree.children(id) {
+        match tree.name(child).strip_suffix("[0]") {
+            Some(list) if !list.is_empty() && tree.child(id, list).is_none() && is_printed(child) => {
+                entries.push((Entry::List(list), depth));
+                for item in (0_usize..).map_while(|index| {
+                    tree.child(id, &format!("{list}[{index}]"))
+                        .filter(|item| is_printed(*item))
+                }) {
+                    entries.push((Entry::Item(item), depth + 1));
+                    listed.insert(item);
+                }
+            }
+            _ if listed.contains(&child) => {}
+            _ => entries.push((Entry::Key(child), depth)),
+        }
+    }
+    entries
 }
 
 /// Returns why a znode below `start` can't be a key.

@@ -200,6 +200,7 @@ impl Source<'_> {
                 Separator::Dot => key.to_owned(),
             },
             text,
+            is_empty_map: false,
             at: at.clone(),
         };
 

@@ -163,11 +163,16 @@ impl Grafter<'_> {
             node = self.child(node, name);
         }
 
+        let (of_spring, others): (Vec<_>, Vec<_>) = warnings
+            .iter()
+            .cloned()
+            .partition(|it| it.code == crate::code::Code::SPRING_KEY);
         self.desired.add_mount(Mounted {
             at: at.clone(),
             trims: declared.mount.trim,
             has_content_warnings: declared.mount.content_warnings,
-            warnings: plan_warnings(warnings),
+            warnings: plan_warnings(&others),
+            change_warnings: plan_warnings(&of_spring),
         });
         Some(node)
     }
@@ -203,11 +208,15 @@ impl Grafter<'_> {
             }
         }
 
-        let warnings = read.iter().flat_map(|it| it.warnings.clone()).collect();
-        let mut joined = leaves::overlaid(read).unwrap_or_else(|found| {
+        let mut warnings: Vec<_> = read.iter().flat_map(|it| it.warnings.clone()).collect();
+        let mount = &layers[layers.len() - 1].0.mount;
+        let spring_at =
+            Some(&mount.at).filter(|at| mount.content_warnings && crate::model::spring::is_in_root(at));
+        let (mut joined, of_spring) = leaves::overlaid(read, spring_at).unwrap_or_else(|found| {
             self.found.extend(found);
-            Vec::new()
+            (Vec::new(), Vec::new())
         });
+        warnings.extend(of_spring);
 
         // A key with a value must be added before its children.
         joined.sort_unstable_by(|one, other| one.path.cmp(&other.path));

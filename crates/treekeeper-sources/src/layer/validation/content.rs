@@ -56,6 +56,17 @@ impl<'a> Inspector<'a> {
             return suspect;
         }
 
+        if let Some(problem) = super::dubbo::fault(self.desired, id) {
+            return Some(Finding::of_content(
+                Code::DUBBO_RULE,
+                path,
+                data,
+                0,
+                &problem,
+                self.secrets,
+            ));
+        }
+
         let format = Format::of_name(path.name())?;
         if self.ruled.iter().any(|glob| glob.matches(path)) {
             return None;

@@ -73,7 +73,12 @@ pub(super) fn of_rule(
     let finding = |(place, error): (usize, ValidationError<'_>)| {
         let mut pointer = pointer_of(&error);
         let is_secret = is_secret_place(path, secrets) || pointer.iter().any(|it| looks_secret(it, secrets));
-        let message = violation(path, &error, is_secret);
+        let mut message = violation(path, &error, is_secret);
+        if crate::model::dubbo::RuleKind::of_name(path.name()).is_some()
+            && super::dubbo::is_empty(&values[place])
+        {
+            message += &format!("; {}", super::dubbo::EMPTY_ADVICE);
+        }
 
         // Point at the first unexpected key, and not at the object that contains it.
         if let ValidationErrorKind::AdditionalProperties { unexpected }
@@ -147,6 +152,14 @@ impl Finding {
             message: printable(&format!("{} {problem}", path.as_str())).into_owned(),
             ..Finding::of_syntax(code, path, data, &document, error, secrets)
         }
+    }
+
+    /// Returns whether a warning gives the same advice as an error.
+    pub fn repeats(&self, error: &Finding) -> bool {
+        self.path == error.path
+            && [self, error]
+                .iter()
+                .all(|it| it.message.ends_with(super::dubbo::EMPTY_ADVICE))
     }
 
     /// Returns the next step for a warning.

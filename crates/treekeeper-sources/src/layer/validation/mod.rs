@@ -4,6 +4,7 @@
 //! elsewhere.
 
 mod content;
+mod dubbo;
 mod finding;
 mod schema;
 mod sources;
@@ -16,6 +17,7 @@ use std::sync::Arc;
 
 use jsonschema::Validator;
 
+pub use dubbo::is_valid_rule;
 pub use finding::Finding;
 pub use schema::ReadSchema;
 pub use sources::Sources;
@@ -24,6 +26,7 @@ pub use wildcards::wildcard_warning;
 use self::content::Inspector;
 use crate::code::Code;
 use crate::document::Format;
+use crate::model::dubbo::{RuleKind, is_center};
 use crate::model::protect::Glob;
 use crate::model::secret::SecretNames;
 use crate::model::{
@@ -111,7 +114,19 @@ impl Rule {
             encrypted.plaintext.fault().is_some() && self.paths.iter().any(may_match)
         };
 
-        if matches(&|id| self.checks(desired, id)) || desired.encrypted.iter().any(is_closed) {
+        // The check of a kind of Dubbo's rules is there before the first such rule.
+        let awaits_rules = |glob: &Glob| {
+            RuleKind::of_name(glob.as_str()).is_some()
+                && glob.as_str().contains("/**/")
+                && desired
+                    .tree
+                    .find(&glob.prefix())
+                    .is_some_and(|id| is_center(&desired.tree, id))
+        };
+        if matches(&|id| self.checks(desired, id))
+            || self.paths.iter().any(awaits_rules)
+            || desired.encrypted.iter().any(is_closed)
+        {
             None
         } else if matches(&|id| self.excludes(desired, id)) {
             Some((
@@ -223,9 +238,14 @@ impl Checks {
         let globs = self.globs();
         let tree = &desired.tree;
         let mut inspector = Inspector::new(desired, &globs, secrets);
-        let candidates = tree
+        let of_dubbo: BTreeSet<NodeId> = tree
             .walk()
-            .filter(|id| Inspector::may_warn(tree.name(*id), &tree.content(*id).data));
+            .filter(|id| is_center(tree, *id))
+            .flat_map(|center| tree.walk_from(center))
+            .collect();
+        let candidates = tree.walk().filter(|id| {
+            of_dubbo.contains(id) || Inspector::may_warn(tree.name(*id), &tree.content(*id).data)
+        });
         let found = candidates.filter_map(|id| inspector.warning(&tree.path(id)));
         found.take(FINDINGS_MAX).collect()
     }
@@ -260,7 +280,8 @@ impl ValidationSummary {
         secrets: &SecretNames,
     ) -> Vec<String> {
         let mut inspector = Inspector::new(desired, &self.globs, secrets);
-        let candidates = written.filter(|(path, data)| Inspector::may_warn(path.name(), data));
+        let candidates =
+            written.filter(|(path, data)| dubbo::may_be_rule(path) || Inspector::may_warn(path.name(), data));
         let mut found = candidates.filter_map(|(path, _)| inspector.warning(path));
         let mut warnings = self.of_rules.clone();
         warnings.extend(found.by_ref().take(WARNINGS_MAX).map(|it| it.in_one_line()));

@@ -77,6 +77,9 @@ pub(super) fn check_sync(
     super::shared_json::warn_of_removed_objects(&plan, &mut run.receipt);
     deployment.warn_of_leftovers(&plan, live, &mut run.receipt);
     deployment.warn_of_content(&plan, run);
+    for warning in super::spring::warnings(&plan, desired, live) {
+        run.receipt.warn_once(warning);
+    }
     deployment.warn_of_owned_edits(&plan, live, run);
     deployment.log_files(run);
     Ok(Draft {

@@ -69,6 +69,7 @@ pub async fn changes(
         deployment.keep_api_files(&mut plan);
         deployment.settle_drift(&mut plan, live);
         deployment.put_back_adopted(&mut plan, live);
+        deployment.discount_undone(&mut plan, live);
         deployment
             .check_shared_json(&mut plan, &mut run.receipt)
             .map_err(End::Failed)?;
@@ -143,8 +144,7 @@ impl Deployment<'_> {
         let desired = &self.planned_tree(self.desired);
         // Orphans are roots that only earlier commits define. `--prune-roots` deletes them all, and
         // a rollback deletes those that the undone syncs created.
-        let undone = self.undone_roots(live);
-        let mut prune = undone.clone();
+        let mut prune = self.undone_roots(live);
         let is_allowed = |root: &str| {
             self.allowances()
                 .any(|entry| entry.allowed == Allowed::Prune(ZnodePath::root().join(root)))
@@ -166,18 +166,14 @@ impl Deployment<'_> {
             ..DiffOptions::default()
         };
 
-        let mut plan = match cache {
+        match cache {
             Some(cache) if self.redaction.is_none() => {
                 let plan = plan::diff_cached(desired, live, &diff_options, cache);
                 debug_assert_eq!(plan, plan::diff(desired, live, &diff_options), "memory is true");
                 plan
             }
             _ => plan::diff(desired, live, &diff_options),
-        };
-
-        // Removing the roots that the undone syncs created does not count against the delete budget.
-        plan.losses.retain(|loss| !undone.contains(&loss.root));
-        plan
+        }
     }
 
     /// Returns the protections for the plan, once the deployed commit's tree is known.

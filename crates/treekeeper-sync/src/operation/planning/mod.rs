@@ -15,6 +15,7 @@ mod restore;
 mod restored_acls;
 mod saved;
 mod shared_json;
+mod spring;
 mod undone;
 
 use std::collections::BTreeMap;

@@ -47,6 +47,27 @@ impl Deployment<'_> {
         roots
     }
 
+    /// Subtracts the roots and znodes that the undone syncs have added from the losses that the delete budget checks.
+    pub fn discount_undone(&self, plan: &mut Plan, live: &LiveTree) {
+        if self.policy.intent != Intent::Rollback {
+            return;
+        }
+
+        let is_undone = |change: &&Change| {
+            matches!(change, Change::Delete { .. })
+                && live
+                    .find(change.path())
+                    .is_some_and(|id| self.is_added_by_undone(live, id))
+        };
+        crate::plan::discount(
+            &mut plan.losses,
+            plan.changes.iter().filter(is_undone),
+            self.desired,
+        );
+        let roots = self.undone_roots(live);
+        plan.losses.retain(|loss| !roots.contains(&loss.root));
+    }
+
     /// Returns whether an undone sync has created a znode, which holds exactly what that sync wrote.
     pub fn is_added_by_undone(&self, live: &LiveTree, id: NodeId) -> bool {
         self.is_created_by_undone(live, id) && self.is_as_written(live, id)

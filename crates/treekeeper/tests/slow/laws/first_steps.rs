@@ -56,10 +56,10 @@ impl Scene {
         } else {
             ""
         };
-        fixture.configure_clusters(&format!(
-            "{SMALL_BATCHES}{}{stage}",
-            fixture.health("0s", on_failure)
-        ));
+        // While this file exists, the application holds a failed value.
+        let unless_held = format!("\"test ! -e {}/held && git ", fixture.treekeeper.home().display());
+        let health = fixture.health("0s", on_failure).replace("\"git ", &unless_held);
+        fixture.configure_clusters(&format!("{SMALL_BATCHES}{health}{stage}"));
         let mut scene = Scene {
             fixture,
             clusters,
@@ -227,4 +227,46 @@ fn the_first_step_of_a_single_cluster_is_safe_and_ends() {
 #[test]
 fn the_first_step_in_a_stage_is_safe_and_ends() {
     check(&["prod-1", "prod-2"]);
+}
+
+#[test]
+fn a_failed_value_that_outlasts_its_rollback_leads_to_a_restart() {
+    for (clusters, is_reverted_first) in [
+        (&["only"][..], false),
+        (&["only"], true),
+        (&["prod-1", "prod-2"], false),
+        (&["prod-1", "prod-2"], true),
+    ] {
+        let mut scene = Scene::new(clusters, "rollback");
+        let story = format!("{clusters:?}, {is_reverted_first}");
+        let held = scene.fixture.treekeeper.file("held", "");
+        scene.cause(Event::Bad);
+        if is_reverted_first {
+            scene.deploy(1);
+        }
+        let status = scene.status(clusters[0], &story);
+        assert!(
+            status["next_steps"][0]["text"].to_string().contains("restart"),
+            "{story}\n{status}"
+        );
+
+        std::fs::remove_file(held).unwrap();
+        if !is_reverted_first {
+            scene
+                .fixture
+                .run(&format!("sync --wait --cluster {}", clusters[0]));
+            assert!(
+                !scene.status(clusters[0], &story).to_string().contains("restart"),
+                "{story}"
+            );
+            scene.deploy(1);
+        }
+        for cluster in clusters {
+            scene
+                .fixture
+                .run(&format!("sync --wait --cluster {cluster}"))
+                .expect(0);
+            assert_eq!(scene.status(cluster, &story)["word"], "ok", "{story}");
+        }
+    }
 }

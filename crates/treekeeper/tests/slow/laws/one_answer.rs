@@ -243,7 +243,7 @@ impl Comparison<'_> {
             );
         }
         for output in self
-            .both(&format!("status --cluster {cluster}"))
+            .both(&format!("status -v --cluster {cluster}"))
             .iter()
             .filter(|_| is_readable)
         {

@@ -19,7 +19,8 @@ fn properties(text: &str) -> String {
 fn layered(below: &str, (name, above): (&str, &str)) -> String {
     let layers =
         [("a.yaml", below), (name, above)].map(|(name, text)| read(name, text.as_bytes(), SLASH).unwrap());
-    let text = overlaid(layers.into()).map_or_else(|found| lines(&[], &found), |all| lines(&all, &[]));
+    let text =
+        overlaid(layers.into(), None).map_or_else(|found| lines(&[], &found), |(all, _)| lines(&all, &[]));
     text.replace('\n', ", ")
 }
 

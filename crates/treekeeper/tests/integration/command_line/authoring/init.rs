@@ -105,6 +105,9 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
       /configs/shop/.gitignore          a file with this name has a special meaning to git
       /dubbo/config/mapping             written by Dubbo's providers
 
+    Managed, but not validated:
+      /dubbo/config/dubbo/shop.configurators  it is not a valid rule of Dubbo; the rule excludes it
+
     Excluded because they contain secrets (see [ownership] in treekeeper.toml):
       /config/shop,prod/db/password  its name, place or content marks it as a secret
       /configs/shop/db.properties    line 1: password=•••
@@ -185,8 +188,43 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
     format = "xml"
 
     [[validate]]
+    paths = ["/dubbo/config/**/*.condition-router"]
+    format = "yaml"
+    schema = "dubbo/schemas/condition-router.json"
+
+    [[validate]]
     paths = ["/dubbo/config/**/*.configurators"]
     format = "yaml"
+    schema = "dubbo/schemas/configurators.json"
+    # These are invalid, and not checked.
+    exclude = [
+      "/dubbo/config/dubbo/shop.configurators",
+    ]
+
+    [[validate]]
+    paths = ["/dubbo/config/**/*.affinity-router"]
+    format = "yaml"
+    schema = "dubbo/schemas/affinity-router.json"
+
+    [[validate]]
+    paths = ["/dubbo/config/**/*.tag-router"]
+    format = "yaml"
+    schema = "dubbo/schemas/tag-router.json"
+
+    [[validate]]
+    paths = ["/dubbo/config/**/*.script-router"]
+    format = "yaml"
+    schema = "dubbo/schemas/script-router.json"
+
+    [[validate]]
+    paths = ["/dubbo/config/**/*.MESHAPPRULE"]
+    format = "yaml"
+    schema = "dubbo/schemas/MESHAPPRULE.json"
+
+    [[validate]]
+    paths = ["/dubbo/config/**/*.migration"]
+    format = "yaml"
+    schema = "dubbo/schemas/migration.json"
     "#);
     expect_idle_sync(&fixture);
     fill(
@@ -230,13 +268,14 @@ fn chroots_and_files_that_exist_are_respected() {
     Managed:
       /Notes         znodes/Notes (files, 1 znode)
       /app           znodes/app (files, 2 znodes)
-      /config/shop   spring/shop.yaml (leaves, 2 znodes)
+      /config/shop   spring/shop (files, 1 znode)
       /notes         znodes/notes-2 (files, 1 znode)
       /solr/configs  solr/configs (files, 3 znodes)
 
     Not managed:
       /kafka                                Kafka's runtime state
       /solr/live_nodes                      Solr's runtime state
+      /config/shop/hosts[*]*                a member of this list is left out
       /solr/configs/._designer_*            written by Solr's APIs
       /solr/configs/*/configoverlay.json    written by Solr's APIs
       /solr/configs/*/params.json           written by Solr's APIs

@@ -311,6 +311,10 @@ fn failed(stage: &str) -> Fixture {
     configure("false", 100);
     fixture.commit("bad", &[("app.zk", APP)]);
     fixture.treekeeper.run(&["sync", "--wait"]).expect(9);
+    // Untouched znodes would not count against the limit.
+    for path in ["/app/a", "/app/b", "/app/c"] {
+        fixture.write(path, "{}");
+    }
     configure("true", 1);
     fixture
 }

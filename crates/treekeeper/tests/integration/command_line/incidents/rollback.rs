@@ -385,6 +385,10 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
     let children: String = (0..30).map(|number| format!("  /c{number}\n")).collect();
     fixture.commit("second", &[("a.zk", &format!("/a\n{children}"))]);
     fixture.treekeeper.run(&["sync"]).expect(0);
+    // Untouched znodes would not count against the limit.
+    for number in 0..30 {
+        fixture.write(&format!("/a/c{number}"), "{}");
+    }
     fixture.session().create("/hosts/web", br#"{"version":"older"}"#);
     assert_snapshot!(fixture.refusal(&["rollback", "1"], 4), @"
     INFO VCS Version: <first>

@@ -369,7 +369,6 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
     state     unknown
     next      repair the znodes that cannot be read: `treekeeper doctor`
     next      see what the next sync would do: `treekeeper plan`
-    sync      unknown: the cluster's state cannot be read
     health    unknown: the cluster's state cannot be read
     ");
     fixture.session().set("/hosts", br#"{"version":0}"#);

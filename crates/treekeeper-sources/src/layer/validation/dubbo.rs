@@ -1,0 +1,94 @@
+//! The faults of Dubbo's rules that no schema can describe: their names, and the form of their YAML.
+
+use serde_json::Value;
+
+use crate::document::{Document, Format, yaml};
+use crate::model::dubbo::{KINDS, RuleKind, is_center, is_interface};
+use crate::model::{DesiredTree, NodeId, ZnodePath};
+
+/// The way to turn a rule off.
+pub(super) const EMPTY_ADVICE: &str =
+    "Dubbo ignores an empty rule: delete it, or keep its entries and set `enabled: false`";
+
+/// Returns whether data are a valid rule of a kind.
+pub fn is_valid_rule(kind: &RuleKind, data: &[u8]) -> bool {
+    let schema: Value = serde_json::from_str(kind.schema).unwrap_or_default();
+    let values = Document::new(data, Format::Yaml).values();
+    values.is_ok_and(|values| values.iter().all(|value| jsonschema::is_valid(&schema, value)))
+}
+
+/// Returns whether a rule has no entries.
+pub(super) fn is_empty(rule: &Value) -> bool {
+    let is_empty = |value: &Value| value.is_null() || value.as_array().is_some_and(Vec::is_empty);
+    is_empty(rule)
+        || rule.as_object().is_some_and(serde_json::Map::is_empty)
+        || entries(rule).is_some_and(is_empty)
+}
+
+fn entries(rule: &Value) -> Option<&Value> {
+    ["conditions", "configs", "tags"]
+        .iter()
+        .find_map(|key| rule.get(key))
+}
+
+/// Returns whether a znode can be in a configuration center; a cheap test.
+pub(super) fn may_be_rule(path: &ZnodePath) -> bool {
+    path.as_str()[1..].contains("/config/")
+}
+
+/// Returns why Dubbo ignores the rule in a znode, as a predicate.
+pub(super) fn fault(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Option<String> {
+    let mut ancestors = std::iter::successors(Some(id), |id| (*id != tree.root()).then(|| tree.parent(*id)));
+    let center = ancestors.find(|above| *above != id && is_center(tree, *above))?;
+    let name = tree.name(id);
+    let document = Document::new(&tree.content(id).data, Format::Yaml);
+    let values = document.values().unwrap_or_default();
+    let first = values.first().unwrap_or(&Value::Null);
+
+    let Some(kind) = RuleKind::of_name(name) else {
+        let meant = KINDS
+            .iter()
+            .find(|kind| name.contains(&format!(".{}.", kind.suffix)));
+        let is_rule =
+            first.get("configVersion").is_some() || (first.get("key").is_some() && entries(first).is_some());
+        let suffixes = Vec::from_iter(KINDS.iter().map(|kind| kind.suffix)).join(", .");
+        return meant.map(misnamed).or_else(|| {
+            is_rule.then(|| format!("is never read by Dubbo: end its name with one of .{suffixes}"))
+        });
+    };
+
+    let (subject, _) = name.rsplit_once('.')?;
+    let is_known_subject = match subject.matches(':').count() {
+        0 => !is_interface(subject) || first["scope"] == "application",
+        colons => colons == 2 && kind.is_for_services,
+    };
+    if !is_known_subject || tree.child(center, kind.group) != Some(tree.parent(id)) {
+        Some(misnamed(kind))
+    } else if values.len() > 1 && !kind.has_several_documents {
+        Some("has several documents, so Dubbo ignores it: keep one".to_owned())
+    } else if document.text.contains("!!org.")
+        && yaml::read(&document.text).is_ok_and(|yaml| yaml.first_tagged.is_some())
+    {
+        Some("has a class tag, so Dubbo ignores it: remove the tag".to_owned())
+    } else {
+        values
+            .iter()
+            .any(is_empty)
+            .then(|| format!("is empty; {EMPTY_ADVICE}"))
+    }
+}
+
+fn misnamed(
+    RuleKind {
+        suffix,
+        group,
+        is_for_services,
+        ..
+    }: &RuleKind,
+) -> String {
+    let mut text = format!("is never read by Dubbo: name it {group}/APPLICATION.{suffix}");
+    if *is_for_services {
+        text += &format!(" or {group}/INTERFACE:VERSION:GROUP.{suffix}");
+    }
+    text
+}

@@ -1,0 +1,182 @@
+//! The checks and the rollbacks of repositories that `init` writes for Spring and Dubbo.
+
+use crate::support::pages::Shell;
+
+const RULE: &str = "key: web\nconditions:\n  - => zone=east\n";
+const PUSH: &str = "git add -A && git commit -qm Edit && git push -q && treekeeper sync";
+
+fn adopted(znodes: &[(&str, &str)]) -> Shell {
+    let mut shell = Shell::on(&crate::support::server::Server::shared().chroot());
+    for (path, data) in znodes {
+        for (end, _) in path.match_indices('/').skip(1) {
+            if !shell.fixture.session().exists(&path[..end]) {
+                shell.fixture.session().create(&path[..end], b"");
+            }
+        }
+        shell.fixture.session().create(path, data.as_bytes());
+    }
+    said(&mut shell, "treekeeper init --yes", 0);
+    let synced = said(&mut shell, PUSH, 0);
+    assert!(
+        synced.contains("0 created, 0 changed, 0 deleted") && !synced.contains("warning"),
+        "{synced}"
+    );
+    shell
+}
+
+fn said(shell: &mut Shell, command: &str, exit: i32) -> String {
+    let (said, code) = shell.run(command);
+    assert_eq!(code, exit, "{command}\n{said}");
+    said
+}
+
+#[test]
+fn keys_that_fail_in_spring_are_named_when_their_file_changes() {
+    let mut shell = adopted(&[("/config/shop/pool", "1"), ("/config/cart/pool", "1")]);
+    for (text, words) in [
+        ("spring.profiles.group.prod: db", "Spring ignores"),
+        ("level: {}", "empty map level"),
+        ("a[0]: x\na[2]: y", "lacks item 1"),
+        ("max-size: 1\n---\nmaxSize: 2", "one property"),
+        ("my-list: [a]\n---\nmyList: b", "one property"),
+    ] {
+        assert!(
+            said(
+                &mut shell,
+                &format!("echo '{text}' >spring/shop.yaml && treekeeper validate"),
+                0
+            )
+            .contains(words)
+        );
+        assert!(said(&mut shell, PUSH, 0).contains(words));
+    }
+    let valid = "hosts: []\nerrors[404]: a\nm[A]: 1\nm[a]: 2";
+    assert!(
+        !said(
+            &mut shell,
+            &format!("echo '{valid}' >spring/cart.yaml && {PUSH}"),
+            0
+        )
+        .contains("warning")
+    );
+}
+
+#[test]
+fn a_list_is_adopted_whole_or_not_at_all() {
+    let mut shell = adopted(&[
+        ("/config/shop/dbs[0]/password", "hunter2hunter2"),
+        ("/config/shop/dbs[0]/url", "eu"),
+        ("/config/shop/dbs[1]/url", "us"),
+        ("/config/shop/hosts[0]/name", "a"),
+        ("/config/shop/hosts[0]/ports[0]", "1"),
+        ("/config/shop/hosts[1]", "b"),
+    ]);
+    assert_eq!(
+        said(&mut shell, "cat spring/shop.yaml", 0),
+        "hosts:\n  - name: a\n    ports:\n      - 1\n  - b\n"
+    );
+
+    said(
+        &mut shell,
+        "perl -ni -e 'print unless /this list/' treekeeper.toml",
+        0,
+    );
+    let plan = said(
+        &mut shell,
+        "echo 'dbs: [url: us]' >>spring/shop.yaml && treekeeper plan --worktree",
+        0,
+    );
+    assert!(plan.contains("/config/shop/dbs has ignored members"), "{plan}");
+}
+
+#[test]
+fn a_rollback_may_delete_what_the_latest_deployment_has_added() {
+    let mut shell = adopted(&[("/config/shop/pool", "1")]);
+    for name in ["old", "new"] {
+        said(
+            &mut shell,
+            &format!("seq -f '{name}%g: 1' 40 >>spring/shop.yaml && {PUSH}"),
+            0,
+        );
+    }
+    assert!(said(&mut shell, "treekeeper rollback 2", 3).contains("TK1007"));
+    assert!(said(&mut shell, "treekeeper rollback 1", 0).contains("40 deleted"));
+}
+
+#[test]
+fn dubbo_gets_the_schemas_of_the_example_and_keeps_its_metadata() {
+    let mut shell = adopted(&[
+        (
+            "/rpc/config/dubbo/org.example.PasswordService::.condition-router",
+            RULE,
+        ),
+        ("/meta/mapping/org.example.Cart", "cart"),
+        ("/meta/metadata/org.example.Cart/1.0/provider/cart", "{}"),
+    ]);
+    said(
+        &mut shell,
+        &format!(
+            "diff -r dubbo/schemas {}/../../examples/dubbo/repository/dubbo/schemas",
+            env!("CARGO_MANIFEST_DIR")
+        ),
+        0,
+    );
+    let files = said(&mut shell, "git ls-files", 0);
+    assert!(
+        files.contains("PasswordService") && !files.contains("meta"),
+        "{files}"
+    );
+
+    for (name, text, exit, words) in [
+        ("dubbo/web.tag-router", "# over", 1, "`enabled: false`"),
+        (
+            "dubbo/web.configurators",
+            "key: web\nconfigs: []",
+            1,
+            "`enabled: false`",
+        ),
+        (
+            "dubbo/web.condition-router",
+            &format!("{RULE}---\n{RULE}"),
+            0,
+            "several documents",
+        ),
+        (
+            "dubbo/web.condition-router",
+            &format!("!!org.apache.Rule\n{RULE}"),
+            0,
+            "class tag",
+        ),
+        ("dubbo/web.condition-route", RULE, 0, "never read"),
+        ("dubbo/org.example.Cart:1.condition-router", RULE, 0, "never read"),
+        ("web.condition-router", RULE, 0, "never read"),
+    ] {
+        let found = said(
+            &mut shell,
+            &format!("git clean -fq && echo '{text}' >dubbo/config/{name} && treekeeper validate"),
+            exit,
+        );
+        assert_eq!(found.matches(words).count(), 1, "{found}");
+    }
+}
+
+#[test]
+fn an_empty_group_comes_and_goes() {
+    let mut shell = adopted(&[
+        ("/dubbo/config/dubbo", ""),
+        ("/app/config/empty", ""),
+        ("/app/a.txt", "a"),
+    ]);
+    shell.fixture.session().delete("/dubbo/config/dubbo");
+    shell.fixture.session().create("/dubbo/config/web", b"");
+    said(&mut shell, "treekeeper diff --exit-code", 0);
+    let synced = said(
+        &mut shell,
+        &format!("echo '{RULE}' >dubbo/config/dubbo/web.condition-router && {PUSH}"),
+        0,
+    );
+    assert!(synced.contains("2 created"), "{synced}");
+
+    shell.fixture.session().delete("/app/config/empty");
+    assert!(said(&mut shell, "treekeeper diff", 0).contains("/app/config/empty"));
+}

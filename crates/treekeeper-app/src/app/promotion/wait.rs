@@ -282,7 +282,7 @@ fn rejected(verdict: &Verdict) -> Conclusion {
         ));
     } else if verdict.has_recovered() {
         ended.lines.push(Line::Note(
-            "the service is healthy again after the rollback".into(),
+            "The service is healthy again after the rollback.".into(),
         ));
     }
     ended

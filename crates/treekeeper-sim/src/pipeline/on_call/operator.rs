@@ -104,6 +104,21 @@ impl OnCall {
             .collect()
     }
 
+    /// Returns whether a commit has failed somewhere, or adds only a change of another service to such a commit.
+    fn has_suspect_change(&self, commit: &Revision) -> bool {
+        let scene = self.scene(0);
+        let main_service = |commit: &Revision| {
+            let mut nodes = scene.repository.get(commit.as_str())?.desired.nodes.clone();
+            nodes.remove("/appendix");
+            Some(nodes)
+        };
+        let is_kept = |failed: &Revision| {
+            scene.repository.ancestry(failed.as_str(), commit.as_str()) == Ancestry::Ancestor
+                && main_service(failed) == main_service(commit)
+        };
+        self.suspects.contains(commit) || self.suspects.iter().any(is_kept)
+    }
+
     /// Waits for the daemon, and then notes the failures and checks N1.
     pub(super) async fn settle(&mut self) {
         let scene = self.scene(0);
@@ -291,7 +306,13 @@ impl OnCall {
                 (_, Some(StepAction::Capture(_) | StepAction::CaptureDrift)) => {
                     self.run(cluster, Action::Heal(HealBody::default())).await
                 }
-                (_, Some(StepAction::Show(Subject::NewStatus))) => drop(author::push_good(&scene)),
+                (_, Some(StepAction::Show(Subject::NewStatus))) => {
+                    author::push_good(&scene);
+                    // The last fix was not near the failed change, which is therefore in the other service.
+                    if status.holds_successor() {
+                        author::push_other_service(&scene);
+                    }
+                }
                 // The simulated repository has no merges, so the operator accepts a force push.
                 (StepKind::Decide, None) if steps.iter().any(|step| step.text.contains("--allow-rewind")) => {
                     let overrides = Overrides {
@@ -360,7 +381,7 @@ impl OnCall {
         }
         if let Action::Rollback(rollback) = action
             && let Some(proven) = self.proven.get(&cluster)
-            && !self.suspects.contains(proven)
+            && !self.has_suspect_change(proven)
             && self
                 .scene(0)
                 .repository

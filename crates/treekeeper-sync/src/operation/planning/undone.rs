@@ -37,14 +37,34 @@ impl Deployment<'_> {
     /// Returns the roots that a rollback removes: the undone syncs have created them, and they hold nothing else.
     pub fn undone_roots(&self, live: &LiveTree) -> BTreeSet<Box<str>> {
         let protections = gate::protections(&self.context.protect, &self.files.protect, self.cluster);
-        let is_removable = |id| {
-            self.is_as_written(live, id) && !protections.iter().any(|it| it.glob.matches(&live.path(id)))
+        let is_removable = |top, id| {
+            (self.is_as_written(live, id) || self.is_of_earlier_transaction(live, top, id))
+                && !protections.iter().any(|it| it.glob.matches(&live.path(id)))
         };
-        let is_undone = |top| self.is_created_by_undone(live, top) && live.walk_from(top).all(is_removable);
+        let is_undone =
+            |top| self.is_created_by_undone(live, top) && live.walk_from(top).all(|id| is_removable(top, id));
 
         let mut roots = self.rolled_back_roots();
+        if self.policy.intent == Intent::Rollback {
+            // The revert of a failed commit has kept its roots.
+            roots.extend(self.possible_orphans());
+        }
         roots.retain(|root| live.find(&ZnodePath::root().join(root)).is_some_and(is_undone));
         roots
+    }
+
+    /// Returns whether a znode is unchanged since the transaction in which an earlier undone sync created an orphan.
+    fn is_of_earlier_transaction(&self, live: &LiveTree, top: NodeId, id: NodeId) -> bool {
+        let node = live.content(id);
+        let is_during = |times: &std::ops::RangeInclusive<i64>| {
+            *times.end() != i64::MAX && times.contains(&node.mtime_ms)
+        };
+        node.mzxid == live.content(top).czxid
+            && !node.is_unread()
+            && self.options.admission.undone_syncs.iter().any(is_during)
+            && self
+                .rolled_back_trees()
+                .all(|left| left.tree.find(&live.path(top)).is_none())
     }
 
     /// Subtracts the roots and znodes that the undone syncs have added from the losses that the delete budget checks.

@@ -19,7 +19,7 @@ fn the_demo_shows_every_state() {
     for word in [
         "has failed, and is still live",
         "newest",
-        "drifted",
+        "1 changed",
         "converged",
         "deploying",
         "failed",

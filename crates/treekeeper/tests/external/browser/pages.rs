@@ -81,7 +81,7 @@ fn every_page_works_without_scripts() {
         ("Tree", " children"),
         ("History", "web shop"),
         ("Activity", "Activity"),
-        ("Overview", "The tree is in sync"),
+        ("Overview", "Up to date"),
     ] {
         browser.press(page);
         if page != "History" {
@@ -92,7 +92,7 @@ fn every_page_works_without_scripts() {
     browser.press("Stop");
     browser.fill("#reason", "fire");
     browser.press("Stop everything");
-    wait("the answer", || browser.text().contains("Stop (fire)"));
+    wait("the answer", || browser.text().contains("stop (fire)"));
     assert!(site.session.text("/hosts").contains("null"));
 }
 
@@ -124,7 +124,7 @@ fn a_keyboard_is_enough() {
         browser.run("return document.activeElement.id") == "reason"
     });
     browser.keys(&['f', 'i', 'r', 'e', ENTER]);
-    wait("the answer", || browser.text().contains("Stop (fire)"));
+    wait("the answer", || browser.text().contains("stop (fire)"));
 }
 
 /// What a page says is what the commands print at the same moment.
@@ -140,7 +140,7 @@ fn pages_say_what_commands_print() {
     site.repository.commit(&[("shop.zk", tree)]);
     wait("the commit", || {
         browser.open(&site.url("/"));
-        browser.text().contains("is planned and waiting for a sync")
+        browser.text().contains("newest")
     });
     let squeezed = |text: &str| text.split_whitespace().collect::<Vec<_>>().join(" ");
 

@@ -338,9 +338,10 @@ impl Comparison<'_> {
             .split("<li ")
             .find(|cell| cell.contains(&format!("<b>{cluster}</b>")))
             .expect("its cell");
+        let activity = self.get(&format!("/clusters/{cluster}/activity"));
         for word in &words[1..] {
             let tag = format!(">{word}</span>");
-            assert!(overview.contains(&tag) && cell.contains(&tag), "{name}: {word}");
+            assert!(activity.contains(&tag), "{name}: {word}");
         }
         assert_eq!(
             overview.contains("class=\"now good\""),

@@ -275,7 +275,7 @@ fn chroots_and_files_that_exist_are_respected() {
     Not managed:
       /kafka                                Kafka's runtime state
       /solr/live_nodes                      Solr's runtime state
-      /config/shop/hosts[*]*                a member of this list is left out
+      /config/shop/hosts[*]*                a member of this list is left out; adopt it only as a whole
       /solr/configs/._designer_*            written by Solr's APIs
       /solr/configs/*/configoverlay.json    written by Solr's APIs
       /solr/configs/*/params.json           written by Solr's APIs

@@ -87,7 +87,7 @@ fn refuse_lists_the_drift_and_writes_nothing() {
       /app/theirs
       /app/new
     hint: see what was changed outside git: `treekeeper diff`
-    hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
+    hint: to keep the live values, capture them in a clone and commit, which discards your undeployed edits of those znodes: `treekeeper capture --take-live`
     hint: or deploy <second short>, which replaces the configured drift policy and overwrites all drift (with a backup): `treekeeper sync --revision <second short> --on-drift overwrite`
     ");
     let clean = Fixture::synced(&[("a.zk", FIRST)]);

@@ -180,3 +180,20 @@ fn an_empty_group_comes_and_goes() {
     shell.fixture.session().delete("/app/config/empty");
     assert!(said(&mut shell, "treekeeper diff", 0).contains("/app/config/empty"));
 }
+
+#[test]
+fn a_rollback_removes_the_root_that_a_failed_revert_has_kept() {
+    for is_edited in [false, true] {
+        let fixture = crate::support::fixture::Fixture::new();
+        fixture.configure(&fixture.health("0s", "report"));
+        for (workers, more, exit) in [(1, "", 0), (0, "/profile\n  /key\n", 9), (0, "", 9)] {
+            fixture.commit_tree(&format!("/app\n  workers = {workers}\n{more}"));
+            fixture.run("sync --wait").expect(exit);
+        }
+        if is_edited {
+            fixture.session().create("/profile/other", b"");
+        }
+        fixture.run("rollback 2").expect(0);
+        assert_eq!(fixture.session().exists("/profile"), is_edited);
+    }
+}

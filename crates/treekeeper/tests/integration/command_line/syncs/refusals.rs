@@ -367,7 +367,6 @@ fn a_state_of_another_release() {
     Broken: cannot read /treekeeper/state: its schema is 99, but this release reads 1.
     state     unknown
     next      repair the znodes that cannot be read: `treekeeper doctor`
-    sync      unknown: the cluster's state cannot be read
     health    unknown: the cluster's state cannot be read
     drift     unknown: cannot read /treekeeper/state: its schema is 99, but this release reads 1
     branch    main, up to date (fetched 0s ago; --fetch refreshes)

@@ -769,8 +769,8 @@ fn plain_sync(text: &str) -> Step {
 fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
     let left = (!verdict.left.is_empty())
         .then_some("check the znodes that the rollback has left; `--prune-roots` deletes them");
-    let restart = "restart the application before you deploy a fix, since it may still hold the failed value; \
-                   a daemon or `sync --wait` then checks it again";
+    let restart = "restart the application before you deploy a fix, since it may still hold the \
+                   failed value; a daemon or `sync --wait` then checks it again";
     left.into_iter()
         .chain([restart])
         .map(|text| Step::new(Decide, text))

@@ -60,13 +60,8 @@ fn people_without_zookeeper_ask_the_daemon() {
     assert_snapshot!(shown.join("\n"), @r#"
     At version SHORT.
     state     ok
-    sync      synced
-    health    healthy
-    version   COMMIT
     deployed  SHORT "Edit"
-    drift     none
     branch    main, up to date
-    lock      free
     "#);
     fixture.session().set("/app", b"{\"n\":7}");
     for (command, status, line) in [
@@ -77,12 +72,12 @@ fn people_without_zookeeper_ask_the_daemon() {
         assert!(shown.contains(line), "{shown}");
     }
     assert_snapshot!(run(&["stop", "--reason", "fire"], 0), @"
-    ALL STOP: no host deploys and no sync runs.
+    ALL STOP: no sync runs.
     hint: `treekeeper resume FLAGS` lifts the stop
     ");
     wait("the stop", || run(&["status"], 0).contains("ALL STOP"));
     run(&["status", "--exit-code"], 5);
-    assert_snapshot!(run(&["resume"], 0), @"Resumed: hosts should run COMMIT.");
+    assert_snapshot!(run(&["resume"], 0), @"Resumed at COMMIT.");
     assert!(run(&["sync", "--dry-run"], 0).contains("Already at SHORT"));
     assert!(run(&["activity"], 0).contains("(by ada)"));
     let stranger = Treekeeper::offline().run(&["status", "--server", &server, "--server-ca", &ca]);

@@ -162,6 +162,8 @@ fn without_a_code_all_are_listed() {
     TK1360  repeated-key             a properties file repeats a key
     TK1361  stray-file               a mount contains a git or desktop metadata file
     TK1362  not-compared             an encrypted file was not decrypted
+    TK1363  spring-key               a key does not work for Spring in ZooKeeper
+    TK1364  dubbo-rule               Dubbo ignores a rule
     TK1370  no-profiles              a document requires a profile, but the mount has no `profiles`
     TK1371  alias-expansion          YAML aliases are recursive or expand too far
     TK1380  bad-content              a znode is not in the format that a validation rule requires

@@ -104,21 +104,6 @@ impl OnCall {
             .collect()
     }
 
-    /// Returns whether a commit has failed somewhere, or adds only a change of another service to such a commit.
-    fn has_suspect_change(&self, commit: &Revision) -> bool {
-        let scene = self.scene(0);
-        let main_service = |commit: &Revision| {
-            let mut nodes = scene.repository.get(commit.as_str())?.desired.nodes.clone();
-            nodes.remove("/appendix");
-            Some(nodes)
-        };
-        let is_kept = |failed: &Revision| {
-            scene.repository.ancestry(failed.as_str(), commit.as_str()) == Ancestry::Ancestor
-                && main_service(failed) == main_service(commit)
-        };
-        self.suspects.contains(commit) || self.suspects.iter().any(is_kept)
-    }
-
     /// Waits for the daemon, and then notes the failures and checks N1.
     pub(super) async fn settle(&mut self) {
         let scene = self.scene(0);
@@ -381,7 +366,7 @@ impl OnCall {
         }
         if let Action::Rollback(rollback) = action
             && let Some(proven) = self.proven.get(&cluster)
-            && !self.has_suspect_change(proven)
+            && !self.suspects.contains(proven)
             && self
                 .scene(0)
                 .repository

@@ -20,5 +20,6 @@ pub mod repository;
 pub mod service;
 pub mod session;
 pub mod settings;
+mod worker;
 
 pub use problem::{Kind, Problem};

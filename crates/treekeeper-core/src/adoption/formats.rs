@@ -65,7 +65,10 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
         let is_directory = |id: &NodeId| tree.content(*id).data.is_empty() && !tree.children(*id).is_empty();
         let mut found = Glob::parse(&glob).map(|glob| glob.find(tree)).unwrap_or_default();
         found.retain(|id| !is_directory(id));
-        let kind = RuleKind::of_name(&glob).filter(|_| system == System::Dubbo);
+        let kind = match system {
+            System::Dubbo => RuleKind::of_name(&glob),
+            _ => None,
+        };
         let fails = |id: &&NodeId| match (kind, &tree.content(**id).data) {
             (Some(kind), data) => !crate::layer::validation::is_valid_rule(kind, data),
             (None, data) => Document::new(data, format).check().is_err(),

@@ -69,10 +69,11 @@ impl Ledger {
     }
 
     pub(super) fn undone_change(&self, verdict: &Verdict) -> Option<UndoneChange> {
-        let target = verdict
-            .rolled_back_to
-            .as_ref()
-            .filter(|_| verdict.state == VerdictState::Failed)?;
+        if verdict.state != VerdictState::Failed {
+            return None;
+        }
+
+        let target = verdict.rolled_back_to.as_ref()?;
         let current = self.current_verdict().filter(|current| !current.is_rejected())?;
 
         let since = match &verdict.change {

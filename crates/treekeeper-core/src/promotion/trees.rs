@@ -137,9 +137,12 @@ impl Facts {
 
     /// Returns the comparisons that are needed for a cluster, and are not in [`Member::recurrences`].
     pub fn missing_comparisons(&self, member: &Member) -> Vec<Comparison> {
-        let Some(stage) = member.stage.filter(|_| !self.undone_in(member).is_empty()) else {
+        let Some(stage) = member.stage else {
             return Vec::new();
         };
+        if self.undone_in(member).is_empty() {
+            return Vec::new();
+        }
         let candidates = StageEvaluator::new(self, stage, jiff::Timestamp::MIN).candidates();
         let newest: BTreeSet<&Revision> = candidates
             .into_iter()

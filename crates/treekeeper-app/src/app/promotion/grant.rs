@@ -268,9 +268,11 @@ pub fn warnings(request: &CommitRequest, facts: &Facts) -> Vec<String> {
 
 /// Returns why a request is a promotion that deploys nothing.
 pub fn idle_promotion(request: &CommitRequest, facts: &Facts) -> Option<String> {
-    let stage = request
-        .stage
-        .filter(|_| request.action == CommitAction::Promote)?;
+    if request.action != CommitAction::Promote {
+        return None;
+    }
+
+    let stage = request.stage?;
     let view = facts.view(stage, Timestamp::now());
     let has_effect = view.rejection(&request.commit).is_some()
         || facts

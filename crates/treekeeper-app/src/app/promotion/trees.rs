@@ -14,6 +14,7 @@ use treekeeper_core::promotion::{Comparison, FailedChange, short_digest};
 
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;
+use crate::app::worker::blocking;
 
 /// How long the search for the commits behind a failure may delay the response to it.
 const SEARCH_MAX: Duration = Duration::from_secs(3);
@@ -159,11 +160,4 @@ impl TreeReader {
         source.fetch(&KnownCommits::default())?;
         Ok(source.tree_in_mirror(commit, &self.rules)?)
     }
-}
-
-async fn blocking<T: Send + 'static>(
-    read: impl FnOnce() -> Result<T, Problem> + Send + 'static,
-) -> Result<T, Problem> {
-    let done = tokio::task::spawn_blocking(read).await;
-    done.unwrap_or_else(|_| Err(Problem::error("cannot read the repository")))
 }

@@ -92,14 +92,16 @@ impl Wait {
             if let Some(rollback) = &watched.rollback {
                 of_rollback = follow_up::of_rollback(rollback);
             }
+
+            // No recovery can be confirmed while a host fails.
+            let rechecked = match watched.hosts {
+                HostsState::Failed(_) | HostsState::Broken(_) => None,
+                _ => watched.ledger.rechecked().cloned(),
+            };
             Ok(Some(DeploymentState {
-                hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then(|| watched.hosts.clone()),
+                hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then_some(watched.hosts),
                 verdict: watched.ledger.verdict(&self.commit).cloned(),
-                rechecked: watched
-                    .ledger
-                    .rechecked()
-                    .filter(|_| !matches!(watched.hosts, HostsState::Failed(_) | HostsState::Broken(_)))
-                    .cloned(),
+                rechecked,
                 is_stopped: watched.is_stopped,
             }))
         };

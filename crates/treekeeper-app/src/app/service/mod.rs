@@ -36,6 +36,7 @@ use super::repository::Repository;
 use super::settings::Settings;
 use crate::app::deploy::syncer::Syncer;
 use crate::app::promotion::health_check::HealthCheck;
+use crate::app::worker::blocking;
 use crate::engine::{self, Connection, ConnectionOptions};
 use crate::zk::SessionOptions;
 
@@ -242,14 +243,6 @@ impl ClusterService {
         access.session.insists_on_hosts = true;
         Ok(engine::open(access, run.updates, run.cancel).await?)
     }
-}
-
-/// Runs blocking work, such as git, on another thread.
-async fn blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, Problem> + Send + 'static,
-) -> Result<T, Problem> {
-    let done = tokio::task::spawn_blocking(work).await;
-    done.unwrap_or_else(|_| Err(Problem::error("cannot read the repository")))
 }
 
 /// Awaits a read, unless it is cancelled.

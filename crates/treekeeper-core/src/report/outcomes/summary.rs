@@ -101,10 +101,12 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
         )));
     }
 
-    lines.extend(orphans(
-        &plan.orphans,
-        receipt.revision.as_ref().filter(|_| receipt.is_rollback),
-    ));
+    let rolled_back_to = if receipt.is_rollback {
+        receipt.revision.as_ref()
+    } else {
+        None
+    };
+    lines.extend(orphans(&plan.orphans, rolled_back_to));
     lines.push(Line::Text(applied(receipt, plan, verb)));
     lines
 }

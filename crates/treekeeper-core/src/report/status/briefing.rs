@@ -115,7 +115,11 @@ impl ClusterStatus {
 
     /// Returns the headline after the rollback of a failure, unless a stop comes first.
     pub(super) fn rollback_headline(&self) -> Option<String> {
-        let failed = self.rolled_back().filter(|_| !self.has(Kind::Stopped))?;
+        if self.has(Kind::Stopped) {
+            return None;
+        }
+
+        let failed = self.rolled_back()?;
         let reading = self.reading()?;
         let ledger = reading.ledger()?;
         let is_confirmed = ledger.rechecked().is_none()

@@ -278,7 +278,7 @@ pub struct NextStep {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct HoldReport {
-    /// Who has set it, when and why, as far as that is recorded.
+    /// Who set the hold, when and why, if recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
     /// `stop`, `hosts`, `sync`, `heal` or `pin`.

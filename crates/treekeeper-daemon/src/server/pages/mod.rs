@@ -203,7 +203,7 @@ impl Frame {
             }
             for word in with_short_commits(part).split_inclusive(' ') {
                 let (bare, end) = word.split_at(word.trim_end_matches([' ', '.', ',', ':', ';', ')']).len());
-                // An age follows no "at".
+                // The time is shown as "5 min ago", so drop a preceding "at".
                 if matches!(&parts[..], [.., Part::Text(before), _] if before == "at")
                     && bare.parse::<Timestamp>().is_ok()
                 {

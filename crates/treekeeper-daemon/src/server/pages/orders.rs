@@ -94,7 +94,7 @@ pub(crate) const ACTION_FORMS: [ActionForm; 12] = [
         "/orders/stop",
         ActionKind::Stop,
         "Stop everything",
-        "Blocks all syncs and deploys until you resume. Whatever is deployed keeps running.",
+        "Blocks all syncs and deploys until you resume. The current version keeps running.",
     ),
     act(
         "resume",

@@ -36,6 +36,10 @@ impl Deployment<'_> {
 
     /// Returns the roots that a rollback removes: the undone syncs have created them, and they hold nothing else.
     pub fn undone_roots(&self, live: &LiveTree) -> BTreeSet<Box<str>> {
+        if self.policy.intent != Intent::Rollback {
+            return BTreeSet::new();
+        }
+
         let protections = gate::protections(&self.context.protect, &self.files.protect, self.cluster);
         let is_removable = |top, id| {
             (self.is_as_written(live, id) || self.is_of_earlier_transaction(live, top, id))
@@ -45,10 +49,8 @@ impl Deployment<'_> {
             |top| self.is_created_by_undone(live, top) && live.walk_from(top).all(|id| is_removable(top, id));
 
         let mut roots = self.rolled_back_roots();
-        if self.policy.intent == Intent::Rollback {
-            // The revert of a failed commit has kept its roots.
-            roots.extend(self.possible_orphans());
-        }
+        // The revert of a failed commit has kept its roots.
+        roots.extend(self.possible_orphans());
         roots.retain(|root| live.find(&ZnodePath::root().join(root)).is_some_and(is_undone));
         roots
     }

@@ -1,4 +1,4 @@
-//! What a screen says first: the holds with their origins, a failing fetch, and the result of a rollback.
+//! Tests how `status` and the dashboard report holds, fetch failures and rollbacks.
 
 use treekeeper_testkit::waiting::wait;
 

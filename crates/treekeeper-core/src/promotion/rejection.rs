@@ -54,6 +54,11 @@ impl Rejection {
     /// Returns the warning for a cluster that still has the commit; `None` unless it has failed or an operator rejected
     /// it.
     pub fn rejection_warning(&self) -> Option<String> {
+        // Such a commit is only kept out. Where it is live, its own verdict counts, since a rollback would also undo
+        // the unrelated changes in it.
+        if matches!(self.cause, Cause::SameChange { .. }) {
+            return None;
+        }
         (self.is_failure() || self.is_withdrawal())
             .then(|| format!("it still has {:.12}, which {self}", self.commit))
     }

@@ -9,6 +9,7 @@ use jiff::civil::{Weekday, time};
 use jiff::tz::{TimeZone, offset};
 
 use super::*;
+use crate::gate::Recurrence;
 use crate::model::cluster::{ClusterReading, ClusterState, LockStyle, Pin, StateNode};
 use crate::model::{DataVersion, Observed, Revision};
 
@@ -137,6 +138,21 @@ fn a_stage_keeps_its_commit_until_it_passes_fails_or_times_out() {
         fleet('3', &["1+ 2"], &["1+"]).decide(0, at(0)).expires_at,
         Some(at(900))
     );
+}
+
+#[test]
+fn a_commit_that_has_passed_is_not_suspect_for_a_change_that_failed_elsewhere() {
+    let mut facts = fleet('3', &["1+ 2! 1", "1+ 2+ 3+"], &["1+"]);
+    let recurrence = Recurrence {
+        is_whole: true,
+        description: "the change".to_owned(),
+    };
+    let comparisons = facts.missing_comparisons(&facts.members[0]).into_iter();
+    facts.members[0].recurrences = Arc::new(comparisons.map(|it| (it, Some(recurrence.clone()))).collect());
+
+    assert!(facts.rejection(0, &commit('3')).is_some());
+    assert_eq!(facts.rejection_warning(0, &commit('3')), None);
+    assert!(facts.rejection_warning(0, &commit('2')).is_some());
 }
 
 #[test]

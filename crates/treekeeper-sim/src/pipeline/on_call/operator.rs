@@ -294,7 +294,10 @@ impl OnCall {
                 (_, Some(StepAction::Show(Subject::NewStatus))) => {
                     author::push_good(&scene);
                     // The last fix was not near the failed change, which is therefore in the other service.
-                    if status.holds_successor() {
+                    let is_held = steps
+                        .iter()
+                        .any(|step| step.text.contains("the fix lies elsewhere"));
+                    if is_held && status.holds_successor() {
                         author::push_other_service(&scene);
                     }
                 }

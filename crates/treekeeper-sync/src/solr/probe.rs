@@ -22,6 +22,9 @@ pub const QUERY_DENIED: &str = "the login lacks the permission `read`";
 const TERM: &str = "2147480917";
 /// How long one query may take, and after how long no more are sent under the cluster lock.
 const QUERY_MAX: Duration = Duration::from_secs(5);
+/// The most documents that a query may return.
+const DOCUMENTS_MAX: u64 = 100;
+
 /// How often a handler must fail in a row.
 const TRIES: usize = 3;
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
@@ -234,16 +237,27 @@ impl Probe {
     /// # Errors
     /// Returns why there is no such response; safe to print.
     pub async fn send<N: Nodes>(&self, solr: &N, node: &N::Url) -> Result<Response, String> {
+        if self.handler.ends_with(PING) {
+            return self.query(solr, node, &[("action", "ping")]).await;
+        }
+
+        // `rows=0` keeps any query cheap, but hides an invalid default of `rows`.
+        let counted = self.query(solr, node, &[("q", TERM), ("rows", "0")]).await?;
+        if counted.status() == 200 && counted.matches().is_some_and(|matches| matches <= DOCUMENTS_MAX) {
+            return self.query(solr, node, &[("q", TERM)]).await;
+        }
+        Ok(counted)
+    }
+
+    async fn query<N: Nodes>(
+        &self,
+        solr: &N,
+        node: &N::Url,
+        parameters: &[(&str, &str)],
+    ) -> Result<Response, String> {
+        let mut parameters = parameters.to_vec();
         // One core suffices, and a shard that is down must not fail the commit.
-        let mut parameters = vec![
-            if self.handler.ends_with(PING) {
-                ("action", "ping")
-            } else {
-                ("q", TERM)
-            },
-            ("rows", "0"),
-            ("distrib", "false"),
-        ];
+        parameters.push(("distrib", "false"));
         parameters.extend(DICTIONARY_PARAMETERS.map(|name| (name, "false")));
         let response = solr
             .get(

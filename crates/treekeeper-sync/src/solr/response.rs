@@ -71,6 +71,12 @@ impl Response {
         self.status
     }
 
+    /// Returns the number of documents that match a search, whether or not its results are grouped.
+    pub fn matches(&self) -> Option<u64> {
+        let grouped = || self.body["grouped"].as_object()?.values().next()?["matches"].as_u64();
+        self.body["response"]["numFound"].as_u64().or_else(grouped)
+    }
+
     /// Returns the message of an error; safe to print.
     pub fn error_message(&self) -> String {
         one_line(self.body["error"]["msg"].as_str().unwrap_or("see Solr's log"))

@@ -114,6 +114,8 @@ fails    | string | id:ping => idd:ping
 fails    | string | 'main' => 'other'
 fails    | string | 'kind' => 'other'
 fails    | string | sku^2 => skus^2
+fails    | string | sku^2</str> => sku^2</str><int name='rows'>-1</int>
+fails    | string | id:ping</str> => id:ping</str><str name='rows'>ten</str>
 fails    | string | 'lazy' class='solr.Search => 'lazy' class='solr.Serch
 harmless | string | <!--S--> => <field name='new' type='key'/>
 harmless | string | <!--S--> => <field name='new' type='key' required='true' default='x'/>

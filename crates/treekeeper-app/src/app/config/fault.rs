@@ -42,6 +42,11 @@ pub fn sentence(message: &str, key: &str) -> String {
             None if name == "validate" => "`validate` belongs in the repository file (treekeeper.toml in \
                                            git), not in the machine configuration"
                 .to_owned(),
+            Some(place) if name == "allow" => {
+                format!(
+                    "`allow` belongs {place}, and `[[allow]]` in the repository file (treekeeper.toml in git)"
+                )
+            }
             Some(place) => format!("`{name}` belongs {place}"),
             None => format!("unknown key `{name}`; expected {others}"),
         };

@@ -49,6 +49,7 @@ fn every_configuration_in_the_documents_is_ok() {
                 "[[validate]]",
                 "[[acl.rule]]",
                 "[[collection]]",
+                "[[allow]]",
                 "[ownership.json]",
             ]
             .iter()

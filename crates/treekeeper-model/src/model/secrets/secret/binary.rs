@@ -31,6 +31,13 @@ pub(super) fn is_binary(data: &[u8]) -> bool {
         && !is_utf16(u16::from_be_bytes)
 }
 
+/// Returns whether data are surely text. Small binary files, such as the classes in a jar, are often valid UTF-16 too.
+pub(super) fn is_text(data: &[u8]) -> bool {
+    std::str::from_utf8(data).is_ok()
+        || matches!(data, [0xff, 0xfe, ..] | [0xfe, 0xff, ..])
+        || (!data.contains(&0) && !is_binary(data))
+}
+
 /// Returns whether a file is a binary key or keystore, or by its names an archive of one.
 pub(super) fn is_keystore(name: &str, data: &[u8]) -> bool {
     let has_member = |end: &str| data.windows(end.len()).any(|it| it == end.as_bytes());

@@ -361,3 +361,57 @@ fn gzip_and_zip_files_are_searched() {
     }
     assert!(super::is_unsearchable(b"BZh9") && !super::is_unsearchable(&zip));
 }
+
+#[test]
+fn a_text_in_an_archive_is_judged_like_the_plain_file() {
+    let deflated = |data: &[u8]| miniz_oxide::deflate::compress_to_vec(data, 9);
+    let gzip = |data: &[u8]| [&b"\x1f\x8b\x08\0\0\0\0\0\0\x03"[..], &deflated(data), &[0xdc; 8]].concat();
+    let zip = |method: u8, name: &str, stream: &[u8]| {
+        let mut header = [0; 30];
+        header[..4].copy_from_slice(b"PK\x03\x04");
+        header[8] = method;
+        header[18..22].copy_from_slice(&(stream.len() as u32).to_le_bytes());
+        header[26] = name.len() as u8;
+        [&header, name.as_bytes(), stream].concat()
+    };
+    let tar = |name: &str, data: &[u8]| {
+        let header = format!("{name:\0<124}{:011o}{:\0<122}{:\0<255}", data.len(), "", "ustar");
+        let mut member = [header.as_bytes(), data].concat();
+        member.resize(member.len().next_multiple_of(512), 0);
+        member
+    };
+    let binary = b"\x01\x02\xdc\xdc\0".repeat(200);
+
+    for (name, text, expected) in [
+        ("a.xml", "<str name=\"password\">Zq81-xk29Lm</str>", true),
+        ("a.properties", "api_key=Zq81-xk29Lm", true),
+        ("a.yaml", "client_secret: Zq81-xk29Lm", true),
+        ("a.json", "{\"token\": \"Zq81-xk29Lm\"}", true),
+        ("a.xml", "<str name=\"password\">${PASSWORD}</str>", false),
+        ("synonyms.txt", "secret => hidden", false),
+    ] {
+        let text = text.as_bytes();
+        for (file, data) in [
+            (name, text.to_vec()),
+            (&format!("{name}.gz"), gzip(text)),
+            (&format!("{name}.gz"), [gzip(b"first\n"), gzip(text)].concat()),
+            ("b.tgz", gzip(&[tar("b.bin", &binary), tar(name, text)].concat())),
+            (
+                "deflated.zip",
+                [zip(0, "b.bin", &binary), zip(8, name, &deflated(text))].concat(),
+            ),
+            (
+                "stored.zip",
+                [zip(0, name, text), zip(0, "b.bin", &binary)].concat(),
+            ),
+        ] {
+            let path = ZnodePath::fixed("/app").join(file);
+            assert_eq!(
+                has_secrets(&path, &data, SecretNames::built_in()),
+                expected,
+                "{name} in {file}"
+            );
+        }
+    }
+    assert!(super::is_unsearchable(&zip(12, "a.xml", b"BZh9")));
+}

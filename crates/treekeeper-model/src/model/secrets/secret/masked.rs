@@ -71,7 +71,27 @@ pub fn masked_data(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Vec<u8
 
 /// Returns whether a znode must be kept out of git. For text, that is whether a plan would mask anything.
 pub fn has_secrets(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> bool {
-    if binary::is_keystore(path.name(), data) || binary::has_strong_pattern(&packed::unpacked(data)) {
+    let members = packed::Unpacked::of(data).members;
+    members
+        .iter()
+        .any(|member| member_has_secrets(path, member, extra))
+        || file_has_secrets(path, data, extra)
+}
+
+fn member_has_secrets(archive: &ZnodePath, member: &packed::Member, extra: &SecretNames) -> bool {
+    // The name matters, since it can mark a word list or a key.
+    let name = member
+        .name
+        .as_deref()
+        .unwrap_or(archive.name().trim_end_matches(".gz"));
+    if binary::is_text(&member.data) {
+        return file_has_secrets(&archive.join(name), &member.data, extra);
+    }
+    binary::is_keystore(name, &member.data) || binary::has_strong_pattern(&member.data)
+}
+
+fn file_has_secrets(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> bool {
+    if binary::is_keystore(path.name(), data) {
         return true;
     }
     if binary::is_binary(data) {
@@ -85,7 +105,7 @@ pub fn first_secret(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Optio
     const SHOWN_BYTES_MAX: usize = 50;
     let text = String::from_utf8_lossy(data);
     let first = secrets_in(&text, extra.at(path)).into_iter().next()?;
-    if is_secret_data(path, data, extra) || binary::is_binary(data) || data.starts_with(b"PK\x03\x04") {
+    if is_secret_data(path, data, extra) || binary::is_binary(data) || packed::is_archive(data) {
         return None;
     }
 

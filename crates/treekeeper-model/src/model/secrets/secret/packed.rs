@@ -1,5 +1,6 @@
-//! The contents of gzip and zip files, which are searched for secrets like other binary data.
+//! The members of gzip, tar.gz and zip files, which are searched for secrets like other files.
 
+use memchr::memmem;
 use miniz_oxide::inflate::decompress_to_vec_with_limit;
 
 /// The most bytes that are unpacked from one file.
@@ -10,30 +11,137 @@ const ZIP_MEMBER: &[u8] = b"PK\x03\x04";
 /// How bzip2, xz, Zstandard and 7-Zip files begin.
 const OTHER_FORMATS: [&[u8]; 4] = [b"BZh", b"\xfd7zXZ", b"\x28\xb5\x2f\xfd", b"7z\xbc\xaf"];
 
-/// Returns whether data are compressed in a format, or to a size, that cannot be searched for secrets.
-pub fn is_unsearchable(data: &[u8]) -> bool {
-    OTHER_FORMATS.iter().any(|magic| data.starts_with(magic)) || unpacked(data).len() >= UNPACKED_BYTES_MAX
+/// The members of an archive.
+#[derive(Default)]
+pub(super) struct Unpacked {
+    pub members: Vec<Member>,
+    bytes: usize,
+    has_unreadable_member: bool,
 }
 
-/// Returns the compressed members of a file, joined; empty for other data.
-pub(super) fn unpacked(data: &[u8]) -> Vec<u8> {
-    let streams = if data.starts_with(GZIP) {
-        Vec::from_iter(gzip_stream(data))
-    } else if data.starts_with(ZIP_MEMBER) {
-        memchr::memmem::find_iter(data, ZIP_MEMBER)
-            .filter_map(|start| zip_stream(&data[start..]))
-            .collect()
-    } else {
-        Vec::new()
-    };
+/// A file in an archive.
+pub(super) struct Member {
+    /// The name without its directories; `None` for the content of a gzip file.
+    pub name: Option<String>,
+    pub data: Vec<u8>,
+}
 
-    let mut all = Vec::new();
-    for stream in streams {
-        let room = UNPACKED_BYTES_MAX.saturating_sub(all.len());
-        all.extend(decompress_to_vec_with_limit(stream, room).unwrap_or_else(|partial| partial.output));
-        all.push(0);
+/// Returns whether data are compressed in a format, or to a size, that cannot be searched for secrets.
+pub fn is_unsearchable(data: &[u8]) -> bool {
+    let unpacked = Unpacked::of(data);
+    OTHER_FORMATS.iter().any(|magic| data.starts_with(magic))
+        || unpacked.has_unreadable_member
+        || unpacked.room() == 0
+}
+
+/// Returns whether data are a gzip or zip file.
+pub(super) fn is_archive(data: &[u8]) -> bool {
+    data.starts_with(GZIP) || data.starts_with(ZIP_MEMBER)
+}
+
+impl Unpacked {
+    /// Unpacks a file; other data than archives have no members.
+    pub fn of(data: &[u8]) -> Unpacked {
+        let mut unpacked = Unpacked::default();
+        if data.starts_with(GZIP) {
+            // Concatenated gzip files are one valid file.
+            for stream in memmem::find_iter(data, GZIP).filter_map(|start| gzip_stream(&data[start..])) {
+                unpacked.add_gzip(stream);
+            }
+        } else if data.starts_with(ZIP_MEMBER) {
+            for start in memmem::find_iter(data, ZIP_MEMBER) {
+                match unpacked.zip_member(&data[start..]) {
+                    Some(member) => unpacked.members.push(member),
+                    None => unpacked.has_unreadable_member = true,
+                }
+            }
+        }
+        unpacked
     }
-    all
+
+    fn room(&self) -> usize {
+        UNPACKED_BYTES_MAX.saturating_sub(self.bytes)
+    }
+
+    fn inflate(&mut self, stream: &[u8]) -> Vec<u8> {
+        let mut data =
+            decompress_to_vec_with_limit(stream, self.room()).unwrap_or_else(|partial| partial.output);
+        // The buffer was sized for the whole rest of the archive.
+        data.shrink_to_fit();
+        self.bytes += data.len();
+        data
+    }
+
+    fn add_gzip(&mut self, stream: &[u8]) {
+        let content = self.inflate(stream);
+        let mut rest = &content[..];
+        while let Some((member, after)) = tar_member(rest) {
+            self.members.push(member);
+            rest = after;
+        }
+        self.members.push(Member {
+            name: None,
+            data: rest.to_vec(),
+        });
+    }
+
+    /// Reads the member that begins with this local header.
+    fn zip_member(&mut self, header: &[u8]) -> Option<Member> {
+        const ENCRYPTED: usize = 1;
+        const SIZE_FOLLOWS: usize = 8;
+        const STORED: usize = 0;
+        const DEFLATED: usize = 8;
+
+        let flags = number_at(header, 6)?;
+        if flags & ENCRYPTED != 0 || self.room() == 0 {
+            return None;
+        }
+        let (name, rest) = header.get(30..)?.split_at_checked(number_at(header, 26)?)?;
+        let stream = rest.get(number_at(header, 28)?..)?;
+
+        let data = match number_at(header, 8)? {
+            DEFLATED => self.inflate(stream),
+            STORED => {
+                let size = if flags & SIZE_FOLLOWS == 0 {
+                    number_at(header, 18)? + (number_at(header, 20)? << 16)
+                } else {
+                    memmem::find(stream, b"PK\x07\x08").unwrap_or(stream.len())
+                };
+                let data = stream.get(..size).unwrap_or(stream);
+                self.bytes += data.len();
+                data.to_vec()
+            }
+            _ => return None,
+        };
+        Some(Member::named(name, data))
+    }
+}
+
+impl Member {
+    fn named(path: &[u8], data: Vec<u8>) -> Member {
+        let path = String::from_utf8_lossy(path);
+        let name = path
+            .split(['/', '\0'])
+            .rfind(|name| !name.is_empty())
+            .map(str::to_owned);
+        Member { name, data }
+    }
+}
+
+/// Returns the first member of a tar file, and the bytes after it.
+fn tar_member(data: &[u8]) -> Option<(Member, &[u8])> {
+    const BLOCK_BYTES: usize = 512;
+
+    let (header, rest) = data.split_at_checked(BLOCK_BYTES)?;
+    if !header[257..].starts_with(b"ustar") {
+        return None;
+    }
+    let octal = std::str::from_utf8(&header[124..136])
+        .ok()?
+        .trim_matches([' ', '\0']);
+    let size = usize::from_str_radix(octal, 8).ok()?;
+    let (blocks, after) = rest.split_at_checked(size.next_multiple_of(BLOCK_BYTES))?;
+    Some((Member::named(&header[..100], blocks[..size].to_vec()), after))
 }
 
 /// Skips the header of RFC 1952.
@@ -54,18 +162,6 @@ fn gzip_stream(data: &[u8]) -> Option<&[u8]> {
         }
     }
     if has(CHECKSUM) { rest.get(2..) } else { Some(rest) }
-}
-
-/// Skips the local header of a deflated member.
-fn zip_stream(member: &[u8]) -> Option<&[u8]> {
-    const DEFLATED: usize = 8;
-
-    if number_at(member, 8)? != DEFLATED {
-        return None;
-    }
-    let name_bytes = number_at(member, 26)?;
-    let extra_bytes = number_at(member, 28)?;
-    member.get(30 + name_bytes + extra_bytes..)
 }
 
 fn number_at(data: &[u8], place: usize) -> Option<usize> {

@@ -6,6 +6,7 @@
 mod applications;
 mod existing;
 mod formats;
+mod key_values;
 mod repository;
 mod root;
 mod survey;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use super::survey::Candidate;
-use super::{FormatRule, Skipped, System, formats, unknown};
+use super::{FormatRule, Skipped, System, formats, key_values, unknown};
 use crate::document::Format;
 use crate::layer::{Rules, export_files, print_leaves};
 use crate::model::protect::Glob;
@@ -324,6 +324,14 @@ impl AdoptedSubtree {
                 self.files = one_file(exported.text);
                 return Ok(());
             }
+        }
+
+        if self.system == System::Other
+            && let Some(text) = key_values::as_leaves(tree, top, rules)
+        {
+            self.form = Form::Mount(Layout::Leaves);
+            self.files = one_file(text);
+            return Ok(());
         }
 
         // The fallback is a file for each znode. Znodes that cannot become files are ignored.

@@ -109,6 +109,23 @@ pub struct Mount {
 }
 
 impl Mount {
+    /// Returns a mount with the default of every optional key.
+    pub fn new(at: ZnodePath, from: String, layout: Layout) -> Mount {
+        Mount {
+            at,
+            from,
+            layout,
+            separator: Separator::default(),
+            profiles: None,
+            ignore: Vec::new(),
+            trim: true,
+            i_know: false,
+            content_warnings: true,
+            subdirectory: None,
+            directory_files: false,
+        }
+    }
+
     /// Returns the mount with `from` prefixed by `directory`, the directory of its declaration.
     pub fn below(self, directory: &str) -> Mount {
         let from = if self.from.starts_with('/') {

@@ -7,7 +7,7 @@ use crate::code::Code;
 use crate::gate::{Blocker, Recurrence, Withheld};
 use crate::model::cluster::Rollout;
 use crate::model::protect::Protection;
-use crate::model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed};
+use crate::model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable};
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
@@ -17,6 +17,7 @@ use crate::operation::types::denial;
 use crate::operation::{Event, Failure, Goal, Mode, Receipt};
 use crate::plan::{Change, OrphanReason, OverBudget, Plan, Secrets, TakeoverLosses};
 use crate::{gate, plan};
+use treekeeper_sources::document::Format;
 
 /// Checks the plan of a sync, and adds its warnings to the receipt.
 pub(super) fn check_sync(
@@ -77,6 +78,7 @@ pub(super) fn check_sync(
     super::shared_json::warn_of_removed_objects(&plan, &mut run.receipt);
     deployment.warn_of_leftovers(&plan, live, &mut run.receipt);
     deployment.warn_of_content(&plan, run);
+    deployment.warn_of_final_newlines(&plan, &mut run.receipt);
     for warning in super::spring::warnings(&plan, desired, live) {
         run.receipt.warn_once(warning);
     }
@@ -206,6 +208,23 @@ impl Deployment<'_> {
         }
     }
 
+    /// Warns of one-line values that an editor has probably ended with a newline.
+    fn warn_of_final_newlines(&self, plan: &Plan, receipt: &mut Receipt) {
+        // A snapshot does not show how a redacted value ends.
+        if self.redaction.is_some() {
+            return;
+        }
+        let changes = plan.changes.iter().filter(|change| gains_final_newline(change));
+        let paths: Vec<_> = changes.map(|change| printable(change.path().as_str())).collect();
+        if !paths.is_empty() {
+            receipt.warn_once(format!(
+                "the one-line value of {} gains a final newline, which the application may take literally; \
+                 if an editor added it, save the file without it",
+                listed(&paths, NAMED_MAX)
+            ));
+        }
+    }
+
     fn log_files(&self, run: &mut Run<'_>) {
         if run.logged.files || self.options.mode == Mode::Plan {
             return;
@@ -265,6 +284,18 @@ impl Deployment<'_> {
             receipt.warn_once(warning.to_owned());
         }
     }
+}
+
+fn gains_final_newline(change: &Change) -> bool {
+    let Change::Set { path, data, old, .. } = change else {
+        return false;
+    };
+    let is_one_line =
+        |data: &[u8]| !data.is_empty() && !data.contains(&b'\n') && std::str::from_utf8(data).is_ok();
+
+    // The parser of a document skips the newline.
+    let is_document = Format::of_name(path.name()).is_some() || matches!(data[..], [b'{' | b'<', ..]);
+    !is_document && data.ends_with(b"\n") && is_one_line(data.trim_ascii_end()) && is_one_line(old)
 }
 
 /// Replaces the redacted data in a plan by the data that would be sent. Of the live data, only the parts that differ

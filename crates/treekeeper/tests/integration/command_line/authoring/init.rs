@@ -267,7 +267,7 @@ fn chroots_and_files_that_exist_are_respected() {
     assert_snapshot!(super::init_applications::without_servers(&init(&fixture)), @r#"
     Managed:
       /Notes         znodes/Notes (files, 1 znode)
-      /app           znodes/app (files, 2 znodes)
+      /app           znodes/app.yaml (leaves, 2 znodes)
       /config/shop   spring/shop (files, 1 znode)
       /notes         znodes/notes-2 (files, 1 znode)
       /solr/configs  solr/configs (files, 3 znodes)

@@ -118,7 +118,7 @@ fn an_application_below_many_siblings_is_left_out_of_their_mount() {
     fill_state(&fixture, &(siblings + "/apps/z/hb/hbaseid"));
     assert_snapshot!(init(&fixture), @"
     Managed:
-      /apps  znodes/apps (files, 303 znodes)
+      /apps  znodes/apps.yaml (leaves, 303 znodes)
 
     Not managed:
       /apps/z/hb  HBase's runtime state
@@ -158,7 +158,7 @@ fn unknown_state_is_named_with_a_command_that_adopts_it() {
     Managed:
       /crm    crm.zk (tree file, 2 znodes)
       /files  znodes/files (files, 2 znodes)
-      /mixed  znodes/mixed (files, 5 znodes)
+      /mixed  znodes/mixed.yaml (leaves, 5 znodes)
 
     Not managed:
       /cursors     it looks like an application's state: /cursors/a was rewritten 60 times
@@ -262,7 +262,7 @@ fn decrypted_data_is_never_staged_from_any_chroot() {
             .repository
             .git(&["-C", directory.to_str().unwrap(), "diff", "--cached"]);
         assert!(
-            staged.contains("in/plain") && !staged.contains("Pl4nt3d"),
+            staged.contains("plain: 1") && !staged.contains("Pl4nt3d"),
             "{staged}"
         );
     }
@@ -272,5 +272,45 @@ fn decrypted_data_is_never_staged_from_any_chroot() {
     assert!(
         said.contains("cannot read /treekeeper/state") && !directory.exists(),
         "{said}"
+    );
+}
+
+#[test]
+fn short_values_share_a_yaml_file_if_it_reproduces_them() {
+    let fixture = Fixture::new();
+    fill(
+        &fixture,
+        &[
+            (
+                "/traefik/http/routers/shop/rule",
+                "Host(`shop.example.com`) # all",
+            ),
+            ("/traefik/http/routers/shop/tls", ""),
+            ("/traefik/http/routers/shop/priority", "010"),
+            (
+                "/traefik/http/services/shop/servers/0/url",
+                "http://192.0.2.1:8080",
+            ),
+            ("/traefik/banner", "two\nlines\n"),
+            ("/top", "the file has no place for this value"),
+            ("/top/url", "http://192.0.2.1"),
+        ],
+    );
+    assert_snapshot!(init(&fixture), @"
+    Managed:
+      /top      znodes/top (files, 2 znodes)
+      /traefik  znodes/traefik.yaml (leaves, 13 znodes)
+    ");
+    expect_idle_sync(&fixture);
+
+    let warns = |text: &str| {
+        fs::write(fixture.repository.path().join("znodes/top/url"), text).unwrap();
+        fixture.commit_work_tree("Edit");
+        let said = fixture.treekeeper.run(&["sync", "--quiet"]).expect(0).stderr;
+        said.contains("/top/url gains a final newline")
+    };
+    assert_eq!(
+        ["a\n", "b\n", "c", "c\r\n", "d", "d\ne\n", "{}", "{\"a\": 1}\n"].map(warns),
+        [true, false, false, true, false, false, false, false]
     );
 }

@@ -1,0 +1,70 @@
+//! Recognizes the subtree of an unknown application that keeps one short value in each znode.
+//!
+//! A file for each such value is a trap: editors end it with a newline, which the application takes literally.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use crate::document::Format;
+use crate::layer::{Rules, leaves, print_leaves};
+use crate::model::{Layout, LiveTree, Mount, NodeId};
+use crate::treefile::SourceFile;
+
+/// The longest value that counts as short.
+const SHORT_BYTES_MAX: usize = 512;
+
+/// Returns the subtree as a `leaves` file, if its values suit one and the file defines exactly the same znodes.
+pub(super) fn as_leaves(tree: &LiveTree, top: NodeId, rules: &Rules) -> Option<String> {
+    if !has_short_values(tree, top) {
+        return None;
+    }
+    let text = print_leaves(tree, top, &rules.layer_limits).text;
+    (text.len() <= rules.parse_limits.file_bytes && reproduces(&text, tree, top, rules)).then_some(text)
+}
+
+fn has_short_values(tree: &LiveTree, top: NodeId) -> bool {
+    let is_document = |name: &str| Format::of_name(name).is_some() || name.ends_with(".properties");
+    if tree.walk_from(top).any(|id| is_document(tree.name(id))) {
+        return false;
+    }
+
+    // A few other values, such as certificates, do not decide the layout.
+    let values = tree
+        .walk_from(top)
+        .map(|id| &tree.content(id).data[..])
+        .filter(|data| !data.is_empty());
+    let (short, other): (Vec<_>, Vec<_>) = values.partition(|data| is_short_line(data));
+    !short.is_empty() && short.len() >= 3 * other.len()
+}
+
+fn is_short_line(data: &[u8]) -> bool {
+    data.len() <= SHORT_BYTES_MAX
+        && !data.iter().any(u8::is_ascii_control)
+        && !matches!(data, [b'{' | b'<', ..])
+}
+
+/// Reads the file as a sync would, and compares the result with the subtree.
+fn reproduces(text: &str, tree: &LiveTree, top: NodeId, rules: &Rules) -> bool {
+    let mount = Mount::new(tree.path(top), "values.yaml".to_owned(), Layout::Leaves);
+    let file = Arc::new(SourceFile {
+        name: mount.from.clone(),
+        bytes: text.into(),
+    });
+    let Ok(read) = leaves(&file, &mount, &rules.layer_limits) else {
+        return false;
+    };
+
+    let mut defined: BTreeMap<&str, &str> = BTreeMap::from([("", "")]);
+    for leaf in &read.leaves {
+        defined.insert(&leaf.path, &leaf.text);
+        for (end, _) in leaf.path.match_indices('/') {
+            defined.entry(&leaf.path[..end]).or_default();
+        }
+    }
+    let is_defined = |id: NodeId| {
+        let path = tree.path(id);
+        let text = mount.path_of(&path).and_then(|path| defined.get(path));
+        text.is_some_and(|text| text.as_bytes() == &tree.content(id).data[..])
+    };
+    defined.len() == tree.walk_from(top).count() && tree.walk_from(top).all(is_defined)
+}

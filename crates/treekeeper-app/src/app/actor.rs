@@ -23,7 +23,11 @@ pub fn machine() -> String {
 
 /// Returns the user's name: services and containers often have no variable for it.
 fn user() -> String {
-    let variables = ["USER", "LOGNAME"];
+    // Operators share the packages' account through sudo, which says who they are.
+    let variables: &[&str] = match std::env::var("USER").as_deref() {
+        Ok("treekeeper") => &["SUDO_USER", "USER"],
+        _ => &["USER", "LOGNAME"],
+    };
     let named = variables.iter().find_map(|name| std::env::var(name).ok());
     named.filter(|name| !name.is_empty()).unwrap_or_else(|| {
         let id = rustix::process::getuid().as_raw();

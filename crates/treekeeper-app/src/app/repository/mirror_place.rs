@@ -10,6 +10,9 @@ use treekeeper_core::model::remedy::Fix;
 use super::memory::copy_records;
 use crate::app::problem::Problem;
 
+/// The home of the packages' user, which is also the state directory of their units.
+const SERVICE_HOME: &str = "var/lib/treekeeper";
+
 /// Returns the mirror's directory inside the directory that the user named.
 ///
 /// Users of zc.zkdeployment name its work tree, which is left alone: the mirror then gets a subdirectory.
@@ -25,17 +28,33 @@ pub(in crate::app) fn mirror_in(directory: &Path) -> PathBuf {
 
 /// Returns the mirror's directory in the user's state directory, one per URL.
 pub(in crate::app) fn default_mirror(url: &str) -> Result<PathBuf, Problem> {
-    let state = std::env::var_os("XDG_STATE_HOME")
-        .map(PathBuf::from)
-        .filter(|path| path.is_absolute())
-        .or_else(|| Some(PathBuf::from(std::env::var_os("HOME")?).join(".local/state")));
-    let Some(state) = state else {
+    let state = std::env::var_os("XDG_STATE_HOME").map(PathBuf::from);
+    if let Some(state) = state.filter(|path| path.is_absolute()) {
+        return mirror_among(&state.join("treekeeper/mirrors"), url);
+    }
+    let Some(home) = std::env::var_os("HOME").map(PathBuf::from) else {
         return Err(Problem::configuration(
             "no directory for the git mirror: neither XDG_STATE_HOME nor HOME is set",
         )
         .with_remedy(Fix::NameMirrorDirectory));
     };
-    let mirrors = state.join("treekeeper/mirrors");
+
+    let personal = mirror_among(&home.join(".local/state/treekeeper/mirrors"), url)?;
+    if !home.ends_with(SERVICE_HOME) {
+        return Ok(personal);
+    }
+
+    // `sudo -u treekeeper` lacks the units' variables, and must still find their mirror. Where no unit has run, an
+    // existing mirror stays in use, with the records beside it.
+    let shared = mirror_among(&home.join("mirrors"), url)?;
+    if personal.is_dir() && !shared.is_dir() {
+        return Ok(personal);
+    }
+    Ok(shared)
+}
+
+/// Returns the place of a URL's mirror in a directory of mirrors.
+fn mirror_among(mirrors: &Path, url: &str) -> Result<PathBuf, Problem> {
     let as_written = mirrors.join(directory_name(url));
     if Path::new(url).is_absolute() {
         return Ok(as_written);

@@ -239,3 +239,32 @@ fn commits_beside_the_followed_branch_are_named_until_it_changes() {
     assert_snapshot!(fixture.said(&["sync", "--quiet", "--branch", "main"]), @"warning: the cluster now follows branch main instead of gitops; to return, sync with `--branch gitops`, and add `--allow-rewind` if it lacks this commit");
     assert_eq!(fixture.said(&["sync", "--quiet"]), "");
 }
+
+#[test]
+fn a_shell_of_the_packages_user_rolls_back_from_the_units_mirror() {
+    let fixture = Fixture::new();
+    let state = fixture.repository.place("var/lib");
+    let home = state.join("treekeeper");
+    let machine = || {
+        Treekeeper::new(fixture.connect(), fixture.repository.path())
+            .with_environment("HOME", home.to_str().unwrap())
+            .with_environment("USER", "treekeeper")
+    };
+    let with_state =
+        |state: &std::path::Path| machine().with_environment("XDG_STATE_HOME", state.to_str().unwrap());
+    let shell = machine().with_environment("SUDO_USER", "ada");
+
+    // The mirror of an earlier release's shell stays in use until a unit has run.
+    fixture.commit_value("first");
+    with_state(&home.join(".local/state")).run(&["sync"]).expect(0);
+    shell.run(&["plan"]).expect(0);
+    assert!(!home.join("mirrors").exists());
+
+    for value in ["second", "third"] {
+        fixture.commit_value(value);
+        with_state(&state).run(&["sync"]).expect(0);
+    }
+    std::fs::remove_dir_all(fixture.repository.path()).unwrap();
+    shell.run(&["rollback", "1"]).expect(0);
+    assert!(shell.stdout(&["history"]).contains("ada@"));
+}

@@ -11,6 +11,13 @@ image:
 # One replica is the leader, and another takes over if it stops.
 replicas: 2
 
+# Keeps the state directory in a volume for each replica. The pods then belong to a StatefulSet.
+persistence:
+  enabled: false
+  size: 1Gi
+  # Empty: the cluster's default class.
+  storageClass: ""
+
 # The machine configuration. The chart overrides `listen`, `tokens`, `hosts` and `allow_plaintext` in [serve].
 config: |
   zookeeper = "zookeeper:2181"

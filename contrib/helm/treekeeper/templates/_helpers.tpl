@@ -11,6 +11,12 @@ A release name that breaks these rules gets a hash, which keeps prod.eu apart fr
 {{- end -}}
 {{- end }}
 
+{{/* A StatefulSet with a name of over 52 characters cannot create pods, since their revision label is too long. */}}
+{{- define "treekeeper.statefulSetName" -}}
+{{- $name := include "treekeeper.name" . -}}
+{{- gt (len $name) 52 | ternary (printf "%s-%s" (trunc 43 $name) (sha256sum $name | trunc 8)) $name -}}
+{{- end }}
+
 {{- define "treekeeper.selector" -}}
 app.kubernetes.io/name: treekeeper
 app.kubernetes.io/instance: {{ .Release.Name | quote }}

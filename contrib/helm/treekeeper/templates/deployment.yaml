@@ -4,11 +4,34 @@
 {{- range .Values.env }}{{ $_ := set $overridden .name true }}{{ end -}}
 {{- $hasTmp := false -}}
 {{- range .Values.extraVolumeMounts }}{{ if eq .mountPath "/tmp" }}{{ $hasTmp = true }}{{ end }}{{ end -}}
+{{- /* `helm upgrade --reuse-values` skips values.yaml, so these values need their defaults here too. */ -}}
+{{- $persistence := .Values.persistence | default dict -}}
 apiVersion: apps/v1
+{{- if $persistence.enabled }}
+kind: StatefulSet
+metadata:
+  {{- set (include "treekeeper.metadata" . | fromYaml) "name" (include "treekeeper.statefulSetName" .) | toYaml | nindent 2 }}
+spec:
+  serviceName: {{ include "treekeeper.name" . }}
+  # A pod is not ready while ZooKeeper is down, which must not keep the others from starting.
+  podManagementPolicy: Parallel
+  volumeClaimTemplates:
+    - apiVersion: v1
+      kind: PersistentVolumeClaim
+      metadata: {name: state}
+      spec:
+        accessModes: [ReadWriteOnce]
+        {{- with $persistence.storageClass }}
+        storageClassName: {{ quote . }}
+        {{- end }}
+        resources:
+          requests: {storage: {{ $persistence.size | default "1Gi" | quote }}}
+{{- else }}
 kind: Deployment
 metadata:
   {{- include "treekeeper.metadata" . | nindent 2 }}
 spec:
+{{- end }}
   replicas: {{ .Values.replicas }}
   selector:
     matchLabels:
@@ -104,9 +127,11 @@ spec:
             {{- toYaml . | nindent 12 }}
             {{- end }}
       volumes:
+        {{- if not $persistence.enabled }}
         # The mirror is fetched again after a pod is replaced.
         - name: state
           emptyDir: {}
+        {{- end }}
         {{- if not $hasTmp }}
         - name: tmp
           emptyDir: {}

@@ -16,6 +16,7 @@ fn a_restricted_namespace_accepts_the_chart_and_the_manifests() {
     check_that_root_is_refused(&cluster);
     check_install_upgrade_and_rollback(&cluster);
     check_release_names(&cluster);
+    check_persistence(&cluster);
     // The API server warns about each pod template that violates the level.
     cluster.run("kubectl", "apply --filename manifests/ --warnings-as-errors");
     cluster.run("kubectl", "create job once --from cronjob/treekeeper-sync");
@@ -87,6 +88,30 @@ fn check_install_upgrade_and_rollback(cluster: &Kubernetes) {
 
     cluster.run("helm", "uninstall prod");
     assert_eq!(kinds(&objects()), "");
+}
+
+fn check_persistence(cluster: &Kubernetes) {
+    let name = "p".repeat(53);
+    let list = |kind: &str| cluster.list(&format!("{kind} --selector app.kubernetes.io/instance={name}"));
+    let upgrade = |values: &str| {
+        cluster.run(
+            "helm",
+            &format!("upgrade {name} ./chart --reuse-values --set {values}"),
+        )
+    };
+
+    cluster.run("helm", &format!("install {name} ./chart"));
+    upgrade("persistence.enabled=true,persistence.storageClass=fast");
+    upgrade("replicas=3");
+    wait("three pods with a claim", || {
+        let has_claim = |pod: &&Value| pod["spec"]["volumes"].to_string().contains("claimName");
+        list("pods").iter().filter(has_claim).count() == 3
+    });
+
+    let claims = list("persistentvolumeclaims");
+    assert_eq!(claims.len(), 3);
+    assert_eq!(claims[0]["spec"]["storageClassName"], "fast");
+    assert!(list("deployments").is_empty());
 }
 
 fn check_release_names(cluster: &Kubernetes) {

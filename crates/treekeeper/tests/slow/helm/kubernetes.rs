@@ -49,7 +49,7 @@ impl Kubernetes {
         });
         cluster.launch("kube-controller-manager", controllers, &format!(
             "--kubeconfig kubeconfig --bind-address 127.0.0.1 --secure-port {controllers} --leader-elect=false \
-             --controllers deployment,replicaset,serviceaccount,job,disruption"
+             --controllers deployment,replicaset,statefulset,serviceaccount,job,disruption"
         ));
         cluster.run("kubectl", &format!("create namespace {NAMESPACE}"));
         for mode in ["enforce", "warn"] {

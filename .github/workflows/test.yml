@@ -18,9 +18,12 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 240
     # The tests use Debian 12's ZooKeeper, Chromium and ClickHouse, and need an init process that reaps orphans.
+    # One test of `test-all` hides /proc with unshare and mount, which Docker's default profiles deny.
     container:
       image: docker.io/library/rust:1.95-bookworm
-      options: --init --shm-size 1g
+      options: >-
+        --init --shm-size 1g
+        ${{ inputs.target == 'test-all' && '--cap-add SYS_ADMIN --security-opt apparmor=unconfined' || '' }}
     env:
       TARGET: ${{ inputs.target || 'test' }}
       CARGO_INCREMENTAL: "0"

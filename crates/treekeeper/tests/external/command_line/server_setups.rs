@@ -19,7 +19,6 @@ use crate::support::keys::{ClientCertificate, Keys, start_with_sasl_and, start_w
 use crate::support::other_client::{OtherClient, wait, with_sasl};
 use crate::support::requests::state;
 use crate::support::server::Server;
-use crate::support::server::status_of_release;
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n";
@@ -62,11 +61,7 @@ fn without_persistent_watches_the_daemon_warns_and_rescans() {
     let manager = "-Dzookeeper.watchManagerName=org.apache.zookeeper.server.watch.WatchManagerOptimized";
     let zookeeper = ZooKeeper::start_with(&[], &[manager.to_owned()]);
     let fixture = fixture_on(&zookeeper);
-    let findings = fixture
-        .treekeeper
-        .run(&["doctor"])
-        .expect(status_of_release())
-        .stdout;
+    let findings = fixture.treekeeper.run(&["doctor"]).expect(0).stdout;
     assert!(findings.contains("zookeeper.watchManagerName"), "{findings}");
     let arguments = ["serve", "--listen", "127.0.0.1:0", "--rescan", "1s"];
     let mut daemon = Foreground::start_with_messages(&fixture.treekeeper, &arguments);

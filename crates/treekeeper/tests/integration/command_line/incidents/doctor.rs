@@ -10,7 +10,6 @@ use treekeeper_zookeeper::{Acl, Permissions};
 use crate::support::fixture::Fixture;
 use crate::support::locks::{OtherClientLock, Style};
 use crate::support::other_client::{OtherClient, wait};
-use crate::support::server::status_of_release;
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n";
@@ -20,7 +19,6 @@ const ELSEWHERE: [&str; 3] = ["git", "server", "session"];
 
 /// Runs it, and returns the findings that are the same everywhere, without times.
 fn reported(fixture: &Fixture, arguments: &[&str], status: i32) -> String {
-    let status = status.max(status_of_release());
     let before = fixture.freeze();
     let output = fixture
         .treekeeper
@@ -101,12 +99,11 @@ fn a_synced_cluster_is_well() {
     ok clock: no znode has a timestamp in the future
     ok request size: the server accepts 524288 bytes, the size of the largest transaction
     ");
-    let text = fixture
-        .treekeeper
-        .run(&["doctor"])
-        .expect(status_of_release())
-        .stdout;
-    let server = ["warning  server ", "fail     server "][status_of_release() as usize];
+    let text = fixture.treekeeper.run(&["doctor"]).expect(0).stdout;
+    let server = match treekeeper_testkit::launcher::other_version().as_deref() {
+        Some("3.8.6" | "3.9.6") => "ok       server ",
+        _ => "warning  server ",
+    };
     for start in ["ok       git ", server, "ok       request size  "] {
         assert!(
             text.lines().any(|line| line.starts_with(start)),
@@ -114,13 +111,7 @@ fn a_synced_cluster_is_well() {
         );
     }
     assert!(text.contains(" runs 3."), "{text}");
-    assert!(
-        text.lines()
-            .last()
-            .unwrap()
-            .ends_with([" 0 failures.", " 1 failure."][status_of_release() as usize]),
-        "{text}"
-    );
+    assert!(text.lines().last().unwrap().ends_with(" 0 failures."), "{text}");
 }
 
 #[test]

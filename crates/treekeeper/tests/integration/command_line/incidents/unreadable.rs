@@ -9,7 +9,6 @@ use treekeeper_zookeeper::{Acl, CreateMode, Permissions};
 use crate::support::fixture::{Fixture, LOCK};
 use crate::support::other_client::{OtherClient, wait};
 use crate::support::requests::{get, state};
-use crate::support::server::status_of_release;
 
 const GOOD: &str = "/a\n  n = 1\n  /b\n";
 
@@ -39,7 +38,7 @@ fn an_unreadable_holder_of_the_lock_is_shown_waited_for_and_broken() {
         let printed = fixture.treekeeper.stdout(&line.split(' ').collect::<Vec<_>>());
         crate::command_line::program::json::check(schema, &printed, line);
     }
-    fixture.treekeeper.run(&["doctor"]).expect(status_of_release());
+    fixture.treekeeper.run(&["doctor"]).expect(0);
     fixture.commit("second", &[("a.zk", "/a\n")]);
     let refusal = fixture
         .treekeeper

@@ -10,7 +10,6 @@ use serde_json::Value;
 
 use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
-use crate::support::server::status_of_release;
 use crate::support::treekeeper::Treekeeper;
 
 const GOOD: &str = "/a\n  n = 1\n  password = 'x'\n  /b\n";
@@ -154,10 +153,6 @@ fn every_command_prints_one_object_of_its_schema() {
         fs::write(directory.join(name), text).unwrap();
     }
     for (schema, status, line) in STORY {
-        let status = match *line {
-            "doctor" => &status_of_release(),
-            _ => status,
-        };
         run(&fixture.treekeeper, schema, *status, line);
     }
     // What an agent writes.

@@ -2,7 +2,6 @@
 //! credentials.
 
 use crate::support::fixture::Fixture;
-use crate::support::server::status_of_release;
 use crate::support::treekeeper::{Output, Treekeeper};
 
 const CANARY: &str = "canary-7f3a";
@@ -167,8 +166,7 @@ fn secret_values_are_never_reported() {
         &["audit", "--json"],
         &["sync"],
     ] {
-        let is_judged = arguments == ["doctor"];
-        run(arguments, if is_judged { status_of_release() } else { 0 });
+        run(arguments, 0);
     }
     run(&["set", "/a", &format!("password='{CANARY}-three'")], 0);
     for arguments in [&["capture", "-v", "--dry-run"][..], &["capture", "--json"]] {

@@ -81,3 +81,30 @@ pub fn play_guide(name: &str, shell: &mut Shell) {
         10,
     );
 }
+
+/// Deploys the result of a shell command, and checks the sync's exit code and words.
+pub fn deploy(shell: &mut Shell, edit: &str, exit: i32, words: &str) {
+    let (said, code) = shell.run(&format!(
+        "{edit} && git commit -qam Edit && git push -q && treekeeper sync --wait"
+    ));
+    assert!(code == exit && said.contains(words), "{edit}: {code}\n{said}");
+}
+
+/// Shortens the guide's health period, and reverts the mistake with which the guide ends.
+pub fn recover_from_guide(shell: &mut Shell) {
+    let shorten = r#"s/^every.*/every = "1s"\nfailures = 5/; s/^period.*/period = "5s"/"#;
+    assert_eq!(
+        shell
+            .run(&format!(
+                "perl -pi -e '{shorten}' ~/.config/treekeeper/treekeeper.toml"
+            ))
+            .1,
+        0
+    );
+    revert(shell);
+}
+
+/// Reverts the last commit, which must make the application healthy.
+pub fn revert(shell: &mut Shell) {
+    deploy(shell, "git revert --no-commit HEAD", 0, "has passed");
+}

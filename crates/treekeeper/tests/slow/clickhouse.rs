@@ -8,7 +8,7 @@ use std::process::Command;
 use treekeeper_testkit::launcher::free_ports;
 use treekeeper_testkit::waiting::wait;
 
-use crate::adopted::{Adopted, play_guide, printed};
+use crate::adopted::{Adopted, deploy, play_guide, printed, recover_from_guide, revert};
 use crate::parts::{Part, program};
 use crate::support::other_client::OtherClient;
 use crate::support::pages::Shell;
@@ -99,4 +99,33 @@ fn the_guide_does_what_it_says() {
     let (_server, port) = start(shell.fixture.connect(), directory.path());
     shell.names.push(("localhost:8123", format!("127.0.0.1:{port}")));
     play_guide("clickhouse", &mut shell);
+    recover_from_guide(&mut shell);
+
+    let write = |shards: &str| format!("echo '<first>{shards}</first>' >clickhouse/remote_servers");
+    let replica = "<replica><host>127.0.0.1</host><port>9</port></replica>";
+    for shards in [
+        "<shard><replica><host>127.0.0.1</host></replica></shard>".to_owned(),
+        "<shard><replica><port>9</port></replica></shard>".to_owned(),
+        format!("<shard><weight>heavy</weight>{replica}</shard>"),
+        format!("<shard><internal_replication>ture</internal_replication>{replica}</shard>"),
+        format!("<shrad>{replica}</shrad>"),
+    ] {
+        deploy(&mut shell, &write(&shards), 9, "healthy again");
+        revert(&mut shell);
+    }
+
+    for (shards, replicas) in [
+        (format!("<shard>{replica}{replica}</shard>"), "2\n"),
+        (format!("<shard>{replica}<!-- {replica} --></shard>"), "1\n"),
+        (format!("<shard>{replica}</shard>").repeat(3), "3\n"),
+        (
+            format!("<shard>\n  <weight>2</weight>\n  {replica}\n</shard>"),
+            "1\n",
+        ),
+        (replica.replace("replica", "node").repeat(2), "2\n"),
+    ] {
+        deploy(&mut shell, &write(&shards), 0, "has passed");
+        let count = "curl --silent localhost:8123 --data 'select count() from system.clusters'";
+        assert_eq!(shell.run(count).0, replicas, "{shards}");
+    }
 }

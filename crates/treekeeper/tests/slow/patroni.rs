@@ -10,7 +10,7 @@ use tempfile::TempDir;
 use treekeeper_testkit::launcher::free_ports;
 use treekeeper_testkit::waiting::wait;
 
-use crate::adopted::{Adopted, play_guide, printed};
+use crate::adopted::{Adopted, deploy, play_guide, printed, recover_from_guide, revert};
 use crate::parts::{Part, program};
 use crate::support::other_client::OtherClient;
 use crate::support::pages::Shell;
@@ -152,6 +152,51 @@ fn the_guide_does_what_it_says() {
         .names
         .push(("localhost:5432", format!("127.0.0.1:{}", patroni.port)));
     play_guide("patroni", &mut shell);
+    recover_from_guide(&mut shell);
+
+    let write = |settings: &str, parameters: &str, method: &str| {
+        let rules = format!(r#"["host all,replication all 127.0.0.1/32 trust", "local all all {method}"]"#);
+        let postgresql =
+            format!(r#"{{"pg_hba": {rules}, "parameters": {{{parameters} "work_mem": "8MB"}}}}"#);
+        format!(r#"echo '{{{settings} "loop_wait": 1, "postgresql": {postgresql}}}' >patroni/orders.json"#)
+    };
+    for (settings, parameters) in [
+        // These are in effect already, so Patroni does not write them.
+        (
+            "",
+            r#""fsync": true, "temp_buffers": "8192kB", "checkpoint_timeout": "300s", "seq_page_cost": 1.0,"#,
+        ),
+        ("", r#""wal_keep_segments": 32, "wal_level": "hot_standby","#),
+        ("", r#""max_connections": 150, "shared_buffers": "64MB","#),
+        (r#""ttl": "60", "failsafe_mode": true,"#, ""),
+        (
+            "",
+            r#""timezone": "Europe/Berlin", "auto_explain.log_analyze": true,"#,
+        ),
+    ] {
+        deploy(&mut shell, &write(settings, parameters, "trust"), 0, "has passed");
+    }
+    patroni.wait_for("timezone", "Europe/Berlin");
+
+    for (edit, words) in [
+        (
+            write("", r#""timezone": "Europe/Berln","#, "trust"),
+            "PostgreSQL refused timezone",
+        ),
+        (write(r#""ttl": "60s","#, "", "trust"), "Patroni ignores ttl"),
+        (
+            write(r#""maximum_lag_on_failover": "16MB","#, "", "trust"),
+            "ignores maximum_lag",
+        ),
+        (
+            write("", r#""max_connections": 10,"#, "trust"),
+            "Patroni refused max_connections",
+        ),
+        (write("", "", "turst"), "of pg_hba.conf"),
+    ] {
+        deploy(&mut shell, &edit, 9, words);
+        revert(&mut shell);
+    }
 }
 
 #[test]

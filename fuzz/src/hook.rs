@@ -1,6 +1,6 @@
 //! The law of webhooks, which needs the crate `treekeeper` itself.
 
-use treekeeper::server::{Followed, HookSecrets, Hooks};
+use treekeeper_daemon::server::{Followed, HookSecrets, Hooks};
 
 const SECRET: &str = "correct horse battery staple";
 

@@ -12,13 +12,13 @@ use std::sync::Arc;
 
 use memkeeper::database::{Connect, Connected, Database, DatabaseOptions, SessionId};
 use memkeeper::wire::{self, Frame, Operation};
-use treekeeper_core::expression::{evaluate, evaluate_property};
-use treekeeper_core::layer::{self, Rules};
-use treekeeper_core::model::{
+use treekeeper_model::model::{
     DataVersion, DesiredTree, LiveNode, LiveTree, ZnodePath, Zxid, decode, encode, json_value, write_json,
 };
-use treekeeper_core::plan::{Change, DiffOptions, Plan, diff};
-use treekeeper_core::treefile::{FileTree, ParseLimits, SourceFile, canonical, parse, to_json};
+use treekeeper_sources::expression::{evaluate, evaluate_property};
+use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::treefile::{FileTree, ParseLimits, SourceFile, canonical, parse, to_json};
+use treekeeper_sync::plan::{Change, DiffOptions, Plan, diff};
 use treekeeper_testkit::wire as client;
 
 pub use readers::{backup, ledger, properties, xml, yaml};

@@ -2,12 +2,12 @@
 
 use std::sync::Arc;
 
-use treekeeper_core::document::{Document, Format};
-use treekeeper_core::layer::{LayerLimits, leaves};
-use treekeeper_core::model::backup::{PartName, read_index};
-use treekeeper_core::model::{Layout, Mount, Observed};
 use treekeeper_core::promotion::{LEDGER_PATH, Ledger};
-use treekeeper_core::treefile::SourceFile;
+use treekeeper_model::model::backup::{PartName, read_index};
+use treekeeper_model::model::{Layout, Mount, Observed};
+use treekeeper_sources::document::{Document, Format};
+use treekeeper_sources::layer::{LayerLimits, leaves};
+use treekeeper_sources::treefile::SourceFile;
 
 /// A properties file: see [`keys`].
 pub fn properties(bytes: &[u8]) {

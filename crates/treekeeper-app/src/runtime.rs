@@ -5,7 +5,7 @@ use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::Runtime;
-use treekeeper_core::operation::Timestamp;
+use treekeeper_sync::operation::Timestamp;
 
 use crate::progress::NOTE;
 

@@ -5,8 +5,12 @@
 //! arguments. The shell does all input and output. This crate has the top layers, and re-exports the modules of the three
 //! crates below it.
 
+// The paths of earlier releases, which `tidy` forbids in this workspace.
+#[doc(hidden)]
 pub use treekeeper_model::{code, model};
+#[doc(hidden)]
 pub use treekeeper_sources::{capture, document, expression, layer, treefile};
+#[doc(hidden)]
 pub use treekeeper_sync::{
     access, action, convergence, exchange, gate, intervention, operation, plan, reconciler, snapshot, solr,
 };

@@ -5,17 +5,17 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::follow_up::FollowUps;
+use treekeeper_model::model::lock_queue::Contender;
+use treekeeper_model::model::pauses::Pauses;
+use treekeeper_model::model::rewind::Rewind;
+use treekeeper_model::model::{Observed, RecordFault};
+use treekeeper_sync::gate::{HostConvergence, HostRules};
+use treekeeper_sync::operation::HeldDrift;
+use treekeeper_sync::reconciler::{Heals, StoredHeals};
 
-use crate::gate::{HostConvergence, HostRules};
-use crate::model::cluster::ClusterReading;
-use crate::model::follow_up::FollowUps;
-use crate::model::lock_queue::Contender;
-use crate::model::pauses::Pauses;
-use crate::model::rewind::Rewind;
-use crate::model::{Observed, RecordFault};
-use crate::operation::HeldDrift;
 use crate::promotion::{ClusterBlocker, ClusterHealth, Ledger, WatchRules};
-use crate::reconciler::{Heals, StoredHeals};
 
 /// The state of a cluster, apart from its managed tree.
 #[derive(Clone, Debug, PartialEq, Eq)]

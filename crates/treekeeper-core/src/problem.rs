@@ -3,10 +3,10 @@
 use std::error::Error;
 use std::fmt;
 
-use crate::code::Code;
-use crate::model::Phrase;
-use crate::model::remedy::Remedy;
-use crate::operation::Failure;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Phrase;
+use treekeeper_model::model::remedy::Remedy;
+use treekeeper_sync::operation::Failure;
 
 /// The kind of a problem, which determines a command's exit code or a response's status.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,6 +1,7 @@
 //! Parses znode paths that a user typed.
 
-use crate::model::{ZnodePath, quoted};
+use treekeeper_model::model::{ZnodePath, quoted};
+
 use crate::problem::Problem;
 
 /// Parses a path that a user typed. Repeated and trailing slashes are dropped, as zc.zk's client does.

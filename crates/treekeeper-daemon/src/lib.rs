@@ -6,12 +6,6 @@
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
 #[cfg(feature = "agent")]
-use treekeeper_app::process;
-use treekeeper_app::{app, engine, program, progress, system, zk};
-#[cfg(feature = "serve")]
-use treekeeper_app::{git, http, runtime};
-
-#[cfg(feature = "agent")]
 pub mod agent;
 #[cfg(feature = "serve")]
 pub mod daemon;

@@ -2,13 +2,13 @@
 
 use std::fmt::Write;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::gate::Blocker;
-use treekeeper_core::model::remedy::Retry;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::operation::{Failure, Outcome, Receipt};
-use treekeeper_core::plan::{self, DisplayOptions, Secrets};
-use treekeeper_core::report::remedies::{Command, sentence, sentences};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::remedy::Retry;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{Failure, Outcome, Receipt};
+use treekeeper_sync::plan::{self, DisplayOptions, Secrets};
+use treekeeper_sync::remedies::{Command, sentence, sentences};
 
 use crate::checker::{Cause, Ending};
 use crate::world::World;

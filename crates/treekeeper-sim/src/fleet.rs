@@ -5,8 +5,8 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use memkeeper::database::CreateMode;
-use treekeeper_core::action::Overrides;
-use treekeeper_core::model::Bump;
+use treekeeper_model::model::Bump;
+use treekeeper_sync::action::Overrides;
 
 use crate::actors::{self, Ask, Plain, Scene, Setting};
 use crate::checker::{Limits, Who};

@@ -2,16 +2,16 @@
 
 use std::sync::Arc;
 
-use treekeeper_core::exchange::Expected;
-use treekeeper_core::gate::Relation;
-use treekeeper_core::layer::{self, Rules};
-use treekeeper_core::model::acl::{ALL, READ};
-use treekeeper_core::model::acl_rules::AclRule;
-use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{DesiredTree, Revision};
-use treekeeper_core::operation::stepper::Answer;
-use treekeeper_core::operation::{Failure, KnownCommits};
-use treekeeper_core::treefile::SourceFile;
+use treekeeper_model::model::acl::{ALL, READ};
+use treekeeper_model::model::acl_rules::AclRule;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{DesiredTree, Revision};
+use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::treefile::SourceFile;
+use treekeeper_sync::exchange::Expected;
+use treekeeper_sync::gate::Relation;
+use treekeeper_sync::operation::stepper::Answer;
+use treekeeper_sync::operation::{Failure, KnownCommits};
 
 use crate::commit::{Commit, READER};
 use crate::repository::{Ancestry, Mirror, Repository};

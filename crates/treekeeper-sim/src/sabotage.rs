@@ -7,15 +7,16 @@
 use std::cell::Cell;
 use std::rc::Rc;
 
-use crate::planted::DAMAGED;
 use memkeeper::database::Write;
-use treekeeper_core::exchange::{Found, Kind, Mode, Multi, NewNode, Stat, ZkReply, ZkRequest};
-use treekeeper_core::model::cluster::{HOSTS_PATH, ROSTER_PATH, SLOTS_PATH, STATE_PATH};
-use treekeeper_core::model::lock_queue::{KAZOO_LOCK, ZKTOOLS_LOCK};
-use treekeeper_core::operation::{Op, OpFault, Transaction};
 use treekeeper_core::promotion::LEDGER_PATH;
-use treekeeper_core::reconciler::HEALS_PATH;
-use treekeeper_core::reconciler::election::LEADER_PATH;
+use treekeeper_model::model::cluster::{HOSTS_PATH, ROSTER_PATH, SLOTS_PATH, STATE_PATH};
+use treekeeper_model::model::lock_queue::{KAZOO_LOCK, ZKTOOLS_LOCK};
+use treekeeper_sync::exchange::{Found, Kind, Mode, Multi, NewNode, Stat, ZkReply, ZkRequest};
+use treekeeper_sync::operation::{Op, OpFault, Transaction};
+use treekeeper_sync::reconciler::HEALS_PATH;
+use treekeeper_sync::reconciler::election::LEADER_PATH;
+
+use crate::planted::DAMAGED;
 
 /// Where candidates of the lock are.
 const QUEUES: [&str; 2] = [ZKTOOLS_LOCK, KAZOO_LOCK];

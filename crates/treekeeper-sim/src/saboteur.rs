@@ -2,11 +2,11 @@
 //! receives.
 
 use memkeeper::database::{Create, CreateMode};
-use treekeeper_core::gate::Relation;
-use treekeeper_core::model::cluster::{ClusterReading, StateNode};
-use treekeeper_core::model::{ClusterVersion, LiveTree, Observed, SharedBytes, ZnodePath};
-use treekeeper_core::operation::stepper::{Answer, Request};
-use treekeeper_core::operation::{CommitAnswer, LockAnswer};
+use treekeeper_model::model::cluster::{ClusterReading, StateNode};
+use treekeeper_model::model::{ClusterVersion, LiveTree, Observed, SharedBytes, ZnodePath};
+use treekeeper_sync::gate::Relation;
+use treekeeper_sync::operation::stepper::{Answer, Request};
+use treekeeper_sync::operation::{CommitAnswer, LockAnswer};
 
 use crate::process::Session;
 use crate::repository::Mirror;

@@ -4,17 +4,16 @@ use std::cell::RefCell;
 use std::rc::Rc;
 use std::time::Duration;
 
-use crate::checker::DataRules;
-use treekeeper_core::action::Overrides;
 use treekeeper_core::admission::ServiceRules;
-use treekeeper_core::gate::HostRules;
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{Bump, OnDrift};
-use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{Bump, OnDrift};
+use treekeeper_sync::action::Overrides;
+use treekeeper_sync::gate::HostRules;
+use treekeeper_sync::reconciler::{Drift, Schedule, Syncing};
 
 use crate::actors::{self, Ask, ClusterSettings, Daemons, Fleet, Scene, Setting};
-use crate::checker::{Checker, Ending, Limits};
+use crate::checker::{Checker, DataRules, Ending, Limits};
 use crate::random::Random;
 use crate::repository::Repository;
 use crate::sabotage::Bug;

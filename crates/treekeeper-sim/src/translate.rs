@@ -6,12 +6,13 @@ use memkeeper::database::{
     Acl as Entry, Check, Create, CreateMode, Delete, ErrorCode, MultiResult, Permissions, Reads, Request,
     Response, SetData, Write,
 };
-use treekeeper_core::exchange::Write as Planned;
-use treekeeper_core::exchange::{Created, Found, Kind, Mode, Multi, NewNode, Read, Stat, ZkReply, ZkRequest};
-use treekeeper_core::model::acl::{Acl, AclEntry, Identity};
-use treekeeper_core::model::{ZnodePath, Zxid};
-use treekeeper_core::operation::{Commitment, OpFault};
-use treekeeper_core::plan::acls::{FoundAcl, LiveAcl};
+use treekeeper_model::model::acl::{Acl, AclEntry, Identity};
+use treekeeper_model::model::{ZnodePath, Zxid};
+use treekeeper_sync::exchange::{
+    Created, Found, Kind, Mode, Multi, NewNode, Read, Stat, Write as Planned, ZkReply, ZkRequest,
+};
+use treekeeper_sync::operation::{Commitment, OpFault};
+use treekeeper_sync::plan::acls::{FoundAcl, LiveAcl};
 
 use crate::world::Outcome;
 

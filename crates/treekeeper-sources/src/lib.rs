@@ -3,7 +3,6 @@
 
 // The workspace's manifest says why this crate depends on it.
 use getrandom as _;
-use treekeeper_model::{code, model};
 
 pub mod capture;
 pub mod document;

@@ -16,14 +16,14 @@ mod undone;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-
-use crate::action::Overrides;
-use crate::code::Code;
-use crate::model::cluster::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{
     ClusterReading, ClusterState, FailingHost, Host, LockStyle, Meaning, StateNode, StopNote,
 };
-use crate::model::protect::{Glob, ProtectedBy, Protection};
-use crate::model::{ClusterVersion, DataVersion, Intent, Observed, Revision, whole_seconds};
+use treekeeper_model::model::protect::{Glob, ProtectedBy, Protection};
+use treekeeper_model::model::{ClusterVersion, DataVersion, Intent, Observed, Revision, whole_seconds};
+
+use crate::action::Overrides;
 
 pub use admission::{Admission, Withheld, replaced_before_heal};
 pub use blocker::Blocker;

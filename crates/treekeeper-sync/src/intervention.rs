@@ -9,16 +9,14 @@ mod decide;
 
 use std::time::Duration;
 
-use jiff::Timestamp;
-
-use crate::code::Code;
-use crate::model::cluster::{ClusterReading, Pin};
-use crate::model::cluster::{FailedDeploy, StateNode};
-use crate::model::remedy::{Fix, Retry};
-use crate::model::{ClusterVersion, Observed, RecordFault, Revision, Value, ZnodePath, printable};
-use crate::operation::{Depth, Failure, Op, OpFault};
-
 use decide::Decision;
+use jiff::Timestamp;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{ClusterReading, FailedDeploy, Pin, StateNode};
+use treekeeper_model::model::remedy::{Fix, Retry};
+use treekeeper_model::model::{ClusterVersion, Observed, RecordFault, Revision, Value, ZnodePath, printable};
+
+use crate::operation::{Depth, Failure, Op, OpFault};
 
 /// The maximum number of attempts when other clients write at the same time, or connections break.
 pub const TRIES_MAX: usize = 5;

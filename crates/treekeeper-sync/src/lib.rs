@@ -1,8 +1,5 @@
 //! The part of treekeeper's pure core that changes one cluster: plans, gates, operations and their ZooKeeper messages.
 
-use treekeeper_model::{code, model};
-use treekeeper_sources::{layer, treefile};
-
 pub mod access;
 pub mod action;
 pub mod convergence;

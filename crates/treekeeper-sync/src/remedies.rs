@@ -10,9 +10,10 @@ pub use self::command::Command;
 use self::fixes::{fixing, of_file};
 use self::safe_steps::safe_steps;
 pub use self::sync_command::{SyncCommand, consequence, overrides_of};
+use treekeeper_model::model::remedy::{CandidateRemedy, Inspect, Remedy, Retry};
+use treekeeper_model::model::{Phrase, Revision, phrase, printable, shell_word};
+
 use crate::gate::{BranchChoice, TargetBranch};
-use crate::model::remedy::{CandidateRemedy, Inspect, Remedy, Retry};
-use crate::model::{Phrase, Revision, phrase, printable, shell_word};
 use crate::plan::saved::SavedFault;
 
 /// The hint beside an orphan in a plan, which names the flag that deletes it.

@@ -2,11 +2,14 @@
 //!
 //! This library exists for the program and its tests; its interface may change with every release.
 
-use treekeeper_app::plaintext;
+// The paths of earlier releases, which `tidy` forbids in this workspace.
+#[doc(hidden)]
 pub use treekeeper_app::{app, engine, git, http, progress, system, zk};
 #[cfg(feature = "agent")]
+#[doc(hidden)]
 pub use treekeeper_daemon::agent;
 #[cfg(feature = "serve")]
+#[doc(hidden)]
 pub use treekeeper_daemon::{daemon, server, supervisor};
 
 pub mod cli;

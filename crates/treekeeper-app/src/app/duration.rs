@@ -3,9 +3,8 @@
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use treekeeper_core::model::quoted;
-
-use treekeeper_core::operation::Timestamp;
+use treekeeper_model::model::quoted;
+use treekeeper_sync::operation::Timestamp;
 
 use super::problem::Problem;
 

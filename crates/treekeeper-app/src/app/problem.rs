@@ -15,7 +15,7 @@ impl From<GitError> for Problem {
 mod tests {
     use std::error::Error;
 
-    use treekeeper_core::code::Code;
+    use treekeeper_model::code::Code;
 
     use super::*;
     use crate::zk::ZkError;

@@ -4,7 +4,7 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::CANCEL_GRACE;
-use treekeeper_core::operation::Failure;
+use treekeeper_sync::operation::Failure;
 
 use super::problem::Problem;
 use crate::zk::{Session, SessionOptions};

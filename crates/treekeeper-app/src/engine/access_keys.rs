@@ -6,12 +6,12 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use toml::Spanned;
-use treekeeper_core::layer::EncryptedFiles;
-use treekeeper_core::model::acl::permissions;
-use treekeeper_core::model::acl_rules::AclRule;
-use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{FilePattern, quoted};
-use treekeeper_core::treefile::{Label, SourceFile};
+use treekeeper_model::model::acl::permissions;
+use treekeeper_model::model::acl_rules::AclRule;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{FilePattern, quoted};
+use treekeeper_sources::layer::EncryptedFiles;
+use treekeeper_sources::treefile::{Label, SourceFile};
 
 /// The maximum number of globs in all ACL rules of a file.
 const ACL_GLOBS_MAX: usize = 10_000;

@@ -1,11 +1,10 @@
 //! Requests to the servers after an operation has ended, mostly to complete its receipt. Their failures do not change
 //! the outcome.
 
-use treekeeper_core::model::backup::BACKUPS_PATH;
-use treekeeper_core::model::{SharedBytes, ZnodePath};
-use treekeeper_core::operation::Unsaved;
-use treekeeper_core::operation::{Op, Receipt, Restricted};
-use treekeeper_core::plan::{Change, Plan};
+use treekeeper_model::model::backup::BACKUPS_PATH;
+use treekeeper_model::model::{SharedBytes, ZnodePath};
+use treekeeper_sync::operation::{Op, Receipt, Restricted, Unsaved};
+use treekeeper_sync::plan::{Change, Plan};
 
 use crate::zk::{self, Session};
 

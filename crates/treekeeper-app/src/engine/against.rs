@@ -5,22 +5,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use treekeeper_core::code::Code;
-use treekeeper_core::gate::{Blocker, Relation};
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_core::model::pauses::Pauses;
-use treekeeper_core::model::{LiveTree, Revision, ZnodePath};
-use treekeeper_core::model::{Observed, phrase};
-use treekeeper_core::operation::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{ClusterReading, LockStyle};
+use treekeeper_model::model::pauses::Pauses;
+use treekeeper_model::model::{LiveTree, Observed, Revision, ZnodePath, phrase};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::gate::{Blocker, Relation};
+use treekeeper_sync::operation::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
     Failure, Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Receipt, Scope, ServerCheckAnswer,
     Shell, Store, Survey, Timestamp,
 };
-use treekeeper_core::plan::acls::FoundAcl;
-use treekeeper_core::plan::{Change, Plan};
-use treekeeper_core::snapshot::Snapshot;
-use treekeeper_core::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
+use treekeeper_sync::plan::acls::FoundAcl;
+use treekeeper_sync::plan::{Change, Plan};
+use treekeeper_sync::snapshot::Snapshot;
+use treekeeper_sync::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 use super::annotate::annotate;
 use super::{Job, RepositorySource, no_repository};
@@ -194,7 +193,7 @@ fn needs_server<'a, T: 'a>(action: &str) -> Pending<'a, T> {
 }
 
 fn not_in_snapshot(lacking: &ZnodePath) -> Failure {
-    let shown = treekeeper_core::model::printable(lacking.as_str()).into_owned();
+    let shown = treekeeper_model::model::printable(lacking.as_str()).into_owned();
     Failure::new(format!(
         "{shown} exists and the commit defines it, but the snapshot does not contain it"
     ))

@@ -1,9 +1,9 @@
 //! Completes a receipt with facts about the files that the operation did not read.
 
-use treekeeper_core::gate::Blocker;
-use treekeeper_core::layer::unmounted_warning;
-use treekeeper_core::model::{ClusterVersion, Revision};
-use treekeeper_core::operation::{Outcome, Receipt};
+use treekeeper_model::model::{ClusterVersion, Revision};
+use treekeeper_sources::layer::unmounted_warning;
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{Outcome, Receipt};
 
 use crate::git::{EntryChange, Mirror, is_tree_file};
 

@@ -1,9 +1,9 @@
 //! Runs the `[[before_sync]]` commands that may refuse a plan.
 
-use treekeeper_core::gate::Blocker;
-use treekeeper_core::model::printable;
-use treekeeper_core::operation::ApprovalRequest;
 use treekeeper_core::report::plan::masked_json;
+use treekeeper_model::model::printable;
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::ApprovalRequest;
 
 use crate::program::{Output, Program, ProgramError};
 

@@ -2,9 +2,9 @@
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::Mirrored;
-use treekeeper_core::model::Revision;
-use treekeeper_core::operation::Failure;
 use treekeeper_core::promotion::Branch;
+use treekeeper_model::model::Revision;
+use treekeeper_sync::operation::Failure;
 
 use super::RepositorySource;
 use super::git_failure::failure;

@@ -5,10 +5,9 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use toml::Spanned;
-
-use treekeeper_core::model::DesiredTree;
-use treekeeper_core::solr::DeclaredCollection;
-use treekeeper_core::treefile::{Diagnostic, Label, SourceFile};
+use treekeeper_model::model::DesiredTree;
+use treekeeper_sources::treefile::{Diagnostic, Label, SourceFile};
+use treekeeper_sync::solr::DeclaredCollection;
 
 /// The declared collections by name, each with its place.
 #[derive(Clone, Debug, Default)]

@@ -4,10 +4,10 @@
 use std::fmt;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use treekeeper_core::gate::Relation;
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::Revision;
-use treekeeper_core::operation::{Failure, KnownCommits};
+use treekeeper_model::model::Revision;
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::gate::Relation;
+use treekeeper_sync::operation::{Failure, KnownCommits};
 
 use super::commit_tree::CommitTree;
 

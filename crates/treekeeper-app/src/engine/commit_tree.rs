@@ -6,11 +6,11 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use treekeeper_core::layer::validation::{Checks, ValidationSummary};
-use treekeeper_core::layer::{self, Assembly, DeclaredMount, Rules, Vault};
-use treekeeper_core::model::{DesiredTree, Revision};
-use treekeeper_core::operation::{Evaluation, Failure, ValidFiles};
-use treekeeper_core::treefile::{Diagnostic, SourceFile};
+use treekeeper_model::model::{DesiredTree, Revision};
+use treekeeper_sources::layer::validation::{Checks, ValidationSummary};
+use treekeeper_sources::layer::{self, Assembly, DeclaredMount, Rules, Vault};
+use treekeeper_sources::treefile::{Diagnostic, SourceFile};
+use treekeeper_sync::operation::{Evaluation, Failure, ValidFiles};
 
 use super::decrypt::Decrypters;
 use super::file_values::with_file_values;

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::controller::{self, WatchError};
-use treekeeper_core::exchange::Client;
-use treekeeper_core::model::cluster::{LockStyle, OWN_PATH};
-use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath, Zxid};
-use treekeeper_core::operation::Scope;
-use treekeeper_core::plan::{DiffCache, TreeDigest};
 use treekeeper_core::problem::Problem;
+use treekeeper_model::model::cluster::{LockStyle, OWN_PATH};
+use treekeeper_model::model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath, Zxid};
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::operation::Scope;
+use treekeeper_sync::plan::{DiffCache, TreeDigest};
 
 use super::live::{CacheClient, CacheRequest, LiveTreeSource};
 use crate::zk::{

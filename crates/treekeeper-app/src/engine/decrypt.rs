@@ -5,8 +5,8 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use treekeeper_core::layer::{Decrypt, Destination, EncryptedFiles, Vault};
-use treekeeper_core::model::{SharedBytes, printable};
+use treekeeper_model::model::{SharedBytes, printable};
+use treekeeper_sources::layer::{Decrypt, Destination, EncryptedFiles, Vault};
 
 use crate::program::{Output, Program, ProgramError};
 

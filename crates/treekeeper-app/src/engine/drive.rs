@@ -10,12 +10,11 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-
-use treekeeper_core::exchange::LastReading;
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_core::model::{ClusterVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
-use treekeeper_core::operation::{
+use treekeeper_model::model::cluster::{ClusterReading, LockStyle};
+use treekeeper_model::model::{ClusterVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::exchange::LastReading;
+use treekeeper_sync::operation::{
     CommitAnswer, Commitment, Depth, Evaluation, Event, Failure, FailureKind, Fetched, KnownCommits,
     LockAnswer, Outcome, Receipt, Restricted, Scope, Timestamp,
 };

@@ -4,9 +4,9 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::SharedBytes;
-use treekeeper_core::treefile::{FileValues, NotReadable, SourceFile, named_files};
+use treekeeper_model::model::SharedBytes;
+use treekeeper_sources::layer::Rules;
+use treekeeper_sources::treefile::{FileValues, NotReadable, SourceFile, named_files};
 
 use super::mounts::read_data;
 use crate::git::{Entry, EntryKind, FileSource, GitError};

@@ -1,7 +1,7 @@
 //! Converts git errors into operation failures.
 
-use treekeeper_core::model::printable;
-use treekeeper_core::operation::Failure;
+use treekeeper_model::model::printable;
+use treekeeper_sync::operation::Failure;
 
 use crate::git::GitError;
 

@@ -5,8 +5,8 @@
 use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
-use treekeeper_core::model::{DesiredTree, LiveTree, Zxid};
-use treekeeper_core::operation::Scope;
+use treekeeper_model::model::{DesiredTree, LiveTree, Zxid};
+use treekeeper_sync::operation::Scope;
 
 use crate::zk::LiveCache;
 

@@ -35,10 +35,10 @@ mod validation;
 mod wildcards;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::Revision;
-use treekeeper_core::model::remedy::{Fix, Retry};
-use treekeeper_core::operation::{Failure, KnownCommits, Operation, Outcome, Receipt};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::remedy::{Fix, Retry};
+use treekeeper_sync::operation::{Failure, KnownCommits, Operation, Outcome, Receipt};
 
 use crate::progress::Amount;
 use crate::solr::Solr;

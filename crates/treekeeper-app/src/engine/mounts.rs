@@ -2,9 +2,9 @@
 //!
 //! The core decides which files may be mounted and how they become znodes. Without mounts nothing here runs.
 
-use treekeeper_core::layer::{self, DeclaredMount, Kind, MountEntry, MountedFile, Rules, Vault};
-use treekeeper_core::model::{ChunkBuilder, DesiredTree, SharedBytes, Span};
-use treekeeper_core::treefile::Diagnostic;
+use treekeeper_model::model::{ChunkBuilder, DesiredTree, SharedBytes, Span};
+use treekeeper_sources::layer::{self, DeclaredMount, Kind, MountEntry, MountedFile, Rules, Vault};
+use treekeeper_sources::treefile::Diagnostic;
 
 use crate::git::{Entry, EntryKind, FileSink, FileSource, GitError};
 

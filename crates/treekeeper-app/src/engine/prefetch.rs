@@ -5,8 +5,8 @@
 use std::sync::Arc;
 
 use tokio::task::JoinHandle;
-use treekeeper_core::model::{LiveNode, LiveTree, Tree};
-use treekeeper_core::operation::Scope;
+use treekeeper_model::model::{LiveNode, LiveTree, Tree};
+use treekeeper_sync::operation::Scope;
 
 use crate::zk::{self, ExpectedChildren, ReadMethod, Session};
 

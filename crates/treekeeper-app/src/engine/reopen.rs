@@ -2,8 +2,8 @@
 
 use std::time::{Duration, Instant};
 
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::operation::{Depth, Failure};
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_sync::operation::{Depth, Failure};
 
 use super::connection::Connection;
 use super::live::LiveTreeSource;

@@ -1,9 +1,9 @@
 //! Finds out whether the servers drop a plan's requests, which is how they refuse those above `jute.maxbuffer`.
 
-use treekeeper_core::code::Code;
-use treekeeper_core::exchange::Client;
-use treekeeper_core::model::cluster::STATE_PATH;
-use treekeeper_core::operation::{Failure, Receipt};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::STATE_PATH;
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::operation::{Failure, Receipt};
 
 use crate::zk::{self, PROBE_OVERHEAD_BYTES, Session};
 

@@ -9,8 +9,8 @@ use std::num::NonZero;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
-use treekeeper_core::layer::{Assembly, DeclaredMount, Edits, EvaluatedFile, MountEdit, Rules, Vault};
-use treekeeper_core::treefile::SourceFile;
+use treekeeper_sources::layer::{Assembly, DeclaredMount, Edits, EvaluatedFile, MountEdit, Rules, Vault};
+use treekeeper_sources::treefile::SourceFile;
 
 use super::commit_tree::{CommitReader, CommitTree, Listing};
 use super::mounts::{note_unmounted_configs, read_mounted, within};

@@ -9,18 +9,18 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use toml::Spanned;
-use treekeeper_core::code::Code;
-use treekeeper_core::layer::validation::Rule;
-use treekeeper_core::layer::{DeclaredMount, EncryptedFiles, Rules};
-use treekeeper_core::model::acl_rules::AclRule;
-use treekeeper_core::model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
-use treekeeper_core::model::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::acl_rules::AclRule;
+use treekeeper_model::model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
+use treekeeper_model::model::{
     Allowance, JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share, printable,
     quoted,
 };
-use treekeeper_core::operation::Failure;
-use treekeeper_core::solr::DeclaredCollection;
-use treekeeper_core::treefile::{Diagnostic, SourceFile};
+use treekeeper_sources::layer::validation::Rule;
+use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
+use treekeeper_sources::treefile::{Diagnostic, SourceFile};
+use treekeeper_sync::operation::Failure;
+use treekeeper_sync::solr::DeclaredCollection;
 
 use super::access_keys::{self, AclKeys, EncryptedKeys};
 use super::allow_keys;

@@ -4,11 +4,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_core::controller::Mirrored;
-use treekeeper_core::gate::Relation;
-use treekeeper_core::layer::{DeclaredMount, Rules, Vault};
-use treekeeper_core::model::{DesiredTree, Ownership, Revision, ZnodePath};
-use treekeeper_core::operation::{Evaluation, Failure, Fetched, KnownCommits, ValidFiles};
-use treekeeper_core::treefile::{Diagnostic, SourceFile};
+use treekeeper_model::model::{DesiredTree, Ownership, Revision, ZnodePath};
+use treekeeper_sources::layer::{DeclaredMount, Rules, Vault};
+use treekeeper_sources::treefile::{Diagnostic, SourceFile};
+use treekeeper_sync::gate::Relation;
+use treekeeper_sync::operation::{Evaluation, Failure, Fetched, KnownCommits, ValidFiles};
 
 use super::commit_cache::{CachedCommit, CommitCache};
 use super::commit_tree::{CommitReader, CommitTreeError, read_files_and_settings};

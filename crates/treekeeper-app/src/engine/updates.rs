@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use futures_util::stream::{self, Stream};
 use tokio::sync::mpsc::{self, Receiver, Sender};
-use treekeeper_core::operation::Event;
+use treekeeper_sync::operation::Event;
 
 use crate::progress::{Amount, Progress, Work};
 use crate::zk::Session;

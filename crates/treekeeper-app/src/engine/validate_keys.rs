@@ -6,10 +6,10 @@ use std::sync::Arc;
 use serde::Deserialize;
 use toml::Spanned;
 use treekeeper_core::adoption::EXCLUDED_MAX;
-use treekeeper_core::document::Format;
-use treekeeper_core::layer::validation::Rule;
-use treekeeper_core::model::protect::{GLOBS_MAX, Glob};
-use treekeeper_core::treefile::{Label, SourceFile};
+use treekeeper_model::model::protect::{GLOBS_MAX, Glob};
+use treekeeper_sources::document::Format;
+use treekeeper_sources::layer::validation::Rule;
+use treekeeper_sources::treefile::{Label, SourceFile};
 
 /// The maximum number of rules in one file. Each rule is looked up in the tree.
 const RULES_MAX: usize = 1_000;

@@ -4,9 +4,9 @@
 
 use std::sync::Arc;
 
-use treekeeper_core::layer::validation::{Checks, Sources};
-use treekeeper_core::model::DesiredTree;
-use treekeeper_core::treefile::SourceFile;
+use treekeeper_model::model::DesiredTree;
+use treekeeper_sources::layer::validation::{Checks, Sources};
+use treekeeper_sources::treefile::SourceFile;
 
 use super::commit_tree::{CommitReader, CommitTreeError, read_files_and_settings};
 use super::git_failure::failure;

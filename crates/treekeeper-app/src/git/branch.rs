@@ -6,8 +6,8 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use treekeeper_core::gate::{BranchChoice, TargetBranch};
-use treekeeper_core::model::Revision;
+use treekeeper_model::model::Revision;
+use treekeeper_sync::gate::{BranchChoice, TargetBranch};
 
 use super::error::GitError;
 use super::mirror::Mirror;

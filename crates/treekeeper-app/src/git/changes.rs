@@ -2,8 +2,8 @@
 //!
 //! This module reports no errors: if it has no result, the whole commit is read, and that read reports the error.
 
-use treekeeper_core::model::Revision;
-use treekeeper_core::treefile::SourceFile;
+use treekeeper_model::model::Revision;
+use treekeeper_sources::treefile::SourceFile;
 
 use super::below::{CommitFiles, FileSource};
 use super::listing::{Changed, Entry, EntryChange, kind_of};

@@ -2,7 +2,7 @@
 //!
 //! Git runs with `LC_ALL=C`, so its messages are never translated. An unknown error may be transient, so it is retried.
 
-use treekeeper_core::report::remedies::is_refused_credential;
+use treekeeper_sync::remedies::is_refused_credential;
 
 /// Messages of permanent errors, from git, ssh, curl and the well-known forges.
 const LASTING: &[&str] = &[

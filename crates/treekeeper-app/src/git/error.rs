@@ -6,8 +6,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use strum::Display;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::{listed, shell_word};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{listed, shell_word};
 
 use super::complaint::fetch_hint;
 use super::text::escape;

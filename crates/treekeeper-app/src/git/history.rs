@@ -4,8 +4,8 @@
 
 use std::time::SystemTime;
 
-pub use treekeeper_core::gate::Relation;
-use treekeeper_core::model::Revision;
+use treekeeper_model::model::Revision;
+pub use treekeeper_sync::gate::Relation;
 
 use super::error::GitError;
 use super::mirror::Mirror;

@@ -9,9 +9,9 @@ use std::io::{Read, Seek, Write};
 use std::path::Path;
 use std::process;
 use std::sync::LazyLock;
-use treekeeper_core::model::utc;
 
 use rustix::process::{Signal, getpgid, getpid, kill_process_group};
+use treekeeper_model::model::utc;
 
 use crate::system::{self, Process};
 

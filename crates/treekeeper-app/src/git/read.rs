@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use treekeeper_core::model::file_path::spelled;
-use treekeeper_core::model::{Layers, Revision};
-use treekeeper_core::treefile::SourceFile;
+use treekeeper_model::model::file_path::spelled;
+use treekeeper_model::model::{Layers, Revision};
+use treekeeper_sources::treefile::SourceFile;
 
 use super::FileSink;
 use super::blob_cache::BlobCache;

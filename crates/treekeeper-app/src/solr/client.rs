@@ -6,10 +6,10 @@ use std::time::{Duration, Instant};
 use hyper::Method;
 use hyper::body::Bytes;
 use hyper::header::{AUTHORIZATION, HeaderMap, HeaderValue};
-use treekeeper_core::code::Code;
 use treekeeper_core::controller::Runtime;
-use treekeeper_core::operation::Failure;
-use treekeeper_core::solr::{self, Baseline, IndexQuery, Indexes, Nodes, Probe, Response, Unanswered};
+use treekeeper_model::code::Code;
+use treekeeper_sync::operation::Failure;
+use treekeeper_sync::solr::{self, Baseline, IndexQuery, Indexes, Nodes, Probe, Response, Unanswered};
 
 use crate::http::{Address, Authorities, Call, Client, HttpError, Identity, with_query};
 use crate::runtime::Tokio;

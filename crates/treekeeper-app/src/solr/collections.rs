@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_core::exchange::ReadMethod;
-use treekeeper_core::model::{LiveNode, LiveTree, Tree, ZnodePath};
-use treekeeper_core::operation::Scope;
-use treekeeper_core::solr::layout::CONFIG_FILE;
-use treekeeper_core::solr::{Reads, SolrCloud, Znodes};
+use treekeeper_model::model::{LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_sync::exchange::ReadMethod;
+use treekeeper_sync::operation::Scope;
+use treekeeper_sync::solr::layout::CONFIG_FILE;
+use treekeeper_sync::solr::{Reads, SolrCloud, Znodes};
 
 use crate::zk::{ExpectedChildren, Session, ZkError, child_names, has_lost_children, observe_more};
 

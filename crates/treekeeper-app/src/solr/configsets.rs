@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_core::exchange::Client;
-use treekeeper_core::model::follow_up::Reload;
-use treekeeper_core::model::secret::{MASK, SecretNames, is_secret_place, secrets_in};
-use treekeeper_core::model::{SecretPaths, ZnodePath};
-use treekeeper_core::solr::{Configsets, Evidence, SolrCloud};
+use treekeeper_model::model::follow_up::Reload;
+use treekeeper_model::model::secret::{MASK, SecretNames, is_secret_place, secrets_in};
+use treekeeper_model::model::{SecretPaths, ZnodePath};
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::solr::{Configsets, Evidence, SolrCloud};
 
 use super::collections::{read_collection, read_collections};
 use crate::plaintext;

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use treekeeper_core::exchange::Client;
-use treekeeper_core::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use treekeeper_core::report::findings::Finding;
-use treekeeper_core::solr::{NodeLimit, Nodes, Probe, QUERY_DENIED, core_status};
+use treekeeper_model::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::solr::{NodeLimit, Nodes, Probe, QUERY_DENIED, core_status};
 
 use super::client::Solr;
 use crate::http::Address;

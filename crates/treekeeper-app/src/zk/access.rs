@@ -8,11 +8,11 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::model::acl::{Acl, CREATE, DELETE, Identity, READ, WRITE};
-use treekeeper_core::operation::{Denial, Right};
-use treekeeper_core::plan::acls::FoundAcl;
-use treekeeper_core::plan::{self, BatchLimits, Change, Plan};
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::acl::{Acl, CREATE, DELETE, Identity, READ, WRITE};
+use treekeeper_sync::operation::{Denial, Right};
+use treekeeper_sync::plan::acls::FoundAcl;
+use treekeeper_sync::plan::{self, BatchLimits, Change, Plan};
 
 use super::acl_calls::{found_acls, read_acls};
 use super::commit::accepts;

@@ -5,11 +5,11 @@
 
 use std::collections::HashMap;
 
-use treekeeper_core::model::acl::{self, Acl, AclEntry, CREATE, DELETE, Identity, READ, WRITE};
-use treekeeper_core::model::cluster::HostsPath;
-use treekeeper_core::model::{ZnodePath, printable};
-use treekeeper_core::operation::Restricted;
-use treekeeper_core::plan::{Change, Plan};
+use treekeeper_model::model::acl::{self, Acl, AclEntry, CREATE, DELETE, Identity, READ, WRITE};
+use treekeeper_model::model::cluster::HostsPath;
+use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_sync::operation::Restricted;
+use treekeeper_sync::plan::{Change, Plan};
 use treekeeper_zookeeper as wire;
 
 /// The configured ACL of new znodes.

@@ -6,12 +6,13 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_core::exchange::ZkReply;
-use treekeeper_core::model::acl::{Acl, AclEntry, Identity};
-use treekeeper_core::model::{LiveNode, Subtrees, Tree, ZnodePath, Zxid};
-use treekeeper_core::operation::{Scope, Survey};
-use treekeeper_core::plan::acls::{FoundAcl, LiveAcl, SetAcl};
-use treekeeper_zookeeper::{self as wire, Error, ErrorCode, Stat};
+use treekeeper_model::model::acl::{Acl, AclEntry, Identity};
+use treekeeper_model::model::{LiveNode, Subtrees, Tree, ZnodePath, Zxid};
+use treekeeper_sync::exchange::ZkReply;
+use treekeeper_sync::operation::{Scope, Survey};
+use treekeeper_sync::plan::acls::{FoundAcl, LiveAcl, SetAcl};
+use treekeeper_zookeeper as wire;
+use treekeeper_zookeeper::{Error, ErrorCode, Stat};
 
 use super::acl::wire_acl;
 use super::error::op_fault;

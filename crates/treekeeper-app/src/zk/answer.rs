@@ -1,8 +1,8 @@
 //! Conversions from the client's replies to the types of the core's exchanges.
 
-use treekeeper_core::exchange::{Fault, Found, Stat};
-use treekeeper_core::model::SharedBytes;
-use treekeeper_core::operation::OpFault;
+use treekeeper_model::model::SharedBytes;
+use treekeeper_sync::exchange::{Fault, Found, Stat};
+use treekeeper_sync::operation::OpFault;
 use treekeeper_zookeeper::{Error, ErrorCode, ReadResult, Reads};
 
 use super::error::{about, op_fault};

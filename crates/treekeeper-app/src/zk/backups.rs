@@ -3,13 +3,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use treekeeper_core::model::acl::Acl;
-use treekeeper_core::model::backup::{
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::backup::{
     self, BACKUPS_PATH, BackupIndexEntry, DataPart, OriginalZnode, PartName,
 };
-use treekeeper_core::model::cluster::OWN_PATH;
-use treekeeper_core::model::{SharedBytes, ZnodePath, Zxid};
-use treekeeper_core::operation::Store;
+use treekeeper_model::model::cluster::OWN_PATH;
+use treekeeper_model::model::{SharedBytes, ZnodePath, Zxid};
+use treekeeper_sync::operation::Store;
 
 use super::session::Presence;
 use super::{Session, ZkError};

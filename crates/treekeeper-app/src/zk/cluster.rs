@@ -1,12 +1,10 @@
 //! Reads `/hosts` and treekeeper's state, and follows links.
 
-use treekeeper_core::exchange::{FollowLinks, ReadCluster};
-use treekeeper_core::model::Observed;
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::cluster::{STATE_PATH, StateReading};
-use treekeeper_core::model::links::{KnownZnodes, LinkError};
-use treekeeper_core::model::{DataVersion, SecretPaths, Zxid};
-use treekeeper_core::operation::Depth;
+use treekeeper_model::model::cluster::{ClusterReading, STATE_PATH, StateReading};
+use treekeeper_model::model::links::{KnownZnodes, LinkError};
+use treekeeper_model::model::{DataVersion, Observed, SecretPaths, Zxid};
+use treekeeper_sync::exchange::{FollowLinks, ReadCluster};
+use treekeeper_sync::operation::Depth;
 
 use super::{Session, ZkError};
 

@@ -4,10 +4,10 @@
 
 use std::time::Instant;
 
-use treekeeper_core::exchange;
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::lock_queue::{Contender, Queue};
-use treekeeper_core::model::{DataVersion, printable};
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::lock_queue::{Contender, Queue};
+use treekeeper_model::model::{DataVersion, printable};
+use treekeeper_sync::exchange;
 use treekeeper_zookeeper::{Error, ErrorCode};
 
 use super::answer::stat_of;

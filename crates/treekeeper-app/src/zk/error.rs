@@ -3,11 +3,11 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::model::printable;
-use treekeeper_core::model::remedy::{Remedy, Retry};
-use treekeeper_core::operation::{Failure, FailureKind, OpFault};
 use treekeeper_core::problem::{Kind, SessionError};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::printable;
+use treekeeper_model::model::remedy::{Remedy, Retry};
+use treekeeper_sync::operation::{Failure, FailureKind, OpFault};
 use treekeeper_zookeeper::sasl::SaslError;
 use treekeeper_zookeeper::{End, Error, ErrorCode};
 

@@ -6,12 +6,12 @@ use std::future::Future;
 use std::time::{Duration, Instant};
 
 use futures_util::future::{join, join_all};
-use treekeeper_core::exchange::{
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::{ZnodePath, Zxid};
+use treekeeper_sync::exchange::{
     Created, Delivery, Exchange, ExchangeStep, Found, Kind, Mode, Multi, Need, NewNode, Read, Write, ZkReply,
     ZkRequest,
 };
-use treekeeper_core::model::acl::Acl;
-use treekeeper_core::model::{ZnodePath, Zxid};
 use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiError, MultiRead, MultiWrite};
 
 use super::acl::{NewAcls, wire_acl};

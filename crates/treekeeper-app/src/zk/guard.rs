@@ -8,12 +8,12 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_core::exchange::{Multi, Write, ZkReply};
-use treekeeper_core::model::acl::{Acl, CREATE, DELETE};
-use treekeeper_core::model::{ZnodePath, Zxid};
-use treekeeper_core::operation::OpFault;
-use treekeeper_core::plan::acls::FoundAcl;
-use treekeeper_core::plan::{Change, Plan};
+use treekeeper_model::model::acl::{Acl, CREATE, DELETE};
+use treekeeper_model::model::{ZnodePath, Zxid};
+use treekeeper_sync::exchange::{Multi, Write, ZkReply};
+use treekeeper_sync::operation::OpFault;
+use treekeeper_sync::plan::acls::FoundAcl;
+use treekeeper_sync::plan::{Change, Plan};
 use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiWrite};
 
 use super::acl::wire_acl;

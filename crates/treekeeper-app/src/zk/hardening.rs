@@ -4,11 +4,11 @@
 use std::time::Instant;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::model::acl::{Acl, CREATE};
-use treekeeper_core::model::backup::{DataPart, PartName};
-use treekeeper_core::model::cluster::OWN_PATH;
-use treekeeper_core::model::hardening::{HardeningArea, PRINCIPALS_PATH};
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::acl::{Acl, CREATE};
+use treekeeper_model::model::backup::{DataPart, PartName};
+use treekeeper_model::model::cluster::OWN_PATH;
+use treekeeper_model::model::hardening::{HardeningArea, PRINCIPALS_PATH};
 use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiWrite, Stat};
 
 use super::acl::wire_acl;

@@ -3,8 +3,8 @@
 //! A host's znode belongs to its agent and to operators: it is written without the lock, conditionally on the data
 //! version that was read.
 
-use treekeeper_core::exchange::Fault;
-use treekeeper_core::model::{Text, Value, ZnodePath, decode, encode};
+use treekeeper_model::model::{Text, Value, ZnodePath, decode, encode};
+use treekeeper_sync::exchange::Fault;
 use treekeeper_zookeeper::{Error, ErrorCode, MultiError, MultiWrite};
 
 use super::error::about;

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
-use treekeeper_core::model::printable;
 use treekeeper_gssapi::{Client, Error, Target, discard_tickets};
+use treekeeper_model::model::printable;
 use treekeeper_zookeeper::sasl::{Login, Mechanism, SaslError, SaslStep};
 
 use crate::progress::NOTE;

@@ -3,9 +3,9 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
-use treekeeper_core::exchange::TreeCache;
-use treekeeper_core::model::{LiveNode, LiveTree, Tree, Zxid};
-use treekeeper_core::operation::Scope;
+use treekeeper_model::model::{LiveNode, LiveTree, Tree, Zxid};
+use treekeeper_sync::exchange::TreeCache;
+use treekeeper_sync::operation::Scope;
 
 use super::answer::stat_of;
 use super::tree_watch::TreeWatch;

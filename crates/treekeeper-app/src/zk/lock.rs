@@ -2,14 +2,14 @@
 
 use std::time::Duration;
 
-use treekeeper_core::exchange::{
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::lock_queue::Queue;
+use treekeeper_sync::exchange::{
     Acquire, AwaitLockExpiry, Barrier, LockTimeouts, Prepare, Release, WriteOnce,
 };
-use treekeeper_core::intervention::Answer;
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::lock_queue::Queue;
-use treekeeper_core::operation::{Absent, LockHeld, Op};
+use treekeeper_sync::intervention::Answer;
+use treekeeper_sync::operation::{Absent, LockHeld, Op};
 
 use super::{Session, ZkError};
 

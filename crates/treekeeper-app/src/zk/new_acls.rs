@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::model::acl::{Acl, AclEntry, Identity};
-use treekeeper_core::model::backup::is_backup;
-use treekeeper_core::operation::{Commitment, Op, Restricted};
-use treekeeper_core::plan::{Change, Plan};
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::acl::{Acl, AclEntry, Identity};
+use treekeeper_model::model::backup::is_backup;
+use treekeeper_sync::operation::{Commitment, Op, Restricted};
+use treekeeper_sync::plan::{Change, Plan};
 use treekeeper_zookeeper::{Error, ErrorCode};
 
 use super::acl::{NewAcl, NewAcls, readable, wire_acl};

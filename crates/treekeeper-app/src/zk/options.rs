@@ -7,9 +7,9 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use sha1::{Digest, Sha1};
 use smart_default::SmartDefault;
-use treekeeper_core::model::acl::Identity;
-use treekeeper_core::model::cluster::HostsPath;
-use treekeeper_core::model::text_file::clean;
+use treekeeper_model::model::acl::Identity;
+use treekeeper_model::model::cluster::HostsPath;
+use treekeeper_model::model::text_file::clean;
 
 use super::acl::NewAcl;
 use super::kerberos::Kerberos;
@@ -72,7 +72,7 @@ pub struct SessionOptions {
     #[default(Duration::from_secs(60))]
     pub request_timeout: Duration,
     /// The servers' limit on a request, and so on a znode.
-    #[default(treekeeper_core::plan::JUTE_MAXBUFFER)]
+    #[default(treekeeper_sync::plan::JUTE_MAXBUFFER)]
     pub jute_maxbuffer: usize,
     /// The hosts' node; `None` for the one that the cluster names, else `/hosts`.
     pub hosts: Option<HostsPath>,

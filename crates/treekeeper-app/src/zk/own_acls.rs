@@ -6,17 +6,17 @@ use std::collections::BTreeSet;
 use std::sync::Once;
 
 use futures_util::future::try_join_all;
-use treekeeper_core::exchange::{Client, Kind, Mode};
-use treekeeper_core::model::acl::{ALL, Acl, CREATE, Identity};
-use treekeeper_core::model::audit::AUDIT_PATH;
-use treekeeper_core::model::backup::{BACKUPS_PATH, DataPart, part_acl};
-use treekeeper_core::model::cluster::OWN_PATH;
-use treekeeper_core::model::hardening::{
+use treekeeper_model::model::acl::{ALL, Acl, CREATE, Identity};
+use treekeeper_model::model::audit::AUDIT_PATH;
+use treekeeper_model::model::backup::{BACKUPS_PATH, DataPart, part_acl};
+use treekeeper_model::model::cluster::OWN_PATH;
+use treekeeper_model::model::hardening::{
     AGENT_DIRECTORIES, HardeningArea, Inheritance, PRINCIPALS_PATH, sibling_model,
 };
-use treekeeper_core::model::lock_queue::{AGENT_LOCKS, ROLE_LOCKS};
-use treekeeper_core::model::{ZnodePath, printable};
-use treekeeper_core::plan::acls::FoundAcl;
+use treekeeper_model::model::lock_queue::{AGENT_LOCKS, ROLE_LOCKS};
+use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_sync::exchange::{Client, Kind, Mode};
+use treekeeper_sync::plan::acls::FoundAcl;
 use treekeeper_zookeeper::Error;
 
 use super::acl::NewAcls;

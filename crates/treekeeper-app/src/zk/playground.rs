@@ -3,12 +3,13 @@
 //! Only a playground that was created here is ever removed, and only the demo may use it: it takes no lock
 //! and has no fence.
 
+use treekeeper_model::model::cluster::HOSTS_PATH;
+use treekeeper_model::model::{Properties, Text, encode};
+use treekeeper_sync::operation::Depth;
+use treekeeper_zookeeper::{Error, ErrorCode};
+
 use super::error::about;
 use super::{Session, ZkError, read_cluster};
-use treekeeper_core::model::cluster::HOSTS_PATH;
-use treekeeper_core::model::{Properties, Text, encode};
-use treekeeper_core::operation::Depth;
-use treekeeper_zookeeper::{Error, ErrorCode};
 
 /// How often everything is listed and deleted again because new nodes appeared: the last command's session
 /// may not be over yet.

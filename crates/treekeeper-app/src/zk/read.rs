@@ -5,12 +5,12 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use futures_util::stream::{FuturesOrdered, StreamExt};
-use treekeeper_core::exchange::{
+use treekeeper_model::model::{DesiredNode, DesiredTree, LiveNode, LiveTree, SharedBytes, Tree, ZnodePath};
+use treekeeper_sync::exchange::{
     Batch, Expected, Found, ReadAnswer, ReadKind, ReadLimits, ReadMethod, TreeReader,
 };
-use treekeeper_core::model::{DesiredNode, DesiredTree, LiveNode, LiveTree, SharedBytes, Tree, ZnodePath};
-use treekeeper_core::operation::{OpFault, Scope};
-use treekeeper_core::plan::JUTE_MAXBUFFER;
+use treekeeper_sync::operation::{OpFault, Scope};
+use treekeeper_sync::plan::JUTE_MAXBUFFER;
 use treekeeper_zookeeper::{Client, Error, ErrorCode, MultiRead, Read, Reading};
 
 use super::answer::{found, stat_of};

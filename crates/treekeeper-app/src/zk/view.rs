@@ -1,9 +1,9 @@
 //! Reads one znode for display: its data, its ACL, and a page of its children.
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_core::exchange::Stat;
-use treekeeper_core::model::acl::AclEntry;
-use treekeeper_core::model::{SharedBytes, ZnodePath};
+use treekeeper_model::model::acl::AclEntry;
+use treekeeper_model::model::{SharedBytes, ZnodePath};
+use treekeeper_sync::exchange::Stat;
 
 use super::answer::stat_of;
 use super::session::Presence;

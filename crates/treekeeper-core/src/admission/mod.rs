@@ -13,15 +13,15 @@ mod verdicts;
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::fleet_stop::FleetStop;
+use treekeeper_model::model::remedy::LiftBlocker;
+use treekeeper_model::model::{ClusterVersion, Intent, Revision};
+use treekeeper_sync::action::Overrides;
+use treekeeper_sync::gate::{Admission, Automatic, AutomaticWork, Withheld};
+use treekeeper_sync::operation::{HeldDrift, Mode};
 
-use crate::action::Overrides;
-use crate::gate::{Admission, Automatic, AutomaticWork, Withheld};
-use crate::model::cluster::ClusterReading;
-use crate::model::fleet_stop::FleetStop;
-use crate::model::remedy::LiftBlocker;
-use crate::model::{ClusterVersion, Intent, Revision};
 use crate::observation::Records;
-use crate::operation::{HeldDrift, Mode};
 use crate::problem::Problem;
 use crate::promotion::{Facts, Member, SyncTarget, Wait};
 

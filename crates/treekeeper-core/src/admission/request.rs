@@ -4,11 +4,12 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::action::Overrides;
-use crate::model::backup::OriginalZnode;
-use crate::model::{Intent, OnDrift, Revision};
-use crate::operation::Mode;
-use crate::plan::saved::SavedPlan;
+use treekeeper_model::model::backup::OriginalZnode;
+use treekeeper_model::model::{Intent, OnDrift, Revision};
+use treekeeper_sync::action::Overrides;
+use treekeeper_sync::operation::Mode;
+use treekeeper_sync::plan::saved::SavedPlan;
+
 use crate::problem::Problem;
 use crate::promotion::SyncTarget;
 
@@ -54,9 +55,9 @@ pub enum Trigger {
     /// The health watch's response to a failed commit.
     AutomaticRollback {
         failed: Revision,
-        /// See [`crate::gate::Admission::undone_syncs`].
+        /// See [`treekeeper_sync::gate::Admission::undone_syncs`].
         undone_syncs: Vec<RangeInclusive<i64>>,
-        /// See [`crate::gate::Admission::overwritten`].
+        /// See [`treekeeper_sync::gate::Admission::overwritten`].
         overwritten: Vec<OriginalZnode>,
     },
 }

@@ -1,8 +1,9 @@
 //! The settings of a cluster that admission and the controller depend on.
 
-use crate::gate::HostRules;
-use crate::model::Revision;
-use crate::model::cluster::LockStyle;
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_sync::gate::HostRules;
+
 use crate::promotion::{OnFailure, StageRecord, WatchRules};
 
 /// The settings of a service that affect the controller's decisions.

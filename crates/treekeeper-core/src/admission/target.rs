@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::{Intent, Revision};
+use treekeeper_sync::operation::Mode;
+
 use super::Evidence;
 use super::request::{SyncRequest, Trigger};
 use super::rules::ServiceRules;
-use crate::model::{Intent, Revision};
-use crate::operation::Mode;
 use crate::problem::Problem;
 use crate::promotion::{Grant, SyncTarget};
 

@@ -1,12 +1,12 @@
 //! Every trigger against every gate. The expected table is the one in the manual.
 
 use serde_json::json;
+use treekeeper_model::model::cluster::{ClusterReading, HostsNode, Meaning};
+use treekeeper_model::model::pauses::{PAUSES_PATH, Pauses};
+use treekeeper_model::model::{DataVersion, Observed, Overlay, RecordFault};
+use treekeeper_sync::gate::{Relation, Target};
 
 use super::*;
-use crate::gate::{Relation, Target};
-use crate::model::cluster::{ClusterReading, HostsNode, Meaning};
-use crate::model::pauses::{PAUSES_PATH, Pauses};
-use crate::model::{DataVersion, Observed, Overlay, RecordFault};
 use crate::promotion::{Branch, LEDGER_PATH, Ledger, OnFailure, Stage, StageRecord, WatchRules};
 
 const MANUAL: &str = include_str!("../../../../docs/reference/gates.md");

@@ -1,11 +1,12 @@
 //! The gates that come from the cluster's own ledger: its recorded stage, and the commits that have failed in it.
 
+use treekeeper_model::model::remedy::LiftBlocker;
+use treekeeper_model::model::{Intent, printable};
+use treekeeper_sync::gate::{Admission, Withheld};
+use treekeeper_sync::operation::Mode;
+
 use super::request::{SyncRequest, Trigger};
 use super::{Clearance, Evidence, Write};
-use crate::gate::{Admission, Withheld};
-use crate::model::remedy::LiftBlocker;
-use crate::model::{Intent, printable};
-use crate::operation::Mode;
 use crate::problem::Problem;
 use crate::promotion::{Ledger, VerdictState};
 

@@ -4,12 +4,11 @@
 //! are not configuration are skipped. The root is shared with other applications, so only the listed state is skipped
 //! there.
 
-use crate::document::{Document, Format};
-use crate::model::protect::name_matches;
-use crate::model::{LiveTree, NodeId, OwnedKeys, dubbo};
-use crate::solr::layout;
-
 use At::{Anywhere, Below, Named, Recognized, Root, Top, WithXml};
+use treekeeper_model::model::protect::name_matches;
+use treekeeper_model::model::{LiveTree, NodeId, OwnedKeys, dubbo};
+use treekeeper_sources::document::{Document, Format};
+use treekeeper_sync::solr::layout;
 
 /// The system that reads a subtree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use super::{AdoptedSubtree, ExistingDirectory, System};
-use crate::model::protect::Glob;
-use crate::model::{
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{
     NAMED_BRIEF_MAX, NODE_DATA_FILE, SOLR_DATA_FILE, SharedBytes, ZnodePath, listed, printable,
 };
+
+use super::{AdoptedSubtree, ExistingDirectory, System};
 
 /// The files below a directory, by their relative paths.
 pub type DirectoryContents = BTreeMap<String, SharedBytes>;
@@ -68,7 +69,7 @@ pub fn mount_existing(
 
 /// Returns whether no znode has a name that `directory_files` would interpret.
 pub(super) fn allows_directory_files<'a>(mut files: impl Iterator<Item = &'a String>) -> bool {
-    files.all(|file| !file.is_empty() && !crate::layer::is_directory_file(file))
+    files.all(|file| !file.is_empty() && !treekeeper_sources::layer::is_directory_file(file))
 }
 
 fn configsets(root: &AdoptedSubtree) -> BTreeMap<String, DirectoryContents> {

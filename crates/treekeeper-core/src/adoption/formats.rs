@@ -1,10 +1,11 @@
 //! The `[[validate]]` rules that fit the files of a subtree.
 
+use treekeeper_model::model::dubbo::{KINDS, RuleKind};
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{LiveTree, NodeId, ZnodePath};
+use treekeeper_sources::document::{Document, Format};
+
 use super::{Skipped, System};
-use crate::document::{Document, Format};
-use crate::model::dubbo::{KINDS, RuleKind};
-use crate::model::protect::Glob;
-use crate::model::{LiveTree, NodeId, ZnodePath};
 
 /// The maximum number of globs in one rule's `exclude`: each of the rule's znodes is compared with all of them.
 pub const EXCLUDED_MAX: usize = 1_000;
@@ -70,7 +71,7 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
             _ => None,
         };
         let fails = |id: &&NodeId| match (kind, &tree.content(**id).data) {
-            (Some(kind), data) => !crate::layer::validation::is_valid_rule(kind, data),
+            (Some(kind), data) => !treekeeper_sources::layer::validation::is_valid_rule(kind, data),
             (None, data) => Document::new(data, format).check().is_err(),
         };
         let failed: Vec<ZnodePath> = found.iter().filter(fails).map(|id| tree.path(*id)).collect();

@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::document::Format;
-use crate::layer::{Rules, leaves, print_leaves};
-use crate::model::{Layout, LiveTree, Mount, NodeId};
-use crate::treefile::SourceFile;
+use treekeeper_model::model::{Layout, LiveTree, Mount, NodeId};
+use treekeeper_sources::document::Format;
+use treekeeper_sources::layer::{Rules, leaves, print_leaves};
+use treekeeper_sources::treefile::SourceFile;
 
 /// The longest value that counts as short.
 const SHORT_BYTES_MAX: usize = 512;

@@ -4,11 +4,12 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::Path;
 
+use treekeeper_model::model::dubbo::RuleKind;
+use treekeeper_model::model::{Layout, SharedBytes, json_object, printable};
+
 use super::System;
 use super::existing::allows_directory_files;
 use super::root::{AdoptedSubtree, Form};
-use crate::model::dubbo::RuleKind;
-use crate::model::{Layout, SharedBytes, json_object, printable};
 
 /// The git attributes that keep the bytes of a file as they are.
 pub const ATTRIBUTES: &str = "-text -filter -ident -working-tree-encoding";

@@ -2,18 +2,19 @@
 
 use std::collections::BTreeSet;
 
-use super::survey::Candidate;
-use super::{FormatRule, Skipped, System, formats, key_values, unknown};
-use crate::document::Format;
-use crate::layer::{Rules, export_files, print_leaves};
-use crate::model::protect::Glob;
-use crate::model::secret::{Neighbors, first_secret, has_secrets};
-use crate::model::{
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::secret::{Neighbors, first_secret, has_secrets};
+use treekeeper_model::model::{
     Layout, LiveTree, NODE_DATA_FILE, NodeData, NodeId, SharedBytes, ZnodePath, decode, dubbo, json_layout,
     spring,
 };
-use crate::solr::layout;
-use crate::treefile::{PrintOptions, export};
+use treekeeper_sources::document::Format;
+use treekeeper_sources::layer::{Rules, export_files, print_leaves};
+use treekeeper_sources::treefile::{PrintOptions, export};
+use treekeeper_sync::solr::layout;
+
+use super::survey::Candidate;
+use super::{FormatRule, Skipped, System, formats, key_values, unknown};
 
 /// ZooKeeper appends this many digits to the name of a sequential znode.
 const SEQUENCE_DIGITS: usize = 10;

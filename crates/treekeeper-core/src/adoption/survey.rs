@@ -4,9 +4,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_model::model::{LiveTree, NodeId, ZnodePath, run_time_root};
+
 use super::Skipped;
 use super::applications::{Application, System, TREEKEEPER, at_home, find, is_fragment, is_listed};
-use crate::model::{LiveTree, NodeId, ZnodePath, run_time_root};
 
 /// A znode with more children is not divided into a mount for each: a repository file takes 1,000 mounts.
 const MOUNTS_MAX: usize = 300;

@@ -5,6 +5,9 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use futures_util::future::join;
+use treekeeper_model::model::history::{HistoryRecord, Kind};
+use treekeeper_model::model::{Intent, Observed, Revision};
+use treekeeper_sync::operation::{Depth, Failure, Mode};
 
 use super::connection::{ClusterClient, Connection};
 use super::runtime::Runtime;
@@ -14,9 +17,6 @@ use super::{fleet_stop, turn};
 use crate::admission::{
     self, Clearance, Evidence, FleetRead, StopResult, SyncRequest, Trigger, Write, WriteResults,
 };
-use crate::model::history::{HistoryRecord, Kind};
-use crate::model::{Intent, Observed, Revision};
-use crate::operation::{Depth, Failure, Mode};
 use crate::problem::Problem;
 use crate::promotion::{Facts, Ledger};
 

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use crate::operation::Timestamp;
+use strum::{IntoStaticStr, VariantArray};
+use treekeeper_sync::operation::Timestamp;
+
 use crate::report::reading::Reading;
 use crate::report::status::ClusterStatus;
-use strum::{IntoStaticStr, VariantArray};
 
 /// A part of the published state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr, VariantArray)]
@@ -113,7 +114,7 @@ mod tests {
         let old = ClusterStatus::of(&Observations::default());
         let new = old.amended(|known| known.drift_at = Some(Timestamp::UNIX_EPOCH));
         assert_eq!(Topic::differing(&old, &new), []);
-        let commit = crate::model::Revision::parse(&"feed".repeat(10)).unwrap();
+        let commit = treekeeper_model::model::Revision::parse(&"feed".repeat(10)).unwrap();
         let new = old.amended(|known| known.note_newest(&commit, Timestamp::UNIX_EPOCH));
         assert_eq!(Topic::differing(&old, &new), [Topic::Status, Topic::Plan]);
     }

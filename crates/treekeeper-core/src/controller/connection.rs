@@ -3,23 +3,24 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use treekeeper_model::model::audit::AUDIT_PATH;
+use treekeeper_model::model::cluster::{ClusterReading, LockStyle, ROSTER_PATH};
+use treekeeper_model::model::follow_up::FOLLOW_UP_PREFIX;
+use treekeeper_model::model::history::HistoryRecord;
+use treekeeper_model::model::lock_queue::Contender;
+use treekeeper_model::model::pauses::PAUSES_PATH;
+use treekeeper_model::model::{Observed, ZnodePath};
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::operation::{Denial, Depth, Timestamp};
+use treekeeper_sync::plan::Plan;
+use treekeeper_sync::reconciler::LOGOUTS_PATH;
+use treekeeper_sync::reconciler::election::LEADER_PATH;
+use treekeeper_sync::reconciler::requests::{ABORT, REQUESTS_PATH};
+
 use super::runtime::Runtime;
 use super::signal::Signal;
-use crate::exchange::Client;
-use crate::model::audit::AUDIT_PATH;
-use crate::model::cluster::{ClusterReading, LockStyle, ROSTER_PATH};
-use crate::model::follow_up::FOLLOW_UP_PREFIX;
-use crate::model::history::HistoryRecord;
-use crate::model::lock_queue::Contender;
-use crate::model::pauses::PAUSES_PATH;
-use crate::model::{Observed, ZnodePath};
-use crate::operation::{Denial, Depth, Timestamp};
-use crate::plan::Plan;
 use crate::problem::{Problem, SessionError};
 use crate::promotion::LEDGER_PATH;
-use crate::reconciler::LOGOUTS_PATH;
-use crate::reconciler::election::LEADER_PATH;
-use crate::reconciler::requests::{ABORT, REQUESTS_PATH};
 
 /// A ZooKeeper client that can also read the state of the whole cluster. Clones share the session.
 #[expect(async_fn_in_trait, reason = "no caller needs a bound on the futures")]

@@ -1,6 +1,11 @@
 //! The way of a sync or a rollback, from its trigger to its verdict.
 
 use futures_util::future::join;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{Intent, Revision, history};
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{Mode, Outcome, Receipt};
+use treekeeper_sync::remedies::{self, Command};
 
 use super::admit::{Admitted, admit};
 use super::connection::{ClusterClient, Connection};
@@ -11,14 +16,9 @@ use super::store::{ledger, records, status};
 use super::turn;
 use super::watch::Watch;
 use crate::admission::{Clearance, SyncRequest, Trigger, check_reviewed};
-use crate::code::Code;
-use crate::gate::Blocker;
-use crate::model::{Intent, Revision, history};
-use crate::operation::{Mode, Outcome, Receipt};
 use crate::problem::Problem;
 use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, Wait};
 use crate::report::status::Attempt;
-use crate::report::{Command, remedies};
 
 /// Runs a sync, a rollback or a plan. Every front end and the daemon's polls call this function.
 ///

@@ -3,16 +3,16 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use treekeeper_model::model::fleet_stop::FleetStop;
+use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::intervention::{Command, Ending};
 
 use super::connection::Connection;
 use super::membership::Membership;
 use super::runtime::Runtime;
 use super::service::{Cancel, Service};
 use super::store::{pauses, records};
-use crate::action::{Action, ActionRequest};
 use crate::admission::StopResult;
-use crate::intervention::{Command, Ending};
-use crate::model::fleet_stop::FleetStop;
 use crate::problem::Problem;
 use crate::report::conclusion::Conclusion;
 

@@ -4,15 +4,16 @@ use std::future::pending;
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_model::model::Intent;
+use treekeeper_sync::exchange::agent::first;
+use treekeeper_sync::operation::{Mode, Receipt};
+use treekeeper_sync::remedies::Command;
+
 use super::admit::admit;
 use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use crate::admission::{SyncRequest, Trigger};
-use crate::exchange::agent::first;
-use crate::model::Intent;
-use crate::operation::{Mode, Receipt};
 use crate::promotion::FailedChange;
-use crate::report::Command;
 use crate::report::status::{Attempt, ClusterStatus, RollbackPlan};
 
 /// How long a plan may delay an answer for the sake of its next steps.

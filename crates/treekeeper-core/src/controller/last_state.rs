@@ -2,10 +2,10 @@
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::cluster::{ClusterReading, OUTCOMES_MAX, Pin, StopNote};
+use treekeeper_model::model::history::HISTORY_MAX;
+use treekeeper_model::model::{ClusterVersion, Revision};
 
-use crate::model::cluster::{ClusterReading, OUTCOMES_MAX, Pin, StopNote};
-use crate::model::history::HISTORY_MAX;
-use crate::model::{ClusterVersion, Revision};
 use crate::observation::Records;
 
 /// The newest state of a cluster that a daemon has seen.

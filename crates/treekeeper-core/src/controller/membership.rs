@@ -3,13 +3,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_model::model::Revision;
+
 use super::connection::ClusterClient;
 use super::promoter::Promoter;
 use super::runtime::Runtime;
 use super::source::Source;
 use super::store::status;
 use crate::admission::ServiceRules;
-use crate::model::Revision;
 use crate::observation::ClusterObservation;
 use crate::problem::Problem;
 use crate::promotion::{Facts, StageRecord};

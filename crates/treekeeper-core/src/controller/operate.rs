@@ -1,15 +1,16 @@
 //! The execution of an operation together with its follow-up steps.
 
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt};
+use treekeeper_sync::plan::Plan;
+use treekeeper_sync::remedies::Command;
+
 use super::connection::{ClusterClient, Connection};
 use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use super::steps::Steps;
 use super::store::{audit, ledger};
-use crate::exchange::Client;
-use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt};
-use crate::plan::Plan;
 use crate::problem::Problem;
-use crate::report::Command;
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
 

@@ -6,22 +6,22 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
+use treekeeper_model::model::{Observed, Revision};
+use treekeeper_sync::gate::Recurrence;
+use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::reconciler::Moment;
+
+use super::changes::{Changes, Topic};
 use super::connection::ClusterClient;
 use super::runtime::Runtime;
 use super::signal::{Receiver, Signal};
 use super::store::records;
-use crate::gate::Recurrence;
-use crate::model::{Observed, Revision};
 use crate::observation::Records;
-use crate::operation::Timestamp;
 use crate::problem::Problem;
 use crate::promotion::{
     Backlog, Branch, ClusterDecision, ClusterHealth, Comparison, Facts, Member, Stage, StageEvents,
     StageView, Unavailable,
 };
-use crate::reconciler::Moment;
-
-use super::changes::{Changes, Topic};
 
 /// How long stages wait for the first read of a new cluster, whose verdicts may affect them.
 const FIRST_READING_MAX: Duration = Duration::from_secs(3);

@@ -2,14 +2,15 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::pauses::{Hold, Pause, RESTORED};
+use treekeeper_model::model::{ZnodePath, utc};
+use treekeeper_sync::operation::{Outcome, Receipt, Restore};
+
 use super::connection::{ClusterClient, Connection};
 use super::operate::{Backlog, operate};
 use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use super::store::pauses;
-use crate::model::pauses::{Hold, Pause, RESTORED};
-use crate::model::{ZnodePath, utc};
-use crate::operation::{Outcome, Receipt, Restore};
 use crate::problem::Problem;
 use crate::report::Line;
 

@@ -1,17 +1,17 @@
 //! An operator's rollback, to a commit or by a number of deployments.
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::history::HistoryRecord;
+use treekeeper_model::model::remedy::Inspect;
+use treekeeper_model::model::{Intent, Revision, history as ring, printable};
+use treekeeper_sync::action::RollbackBody;
+use treekeeper_sync::operation::{Depth, Receipt};
+
 use super::connection::{ClusterClient, Connection};
 use super::deploy;
 use super::service::{Run, Service};
-use crate::action::RollbackBody;
 use crate::admission::{SyncRequest, Trigger, sync_request};
-use crate::code::Code;
-use crate::model::cluster::ClusterReading;
-use crate::model::history as ring;
-use crate::model::history::HistoryRecord;
-use crate::model::remedy::Inspect;
-use crate::model::{Intent, Revision, printable};
-use crate::operation::{Depth, Receipt};
 use crate::problem::Problem;
 use crate::report::counted;
 

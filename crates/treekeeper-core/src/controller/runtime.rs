@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
-use crate::exchange::agent::first;
-use crate::operation::{Failure, Timestamp};
+use treekeeper_sync::exchange::agent::first;
+use treekeeper_sync::operation::{Failure, Timestamp};
+use treekeeper_sync::reconciler::Moment;
+
 use crate::problem::Problem;
-use crate::reconciler::Moment;
 
 /// The total time after a cancellation to wait for a transaction in flight and to learn its outcome.
 pub const CANCEL_GRACE: Duration = Duration::from_secs(10);

@@ -5,26 +5,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::Stream;
+use treekeeper_model::model::cluster::{ClusterReading, Meaning};
+use treekeeper_model::model::follow_up::{FollowUpStep, Owed, StepResult};
+use treekeeper_model::model::skipped::{ReplicaChanges, SkippedReplicas};
+use treekeeper_model::model::{OnDrift, Revision, ZnodePath};
+use treekeeper_sync::action::ActionRequest;
+use treekeeper_sync::gate::{Automatic, Recurrence};
+use treekeeper_sync::intervention;
+use treekeeper_sync::operation::{Event, Receipt, Restore};
+use treekeeper_sync::plan::DriftFingerprint;
+use treekeeper_sync::solr::{CatchUp, ReloadResults};
 
 use super::connection::Connection;
 use super::last_state::LastState;
 use super::runtime::Runtime;
 use super::written::Written;
-use crate::action::ActionRequest;
 use crate::admission::{Clearance, ServiceRules, SyncRequest};
-use crate::gate::{Automatic, Recurrence};
-use crate::intervention;
-use crate::model::cluster::{ClusterReading, Meaning};
-use crate::model::follow_up::{FollowUpStep, Owed, StepResult};
-use crate::model::skipped::{ReplicaChanges, SkippedReplicas};
-use crate::model::{OnDrift, Revision, ZnodePath};
-use crate::operation::{Event, Receipt, Restore};
-use crate::plan::DriftFingerprint;
 use crate::problem::Problem;
 use crate::promotion::{Comparison, Facts, FailedChange, Member};
 use crate::report::conclusion::Conclusion;
 use crate::report::drift::Compared;
-use crate::solr::{CatchUp, ReloadResults};
 
 /// The cancellation token of a service's runtime.
 pub type Cancel<S> = <<S as Service>::Runtime as Runtime>::Cancel;

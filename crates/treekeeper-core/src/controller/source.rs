@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use super::runtime::Runtime;
-use super::signal::{Receiver, Signal};
-use crate::model::{Revision, whole_seconds};
-use crate::operation::{Failure, Timestamp};
-use crate::promotion::Branch;
+use treekeeper_model::model::{Revision, whole_seconds};
+use treekeeper_sync::operation::{Failure, Timestamp};
 
 use super::promoter::Promoter;
+use super::runtime::Runtime;
+use super::signal::{Receiver, Signal};
+use crate::promotion::Branch;
 
 /// The shortest time between two fetches, so that a burst of webhooks is coalesced.
 const FETCH_PAUSE: Duration = Duration::from_secs(1);

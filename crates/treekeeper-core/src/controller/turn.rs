@@ -6,11 +6,11 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
+use treekeeper_model::model::Revision;
 
 use super::connection::{ClusterClient, Connection};
 use super::service::{Service, Session};
 use super::store::{ledger, records};
-use crate::model::Revision;
 use crate::promotion::{Facts, Ledger, Member, Turn, Wait};
 
 /// Claims a cluster's turn for a commit that its stage has admitted. Updates `facts` with the claims that were read.

@@ -2,9 +2,12 @@
 
 use std::collections::BTreeMap;
 
+use treekeeper_model::model::{
+    DesiredTree, KeyMerge, Properties, Revision, SecretPaths, ZnodePath, json_object,
+};
+use treekeeper_sync::plan::{Change, Plan, between};
+
 use super::connection::ClusterClient;
-use crate::model::{DesiredTree, KeyMerge, Properties, Revision, SecretPaths, ZnodePath, json_object};
-use crate::plan::{Change, Plan, between};
 
 /// The most znodes that are read individually.
 const READS_MAX: usize = 100;

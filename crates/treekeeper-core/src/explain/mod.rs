@@ -10,8 +10,8 @@ mod read;
 pub use exits::{EXITS, ExitMeaning, exit};
 pub use read::entries;
 
-use crate::code::Code;
-use crate::plan::similarity;
+use treekeeper_model::code::Code;
+use treekeeper_sync::plan::similarity;
 
 /// One entry of the catalogue.
 #[derive(Clone, Debug, PartialEq, Eq)]

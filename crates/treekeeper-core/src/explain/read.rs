@@ -3,8 +3,9 @@
 //! `# CODE name: title`, a paragraph, samples after `Wrong:`, `Right:` or `Example:`, and a paragraph after
 //! `Fix:`.
 
+use treekeeper_model::code::Code;
+
 use super::{Entry, Sample, SampleKind};
-use crate::code::Code;
 
 /// The groups, in the order of the listing.
 const TEXTS: [&str; 9] = [

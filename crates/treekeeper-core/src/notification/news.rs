@@ -4,16 +4,16 @@ use std::collections::BTreeSet;
 
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::follow_up::StepFailure;
+use treekeeper_model::model::pauses::Pause;
+use treekeeper_model::model::rewind::REWOUND;
+use treekeeper_model::model::{CommandSpan, NAMED_MAX, Phrase, Revision, listed, short_version, utc};
+use treekeeper_sync::gate::ConvergenceState;
+use treekeeper_sync::operation::Timestamp;
 
 use super::verdicts::{self, VerdictEvent};
 use super::{Event, TEXT_MAX, shown};
-use crate::code::Code;
-use crate::gate::ConvergenceState;
-use crate::model::follow_up::StepFailure;
-use crate::model::pauses::Pause;
-use crate::model::rewind::REWOUND;
-use crate::model::{CommandSpan, NAMED_MAX, Phrase, Revision, listed, short_version, utc};
-use crate::operation::Timestamp;
 use crate::promotion::VerdictState;
 use crate::report::drift::Drift;
 use crate::report::fleet::{approval_required, stage_stuck};

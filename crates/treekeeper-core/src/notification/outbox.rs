@@ -1,14 +1,14 @@
 //! The outbox: the undelivered messages, and the state that was last notified.
 
-use crate::model::utc;
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::utc;
+use treekeeper_sync::operation::Timestamp;
 
 use super::news::NotifiedState;
 use super::status::statuses;
 use super::{CommitStatus, Event, News, Until};
-use crate::operation::Timestamp;
 use crate::report::status::ClusterStatus;
 
 /// The znode of the outbox.

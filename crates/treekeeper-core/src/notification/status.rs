@@ -2,9 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::short_version;
 
 use super::shown;
-use crate::model::short_version;
 use crate::promotion::VerdictState;
 use crate::report::status::{ClusterStatus, Kind, Summary};
 

@@ -1,17 +1,17 @@
 //! Tests of which notifications are sent when, as lines of text.
 
+use treekeeper_model::model::cluster::{ClusterReading, Host, HostsNode};
+use treekeeper_model::model::{self, ClusterVersion, DataVersion, Revision};
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
+use treekeeper_sync::plan::Counts;
+use treekeeper_sync::remedies::Command;
+
 use super::*;
-use crate::gate::Blocker;
-use crate::model::cluster::{ClusterReading, Host, HostsNode};
-use crate::model::{self, ClusterVersion, DataVersion, Revision};
 use crate::observation::ClusterObservation;
-use crate::operation::{Outcome, Receipt, Timestamp};
-use crate::plan::Counts;
-use crate::report::Command;
 use crate::report::drift::Drift;
 use crate::report::reading::Reading;
-use crate::report::status::Observations;
-use crate::report::status::{Attempt, ClusterStatus, GitFailure};
+use crate::report::status::{Attempt, ClusterStatus, GitFailure, Observations};
 
 const OLD: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEW: &str = "feed1234feed1234feed1234feed1234feed1234";

@@ -1,8 +1,9 @@
 //! The events derived from a cluster's stored verdicts, so that no event is lost when the next commit follows at once.
 
+use treekeeper_model::model::Revision;
+use treekeeper_sync::operation::Timestamp;
+
 use super::Event;
-use crate::model::Revision;
-use crate::operation::Timestamp;
 use crate::promotion::{Cause, Verdict, VerdictState};
 use crate::report::status::ClusterStatus;
 

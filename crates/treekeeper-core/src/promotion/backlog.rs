@@ -6,13 +6,13 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use treekeeper_model::model::Revision;
 
 use super::decide::ApprovalState;
 use super::facts::{Facts, Member};
 use super::ledger::VerdictState;
 use super::view::StageView;
 use super::wait::Wait;
-use crate::model::Revision;
 
 /// The open work of one stage.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

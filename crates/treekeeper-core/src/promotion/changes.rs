@@ -1,9 +1,10 @@
 //! Failed changes: the commits that made them, and the rule that keeps them out after a rollback.
 
+use treekeeper_model::model::Revision;
+use treekeeper_sync::gate::UndoneChange;
+
 use super::ledger::{Grant, Ledger, RefusalResponse, Verdict, VerdictState};
 use super::records::FailedChange;
-use crate::gate::UndoneChange;
-use crate::model::Revision;
 
 /// The most commits that the ledger lists for its newest failure.
 const COMMITS_MAX: usize = 500;

@@ -4,12 +4,12 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
+use treekeeper_model::model::Revision;
 
 use super::facts::{Facts, Member, Stage};
 use super::ledger::{Approval, Grant, VERDICTS_MAX, VerdictState};
 use super::records::Rejection;
 use super::wait::Wait;
-use crate::model::Revision;
 
 /// How long it may take to store an approval in all clusters of a stage and to read it there.
 const APPROVAL_SPREADS: SignedDuration = SignedDuration::from_secs(15);

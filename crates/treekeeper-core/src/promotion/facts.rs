@@ -4,14 +4,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::fleet_stop::FleetStop;
+use treekeeper_model::model::pauses::Pauses;
+use treekeeper_model::model::{ClusterVersion, Observed, Revision};
+use treekeeper_sync::gate::{self, HostConvergence, Recurrence, UndoneChange};
+
 use super::branch::Branch;
 use super::calendar::Calendar;
 use super::ledger::{Ledger, Verdict, VerdictState};
-use crate::gate::{self, HostConvergence, Recurrence, UndoneChange};
-use crate::model::cluster::ClusterReading;
-use crate::model::fleet_stop::FleetStop;
-use crate::model::pauses::Pauses;
-use crate::model::{ClusterVersion, Observed, Revision};
 
 /// The known state of a fleet: its stages, its clusters and the branch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -1,9 +1,10 @@
 //! The effect of reloads and required commands on a deployment's verdict and on the target of a rollback.
 
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::follow_up::FollowUps;
+
 use super::ledger::{Ledger, RefusalResponse, Verdict, VerdictState};
 use super::watch::{OnFailure, shortened};
-use crate::model::Revision;
-use crate::model::follow_up::FollowUps;
 
 impl Ledger {
     /// Returns a sentence about the steps that are to be run now.

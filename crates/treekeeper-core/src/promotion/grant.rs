@@ -2,6 +2,8 @@
 
 use jiff::Timestamp;
 use serde::Deserialize;
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::cluster::{ClusterReading, HostsNode};
 
 use super::decide::{ApprovalState, StageEvaluator};
 use super::facts::{Facts, Member};
@@ -10,8 +12,6 @@ use super::records::{Cause, Rejection};
 use super::rejection::REJECTIONS_MAX;
 use super::wait::Wait;
 use super::watch::shortened;
-use crate::model::Revision;
-use crate::model::cluster::{ClusterReading, HostsNode};
 use crate::promotion::VerdictState;
 
 /// An operator's action on one commit.

@@ -1,10 +1,10 @@
 //! The hosts' part in a verdict, and the verdict's part in the blame for a failed deploy.
 
 use jiff::Timestamp;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_sync::gate::{Blame, ConvergenceState, HostConvergence, HostFailure, HostRules};
 
 use super::ledger::{Ledger, Verdict, VerdictState};
-use crate::gate::{Blame, ConvergenceState, HostConvergence, HostFailure, HostRules};
-use crate::model::cluster::ClusterReading;
 
 /// The hosts' progress with the deployed commit, as far as a verdict or a wait depends on it.
 #[derive(Clone, Debug, PartialEq, Eq)]

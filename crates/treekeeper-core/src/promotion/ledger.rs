@@ -3,11 +3,11 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::cluster::{ClusterReading, HostsWrite};
+use treekeeper_model::model::{Revision, printable};
 
 use super::checks::{CHECKED_VERDICTS_MAX, CheckRun};
 use super::records::{Rejection, Turn, short_digest};
-use crate::model::cluster::{ClusterReading, HostsWrite};
-use crate::model::{Revision, printable};
 use crate::promotion::FailedChange;
 
 /// The znode of the ledger.

@@ -1,12 +1,12 @@
 //! Recovery from a failed deployment: the commit to return to, and the health check after a rollback.
 
 use jiff::Timestamp;
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::cluster::FailedDeploy;
 
 use super::hosts::HostsState;
 use super::ledger::{Ledger, Verdict, VerdictState};
 use super::watch::{WatchRules, shortened};
-use crate::model::Revision;
-use crate::model::cluster::FailedDeploy;
 
 impl Ledger {
     /// Returns the verdict of the commit that the cluster was rolled back from, until it has recovered.

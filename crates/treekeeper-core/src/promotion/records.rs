@@ -5,9 +5,8 @@ use std::fmt;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-
-use crate::model::subjects::Subjects;
-use crate::model::{Revision, printable};
+use treekeeper_model::model::subjects::Subjects;
+use treekeeper_model::model::{Revision, printable};
 
 /// The number of digits of a tree's digest that are compared and stored.
 const DIGEST_DIGITS: usize = 32;

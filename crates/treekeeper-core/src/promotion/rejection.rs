@@ -1,12 +1,12 @@
 //! The commits that a stage has rejected, and the copies of them that survive the outage of their cluster.
 
 use jiff::Timestamp;
+use treekeeper_model::model::{NAMED_MAX, Revision, listed, printable};
 
 use super::facts::{ClusterBlocker, Facts, Member};
 use super::ledger::{Grant, Ledger, Verdict, VerdictState};
 use super::records::{Cause, Rejection};
 use super::watch::shortened;
-use crate::model::{NAMED_MAX, Revision, listed, printable};
 
 /// The most rejections that a ledger keeps for its own cluster, and the most for other clusters.
 pub(super) const REJECTIONS_MAX: usize = 20;

@@ -3,9 +3,10 @@
 //! Any cluster may be the only one that stores a stop, so a cluster that is online with unreadable pauses holds back
 //! the deployments of all others. A cluster that cannot be reached does not: one outage would halt the whole fleet.
 
+use treekeeper_model::model::fleet_stop::FleetStop;
+
 use super::facts::{Facts, Member};
 use super::wait::Wait;
-use crate::model::fleet_stop::FleetStop;
 
 impl Facts {
     /// Returns the stop that other clusters store for this cluster, if it has not been applied yet.

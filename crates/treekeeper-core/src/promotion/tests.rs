@@ -7,11 +7,11 @@ use insta::assert_snapshot;
 use jiff::Timestamp;
 use jiff::civil::{Weekday, time};
 use jiff::tz::{TimeZone, offset};
+use treekeeper_model::model::cluster::{ClusterReading, ClusterState, LockStyle, Pin, StateNode};
+use treekeeper_model::model::{DataVersion, Observed, Revision};
+use treekeeper_sync::gate::Recurrence;
 
 use super::*;
-use crate::gate::Recurrence;
-use crate::model::cluster::{ClusterReading, ClusterState, LockStyle, Pin, StateNode};
-use crate::model::{DataVersion, Observed, Revision};
 
 const RULES: WatchRules = WatchRules {
     every: Duration::from_secs(10),

@@ -5,13 +5,14 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::model::Revision;
+use treekeeper_sync::gate::UndoneChange;
+
 use super::decide::StageEvaluator;
 use super::facts::{ClusterBlocker, Facts, Member};
 use super::ledger::{Ledger, Verdict, VerdictState};
 use super::records::{Cause, Rejection};
 use super::wait::Wait;
-use crate::gate::UndoneChange;
-use crate::model::Revision;
 use crate::promotion::Comparison;
 
 /// The most candidates of a stage, and the most commits after a watched one, whose trees are compared.

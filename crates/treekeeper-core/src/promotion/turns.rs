@@ -3,12 +3,13 @@
 //! A cluster's own ledger shows a deployment too late for another replica, and not at all while the cluster is
 //! unreachable. A cluster therefore claims its turn beforehand in the ledgers of a few witnesses.
 
+use treekeeper_model::model::Revision;
+
 use super::facts::{Facts, Member};
 use super::ledger::Ledger;
 use super::records::Turn;
 use super::trees::Stored;
 use super::wait::Wait;
-use crate::model::Revision;
 
 /// How many claims of one cluster a witness keeps.
 const CLAIMS_MAX: usize = 3;

@@ -4,12 +4,12 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_sync::gate::HostRules;
 
 use super::hosts::HostsState;
 use super::ledger::Ledger;
 use super::watch::WatchRules;
-use crate::gate::HostRules;
-use crate::model::cluster::ClusterReading;
 
 /// How late a check may be before the last one no longer describes the present.
 const LATE_MAX: Duration = Duration::from_secs(60);

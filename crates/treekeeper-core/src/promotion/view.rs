@@ -4,12 +4,12 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
+use treekeeper_model::model::Revision;
 
 use super::decide::{ClusterDecision, Decision, StageEvaluator};
 use super::facts::{Facts, Member};
 use super::records::Rejection;
 use super::wait::Wait;
-use crate::model::Revision;
 
 /// The decision and the gates of one stage at one moment.
 pub struct StageView<'a> {

@@ -1,9 +1,9 @@
 //! The reasons why a stage does not deploy a commit yet.
 
 use jiff::Timestamp;
+use treekeeper_model::model::{Revision, utc};
 
 use super::records::Rejection;
-use crate::model::{Revision, utc};
 
 /// A reason why a cluster may not deploy a commit now; `Display` is safe to print.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

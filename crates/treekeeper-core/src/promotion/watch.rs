@@ -8,11 +8,11 @@ use std::time::Duration;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::{NAMED_MAX, listed, printable};
 
 use super::checks;
 use super::hosts::HostsState;
 use super::ledger::{Ledger, Verdict, VerdictState};
-use crate::model::{NAMED_MAX, listed, printable};
 
 /// The most characters of a reason that a verdict keeps.
 const REASON_MAX: usize = 320;

@@ -24,7 +24,11 @@ pub use output::line::{Line, Word};
 pub use output::{exit, hint, line, page, reply, shapes};
 pub use plans::{markdown, masked_plan, plan};
 pub use stages::{actions, fleet, fleet_action, fleet_plan, progress};
+
+// The paths of earlier releases, which `tidy` forbids in this workspace.
+#[doc(hidden)]
 pub use treekeeper_model::model::subjects;
+#[doc(hidden)]
 pub use treekeeper_sync::remedies::{self, Command};
 
 /// Returns `1 file`, `2 files`.

@@ -1,14 +1,16 @@
 //! The status of a daemon as its clients parse it. The daemon may be another release, so unknown fields are ignored.
 
 use serde::Deserialize;
+use treekeeper_model::model::cluster::{
+    ClusterReading, Deploying, Fleet, HOSTS_PATH, Host, HostsNode, RosterEntry,
+};
+use treekeeper_model::model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
+use treekeeper_sync::gate::{HostConvergence, HostRules};
+use treekeeper_sync::operation::Timestamp;
 
 use super::exit::Exit;
 use super::hosts::HostState;
 use super::status::{Health, HealthReason};
-use crate::gate::{HostConvergence, HostRules};
-use crate::model::cluster::{ClusterReading, Deploying, Fleet, HOSTS_PATH, Host, HostsNode, RosterEntry};
-use crate::model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
-use crate::operation::Timestamp;
 use crate::promotion::{HostsState, Verdict};
 use crate::report::status::{HoldReport, NextStep};
 
@@ -182,8 +184,9 @@ impl Published {
 #[cfg(test)]
 mod tests {
 
+    use treekeeper_sync::convergence::monitor;
+
     use super::*;
-    use crate::convergence::monitor;
 
     #[test]
     fn the_monitor_names_an_unreadable_host() {

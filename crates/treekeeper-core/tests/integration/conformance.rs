@@ -15,13 +15,13 @@ use std::io::Write;
 use std::sync::Arc;
 
 use different::DIFFERENT;
-use treekeeper_core::model::links::{KnownZnodes, LinkError, property, resolve};
-use treekeeper_core::model::python::{Prefix, write_repr};
-use treekeeper_core::model::{
+use treekeeper_model::model::links::{KnownZnodes, LinkError, property, resolve};
+use treekeeper_model::model::python::{Prefix, write_repr};
+use treekeeper_model::model::{
     DataVersion, LiveNode, LiveTree, NodeData, NodeId, Properties, Text, Value, ZnodePath, Zxid, decode,
     encode, json_value,
 };
-use treekeeper_core::treefile::{
+use treekeeper_sources::treefile::{
     Diagnostic, FileTree, ParseLimits, PrintOptions, SourceFile, export as export_file, parse, to_json,
 };
 

@@ -11,24 +11,26 @@ use std::fs;
 use std::path::Path;
 use std::sync::Arc;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::document::Format;
 use treekeeper_core::explain::{EXITS, Entry, SampleKind, entries, exit, find, similar_to};
-use treekeeper_core::gate::{Absence, Blocker, BranchChoice, MissingHost, Relation, TargetBranch};
-use treekeeper_core::layer::validation::{Checks, Rule, Sources, wildcard_warning};
-use treekeeper_core::layer::{LayerLimits, Rules, dangling_links, ignored_znodes, joined_diagnostics, merge};
-use treekeeper_core::model::cluster::{HostsPath, LockStyle, Meaning, Pin};
-use treekeeper_core::model::protect::{Glob, ProtectedBy, Protection};
-use treekeeper_core::model::remedy::LiftBlocker;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{HostsPath, LockStyle, Meaning, Pin};
+use treekeeper_model::model::protect::{Glob, ProtectedBy, Protection};
+use treekeeper_model::model::remedy::LiftBlocker;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{
     ClusterVersion, Overlay, Ownership, OwnershipRule, Revision, RuleSource, Share, Text, Value, ZnodePath,
 };
-use treekeeper_core::operation::{OpFault, Refusal, Stale};
-use treekeeper_core::plan::saved::{SavedFault, StaleItem};
-use treekeeper_core::plan::{DeleteBudget, LossKind, Obstacle, OverBudget, TakeoverLosses, TooLarge};
-use treekeeper_core::report::remedies::{Command, sentence};
-use treekeeper_core::treefile::{Label, ParseLimits, SourceFile, parse, warnings};
+use treekeeper_sources::document::Format;
+use treekeeper_sources::layer::validation::{Checks, Rule, Sources, wildcard_warning};
+use treekeeper_sources::layer::{
+    LayerLimits, Rules, dangling_links, ignored_znodes, joined_diagnostics, merge,
+};
+use treekeeper_sources::treefile::{Label, ParseLimits, SourceFile, parse, warnings};
+use treekeeper_sync::gate::{Absence, Blocker, BranchChoice, MissingHost, Relation, TargetBranch};
+use treekeeper_sync::operation::{OpFault, Refusal, Stale};
+use treekeeper_sync::plan::saved::{SavedFault, StaleItem};
+use treekeeper_sync::plan::{DeleteBudget, LossKind, Obstacle, OverBudget, TakeoverLosses, TooLarge};
+use treekeeper_sync::remedies::{Command, sentence};
 
 #[test]
 fn every_entry_is_whole_and_named_once() {
@@ -128,7 +130,7 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
         }
         if sample.text.starts_with("[[collection]]") {
             let entry = serde_json::json!({ "name": "a", "configset": sample.text.split('"').nth(3) });
-            let declared: treekeeper_core::solr::DeclaredCollection = serde_json::from_value(entry).unwrap();
+            let declared: treekeeper_sync::solr::DeclaredCollection = serde_json::from_value(entry).unwrap();
             collection = Some((
                 declared,
                 Label {
@@ -164,7 +166,7 @@ fn given(entry: &Entry, kind: SampleKind) -> BTreeSet<&'static str> {
                 read: &mut |_| None,
             };
             let mut findings = checks.content_warnings(&desired, SecretNames::built_in());
-            findings.extend(treekeeper_core::solr::contradictions(
+            findings.extend(treekeeper_sync::solr::contradictions(
                 &desired,
                 SecretNames::built_in(),
             ));
@@ -296,25 +298,25 @@ fn every_refusal_is_explained_in_its_own_words() {
         Blocker::Drift(vec![
             ZnodePath::parse("/configs/books/managed-schema.xml").unwrap(),
         ]),
-        Blocker::Conflict(treekeeper_core::gate::Conflicts {
+        Blocker::Conflict(treekeeper_sync::gate::Conflicts {
             paths: vec![ZnodePath::parse("/configs/books/managed-schema.xml").unwrap()],
             has_deployed: true,
             sides: Vec::new(),
         }),
-        Blocker::ConfigsetInUse(treekeeper_core::solr::BrokenConfigset {
+        Blocker::ConfigsetInUse(treekeeper_sync::solr::BrokenConfigset {
             configset: ZnodePath::fixed("/configs/shop"),
-            loses: treekeeper_core::solr::EssentialFile::Config,
-            users: treekeeper_core::solr::ConfigsetUsers {
+            loses: treekeeper_sync::solr::EssentialFile::Config,
+            users: treekeeper_sync::solr::ConfigsetUsers {
                 own_files: Default::default(),
                 collections: vec!["products".to_owned()],
                 unknown: Vec::new(),
             },
         }),
         Blocker::TooLargeForSolr(String::new()),
-        Blocker::BreaksIndex(treekeeper_core::solr::SchemaFinding {
+        Blocker::BreaksIndex(treekeeper_sync::solr::SchemaFinding {
             unused_allowances: Vec::new(),
             configset: "/configs/shop".to_owned(),
-            kind: treekeeper_core::solr::FindingKind::Index,
+            kind: treekeeper_sync::solr::FindingKind::Index,
             fields: Vec::new(),
             change: String::new(),
             collections: Vec::new(),
@@ -326,7 +328,7 @@ fn every_refusal_is_explained_in_its_own_words() {
         }),
         Blocker::NoBackup {
             znodes: 3,
-            why: treekeeper_core::operation::Unsaved::TooLarge(1_000).to_string(),
+            why: treekeeper_sync::operation::Unsaved::TooLarge(1_000).to_string(),
         },
         withheld(
             "it failed here before: the health check responded with 503 Service Unavailable",
@@ -524,8 +526,8 @@ fn codes_and_names_are_found_as_people_type_them() {
 }
 
 fn withheld(why: &str, has_failed: bool) -> Blocker {
-    let commit = treekeeper_core::model::Revision::parse(&"a".repeat(40)).expect("a commit");
-    Blocker::Withheld(treekeeper_core::gate::Withheld {
+    let commit = treekeeper_model::model::Revision::parse(&"a".repeat(40)).expect("a commit");
+    Blocker::Withheld(treekeeper_sync::gate::Withheld {
         commit,
         why: why.to_owned(),
         lift: if has_failed {

@@ -8,11 +8,11 @@ use std::sync::Arc;
 
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
-use treekeeper_core::model::{
+use treekeeper_model::model::{
     DataVersion, LiveNode, LiveTree, NodeId, Properties, Text, Value, Zxid, decode, encode, json_value,
     write_json,
 };
-use treekeeper_core::treefile::{
+use treekeeper_sources::treefile::{
     Exported, FileTree, ParseLimits, PrintOptions, SourceFile, canonical, export, parse, print,
 };
 
@@ -28,7 +28,7 @@ fn live(data: Vec<u8>) -> LiveNode {
     }
 }
 
-fn parsed(bytes: Vec<u8>) -> (FileTree, Vec<treekeeper_core::treefile::Diagnostic>) {
+fn parsed(bytes: Vec<u8>) -> (FileTree, Vec<treekeeper_sources::treefile::Diagnostic>) {
     parse(
         Arc::new(SourceFile {
             name: "t.zk".to_owned(),

@@ -6,13 +6,13 @@ use std::process::{ExitStatus, Stdio};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::convergence::Failed;
-use treekeeper_core::model::secret::SecretNames;
+use treekeeper_app::process::Process;
+use treekeeper_app::program::{ProgramError, inherited};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_sync::convergence::Failed;
 
 use super::leftover;
 use super::output::{OUTPUT, Output};
-use crate::process::Process;
-use crate::program::{ProgramError, inherited};
 
 /// How long a command may take to exit after it was asked to terminate.
 pub const GRACE: Duration = Duration::from_secs(10);
@@ -172,8 +172,8 @@ mod tests {
 
     /// Returns whether a process is there and no zombie.
     fn lives(id: &str) -> bool {
-        crate::system::pid(id)
-            .and_then(crate::system::Process::find)
+        treekeeper_app::system::pid(id)
+            .and_then(treekeeper_app::system::Process::find)
             .is_some()
     }
 

@@ -8,9 +8,8 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
 use rustix::process::{getegid, geteuid, getgroups};
-
-use crate::app::files::private_file::NewFile;
-use crate::system::{is_mount_point, may_change_owners};
+use treekeeper_app::app::files::private_file::NewFile;
+use treekeeper_app::system::{is_mount_point, may_change_owners};
 
 /// The marker in the names of staged files.
 const MARK: &str = "treekeeper";

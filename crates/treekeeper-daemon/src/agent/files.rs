@@ -5,15 +5,15 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use treekeeper_core::convergence::Failed;
-use treekeeper_core::convergence::content::Subtree;
-use treekeeper_core::convergence::rendering::render;
-use treekeeper_core::model::printable;
+use treekeeper_app::app::files::private_file::replace;
+use treekeeper_app::app::settings::agent_file::FileSettings;
+use treekeeper_model::model::printable;
+use treekeeper_sync::convergence::Failed;
+use treekeeper_sync::convergence::content::Subtree;
+use treekeeper_sync::convergence::rendering::render;
 
 use super::destination::Destination;
 use super::sources::Sources;
-use crate::app::files::private_file::replace;
-use crate::app::settings::agent_file::FileSettings;
 
 /// The file that lists the replaced files whose reload has not succeeded yet.
 const RELOADS: &str = "reloads";

@@ -3,26 +3,26 @@
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use treekeeper_core::convergence::restore::SeenWrites;
-use treekeeper_core::convergence::{Convergence, Failed};
-use treekeeper_core::exchange::agent::{Machine, Note, Rules, WaitOutcome, Watch};
-use treekeeper_core::intervention::{Command, Ending};
-use treekeeper_core::model::{ClusterVersion, DataVersion, Value};
-use treekeeper_core::operation::Timestamp;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::operate::audit;
+use treekeeper_app::engine::intervene_on;
+use treekeeper_app::progress::NOTE;
+use treekeeper_app::zk::{Session, ZkError};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_model::model::{ClusterVersion, DataVersion, Value};
+use treekeeper_sync::convergence::restore::SeenWrites;
+use treekeeper_sync::convergence::{Convergence, Failed};
+use treekeeper_sync::exchange::agent::{Machine, Note, Rules, WaitOutcome, Watch};
+use treekeeper_sync::intervention::{Command, Ending};
+use treekeeper_sync::operation::Timestamp;
 
 use super::command::GRACE;
 use super::output::OUTPUT;
 use super::sources::{Sources, SourcesError};
 use super::work::Work;
 use super::{Agent, BEGUN, leftover};
-use crate::app::Problem;
-use crate::app::operate::audit;
-use crate::engine::intervene_on;
-use crate::progress::NOTE;
 use crate::service_manager;
-use crate::zk::{Session, ZkError};
 
 impl Machine for Agent {
     type Client = Session;

@@ -18,22 +18,20 @@ mod work;
 
 use std::time::Duration;
 
-use tokio::net::TcpListener;
-use tokio::sync::mpsc;
-use tokio_util::sync::CancellationToken;
-use treekeeper_core::exchange::agent::{self, Halt, Rules};
-use treekeeper_core::model::{ZnodePath, printable};
-
-use crate::app::Problem;
-use crate::app::settings::agent::{AgentSettings, OnFailure};
-use crate::progress::NOTE;
-use crate::zk::SessionOptions;
-
 use command::GRACE;
 use metrics::Metrics;
 use repair::RepairState;
 use run_directory::RunDirectory;
 use sources::Sources;
+use tokio::net::TcpListener;
+use tokio::sync::mpsc;
+use tokio_util::sync::CancellationToken;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::settings::agent::{AgentSettings, OnFailure};
+use treekeeper_app::progress::NOTE;
+use treekeeper_app::zk::SessionOptions;
+use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_sync::exchange::agent::{self, Halt, Rules};
 
 pub use preflight::{Preview, check, check_without_writing, preview};
 pub use repair::wrong_file;

@@ -9,10 +9,9 @@ use std::os::unix::fs::{OpenOptionsExt, PermissionsExt};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use treekeeper_core::model::secret::SecretNames;
-
-use crate::app::files::private_file::replace_with_mode;
-use crate::system::punch_hole;
+use treekeeper_app::app::files::private_file::replace_with_mode;
+use treekeeper_app::system::punch_hole;
+use treekeeper_model::model::secret::SecretNames;
 
 /// The file's name in the run directory.
 pub const OUTPUT: &str = "output.log";

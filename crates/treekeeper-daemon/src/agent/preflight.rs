@@ -7,18 +7,18 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::convergence::{AgentStep, Rest};
-use treekeeper_core::exchange::{read_carried, watch_hosts};
-use treekeeper_core::model::{ClusterVersion, DataVersion, printable, quoted};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::settings::agent::AgentSettings;
+use treekeeper_app::program::located;
+use treekeeper_app::zk::{Session, SessionOptions};
+use treekeeper_model::model::{ClusterVersion, DataVersion, printable, quoted};
+use treekeeper_sync::convergence::{AgentStep, Rest};
+use treekeeper_sync::exchange::{read_carried, watch_hosts};
 
 use super::destination::{Destination, writable_directory};
 use super::files::{self, Rendered, cannot_write};
 use super::run_directory::convergence_in;
 use super::sources::{Sources, SourcesError};
-use crate::app::Problem;
-use crate::app::settings::agent::AgentSettings;
-use crate::program::located;
-use crate::zk::{Session, SessionOptions};
 
 /// How often the tree is read again if `/hosts` changes meanwhile.
 const READS_MAX: usize = 5;

@@ -4,20 +4,20 @@ use std::fs;
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use treekeeper_core::convergence::{Convergence, Failed};
-use treekeeper_core::exchange::agent::Watch;
-use treekeeper_core::exchange::{Client, Found};
-use treekeeper_core::model::cluster::STATE_PATH;
-use treekeeper_core::model::{DataVersion, Value};
+use treekeeper_app::app::settings::agent::AgentSettings;
+use treekeeper_app::app::settings::agent_file::FileSettings;
+use treekeeper_app::progress::NOTE;
+use treekeeper_app::zk::{Session, ZkError};
+use treekeeper_model::model::cluster::STATE_PATH;
+use treekeeper_model::model::{DataVersion, Value};
+use treekeeper_sync::convergence::{Convergence, Failed};
+use treekeeper_sync::exchange::agent::Watch;
+use treekeeper_sync::exchange::{Client, Found};
 
 use super::command;
 use super::run_directory::repair_error_in;
 use super::sources::{Sources, SourcesError};
 use super::{Agent, files, rules};
-use crate::app::settings::agent::AgentSettings;
-use crate::app::settings::agent_file::FileSettings;
-use crate::progress::NOTE;
-use crate::zk::{Session, ZkError};
 
 /// How often the files are compared when no change is known.
 const PERIOD: Duration = Duration::from_secs(120);

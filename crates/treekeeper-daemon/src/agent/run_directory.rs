@@ -9,16 +9,15 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 
 use serde::{Deserialize, Serialize};
-use treekeeper_core::convergence::monitor::Status;
-use treekeeper_core::convergence::restore::SeenWrites;
-use treekeeper_core::convergence::{Convergence, WAITING, status_word};
-use treekeeper_core::model::{Value, json_value, write_json};
-
-use crate::app::Problem;
-use crate::app::files::file_error::FileError;
-use crate::app::files::private_file::{replace, replace_with_mode};
-use crate::system::boot_id;
-use crate::zk::SessionKey;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::files::file_error::FileError;
+use treekeeper_app::app::files::private_file::{replace, replace_with_mode};
+use treekeeper_app::system::boot_id;
+use treekeeper_app::zk::SessionKey;
+use treekeeper_model::model::{Value, json_value, write_json};
+use treekeeper_sync::convergence::monitor::Status;
+use treekeeper_sync::convergence::restore::SeenWrites;
+use treekeeper_sync::convergence::{Convergence, WAITING, status_word};
 
 const SESSION: &str = "session";
 /// The file that holds the newest writes of `/hosts`.

@@ -6,17 +6,16 @@ use std::fs;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use treekeeper_core::convergence::Failed;
-use treekeeper_core::convergence::content::{Subtree, linked, property_links};
-use treekeeper_core::exchange::{Client, is_asked_for};
-use treekeeper_core::model::cluster::STATE_PATH;
-use treekeeper_core::model::links::KnownZnodes;
-use treekeeper_core::model::{DataVersion, SecretPaths, ZnodePath};
-use treekeeper_core::operation::Scope;
-
-use crate::app::files::private_file::replace;
-use crate::app::settings::agent_file::FileSettings;
-use crate::zk::{self, ReadMethod, Session, ZkError};
+use treekeeper_app::app::files::private_file::replace;
+use treekeeper_app::app::settings::agent_file::FileSettings;
+use treekeeper_app::zk::{self, ReadMethod, Session, ZkError};
+use treekeeper_model::model::cluster::STATE_PATH;
+use treekeeper_model::model::links::KnownZnodes;
+use treekeeper_model::model::{DataVersion, SecretPaths, ZnodePath};
+use treekeeper_sync::convergence::Failed;
+use treekeeper_sync::convergence::content::{Subtree, linked, property_links};
+use treekeeper_sync::exchange::{Client, is_asked_for};
+use treekeeper_sync::operation::Scope;
 
 const FILE: &str = "subtrees.json";
 

@@ -4,8 +4,8 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::convergence::Failed;
-use treekeeper_core::model::{ClusterVersion, Value, write_json};
+use treekeeper_model::model::{ClusterVersion, Value, write_json};
+use treekeeper_sync::convergence::Failed;
 
 use super::Agent;
 use super::command::{self, CommandSpec, GRACE};

@@ -7,10 +7,10 @@ use std::sync::Arc;
 
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
+use treekeeper_app::app::{Problem, settings};
+use treekeeper_app::engine::CacheClient;
 
 use super::Log;
-use crate::app::{Problem, settings};
-use crate::engine::CacheClient;
 use crate::notifier::{NotifierSettings, notify};
 use crate::supervisor::{Cluster, Daemon, Handle, Reader, Settings};
 

@@ -6,11 +6,11 @@ use std::sync::Arc;
 use futures_util::future::join_all;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use treekeeper_app::app::Problem;
 
 use super::Log;
 use super::cluster::Running;
 use super::configured::LoadedConfiguration;
-use crate::app::Problem;
 use crate::supervisor::{Fleet, GitMetrics};
 
 /// The threads and tasks that run the clusters of a daemon.

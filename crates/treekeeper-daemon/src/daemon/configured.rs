@@ -4,20 +4,20 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use treekeeper_core::access::Tokens;
-use treekeeper_core::model::OnDrift;
-use treekeeper_core::operation::Timestamp;
+use treekeeper_app::app::actor::actor;
+use treekeeper_app::app::repository::Repository;
+use treekeeper_app::app::settings::fleet_settings::FleetSettings;
+use treekeeper_app::app::settings::serve::ServeSettings;
+use treekeeper_app::app::{Problem, settings};
+use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::report::hint::{Invocation, Scope};
+use treekeeper_model::model::OnDrift;
+use treekeeper_sync::access::Tokens;
+use treekeeper_sync::operation::Timestamp;
 
-use crate::app::actor::actor;
-use crate::app::repository::Repository;
-use crate::app::settings::fleet_settings::FleetSettings;
-use crate::app::settings::serve::ServeSettings;
-use crate::app::{Problem, settings};
 use crate::notifier::NotifierSettings;
 use crate::server::{Followed, HookSecrets, Hooks, Oidc, Tls};
 use crate::supervisor::{Membership, Peers, Promoter, Settings, Source};
-use crate::zk::SessionOptions;
 
 /// The configuration with the flags of `serve` applied.
 #[derive(Clone, Debug)]

@@ -11,19 +11,19 @@ mod reload;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use clusters::Clusters;
+use reload::Reloader;
 use tokio::net::TcpListener;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::watch;
 use tokio_util::sync::CancellationToken;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::files::changed_files::ChangedFiles;
+use treekeeper_app::runtime::Tokio;
 
-use crate::app::Problem;
-use crate::app::files::changed_files::ChangedFiles;
-use crate::runtime::Tokio;
 use crate::server::{self, Server};
 use crate::service_manager;
 use crate::supervisor::Notice;
-use clusters::Clusters;
-use reload::Reloader;
 
 pub use cluster::cluster_of_thread;
 pub use configured::{Configuration, LoadedConfiguration};

@@ -5,16 +5,16 @@ use std::sync::Arc;
 
 use tokio::signal::unix::Signal;
 use tokio::sync::watch;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::files::changed_files::ChangedFiles;
+use treekeeper_app::app::settings::Settings;
+use treekeeper_app::app::settings::notify::Recipient;
+use treekeeper_app::app::settings::principals::Principals;
 use treekeeper_core::report::activity::ActivityKind;
 
 use super::Log;
 use super::clusters::Clusters;
 use super::configured::{self, Configuration, LoadedConfiguration};
-use crate::app::Problem;
-use crate::app::files::changed_files::ChangedFiles;
-use crate::app::settings::Settings;
-use crate::app::settings::notify::Recipient;
-use crate::app::settings::principals::Principals;
 use crate::notifier::NotifierSettings;
 use crate::server::{HookRules, Oidc, ServerConfig};
 use crate::service_manager;

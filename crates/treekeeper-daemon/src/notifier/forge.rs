@@ -7,12 +7,11 @@ use hyper::body::Bytes;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-use treekeeper_core::model::hex;
+use treekeeper_app::app::config::ForgeKey;
+use treekeeper_app::app::settings::notify::Forge;
+use treekeeper_app::http::Call;
 use treekeeper_core::notification::{CommitStatus, DeliveryOutcome, Progress};
-
-use crate::app::config::ForgeKey;
-use crate::app::settings::notify::Forge;
-use crate::http::Call;
+use treekeeper_model::model::hex;
 
 /// The longest key that Bitbucket accepts.
 const KEY_MAX: usize = 40;

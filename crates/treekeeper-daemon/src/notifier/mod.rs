@@ -11,25 +11,24 @@ mod store;
 
 use std::time::{Duration, Instant};
 
+use sent::SendResult;
+use store::Store;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
+use treekeeper_app::app::settings::notify::{Channel, Recipient};
+use treekeeper_app::http::{Authorities, Client};
+use treekeeper_app::progress::NOTE;
+use treekeeper_app::zk::{SessionOptions, ZkError};
 use treekeeper_core::notification::{
     CommitStatus, Content, DeliveryAttempts, DeliveryOutcome, Message, Observed, Sink,
 };
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityKind;
-use treekeeper_core::report::status::Summary;
-
 use treekeeper_core::report::hint::Invocation;
+use treekeeper_core::report::status::Summary;
+use treekeeper_sync::operation::Timestamp;
 
-use crate::app::settings::notify::{Channel, Recipient};
-use crate::http::{Authorities, Client};
-use crate::progress::NOTE;
 use crate::supervisor::{Handle, Note, Snapshot};
-use crate::zk::{SessionOptions, ZkError};
-use sent::SendResult;
-use store::Store;
 
 /// How long a server may take to answer.
 const ANSWER_MAX: Duration = Duration::from_secs(30);

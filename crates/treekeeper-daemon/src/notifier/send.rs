@@ -7,15 +7,15 @@ use base64::engine::general_purpose::STANDARD;
 use hyper::Method;
 use hyper::body::Bytes;
 use hyper::header::{CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
-use treekeeper_core::model::hmac;
+use treekeeper_app::app::settings::notify::Channel;
+use treekeeper_app::http::{Address, Call, Client};
+use treekeeper_app::program::{Output, Program};
 use treekeeper_core::notification::{Content, DeliveryOutcome, Message, News, Notification, chat_text};
-use treekeeper_core::operation::Timestamp;
+use treekeeper_model::model::hmac;
+use treekeeper_sync::operation::Timestamp;
 
 use super::forge;
 use super::sent::{SendResult, requested_pause};
-use crate::app::settings::notify::Channel;
-use crate::http::{Address, Call, Client};
-use crate::program::{Output, Program};
 
 /// Sends a message from `cluster`.
 pub(super) async fn send(channel: &Channel, message: &Message, cluster: &str, client: &Client) -> SendResult {

@@ -7,15 +7,15 @@ use axum::body::Bytes;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde_json::{Map, Value};
-use treekeeper_core::access::judge;
-use treekeeper_core::action::{ActionKind, ActionRequest};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::promotion::grant::UnresolvedCommitRequest;
+use treekeeper_app::app::service::check_action;
 use treekeeper_core::report::reply::Reply;
+use treekeeper_sync::access::judge;
+use treekeeper_sync::action::{ActionKind, ActionRequest};
 
 use super::gate::Caller;
 use super::{RequestContext, answer};
-use crate::app::Problem;
-use crate::app::promotion::grant::UnresolvedCommitRequest;
-use crate::app::service::check_action;
 use crate::supervisor::Submitted;
 
 /// The id of an action, attached to the response for the page that follows.

@@ -12,21 +12,21 @@ use axum::response::Response;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::Value;
-use treekeeper_core::access::{Role, judge};
-use treekeeper_core::action::PathText;
-use treekeeper_core::code::Code;
-use treekeeper_core::operation::Failure;
-use treekeeper_core::plan::Style;
+use treekeeper_app::app::service::{Answer, Format, Preview, Printed, Query as ClusterQuery, View};
+use treekeeper_app::app::{Kind, Problem};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::live_path;
+use treekeeper_model::code::Code;
+use treekeeper_sync::access::{Role, judge};
+use treekeeper_sync::action::PathText;
+use treekeeper_sync::operation::Failure;
+use treekeeper_sync::plan::Style;
 
 use super::form::fields;
 use super::gate::Caller;
 use super::{RequestContext, answer};
-use crate::app::service::{Answer, Format, Preview, Printed, Query as ClusterQuery, View};
-use crate::app::{Kind, Problem};
 
 /// The maximum size of a response.
 const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;

@@ -11,10 +11,12 @@ use axum::response::Response;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use treekeeper_core::access::{AccessDenial, Role, judge};
-use treekeeper_core::action::{ActionKind, ActionRequest};
-use treekeeper_core::model::Revision;
-use treekeeper_core::operation::{Failure, Timestamp};
+use treekeeper_app::app::promotion::grant::{
+    UnresolvedCommitRequest, check_reason, check_stages, ruling, stage_named, warnings,
+};
+use treekeeper_app::app::service::SyncPreview;
+use treekeeper_app::app::service::several::FleetAction;
+use treekeeper_app::app::{Kind, Problem};
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts, StageView};
 use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::exit::Exit;
@@ -23,15 +25,13 @@ use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::reply::Reply;
+use treekeeper_model::model::Revision;
+use treekeeper_sync::access::{AccessDenial, Role, judge};
+use treekeeper_sync::action::{ActionKind, ActionRequest};
+use treekeeper_sync::operation::{Failure, Timestamp};
 
 use super::gate::Caller;
 use super::{RequestContext, actions, answer};
-use crate::app::promotion::grant::{
-    UnresolvedCommitRequest, check_reason, check_stages, ruling, stage_named, warnings,
-};
-use crate::app::service::SyncPreview;
-use crate::app::service::several::FleetAction;
-use crate::app::{Kind, Problem};
 use crate::supervisor::{Cluster, Submitted};
 
 /// The hint for a caller who lacks a role in one of the stages of a request.

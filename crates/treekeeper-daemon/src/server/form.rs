@@ -1,6 +1,6 @@
 //! URL encoding of form bodies and query strings.
 
-pub(super) use crate::http::with_query as address;
+pub(super) use treekeeper_app::http::with_query as address;
 
 /// Returns the fields of a form with their values; invalid UTF-8 becomes U+FFFD.
 pub(super) fn fields(body: &str) -> Vec<(String, String)> {

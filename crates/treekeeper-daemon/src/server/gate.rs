@@ -14,18 +14,17 @@ use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::FutureExt;
-use treekeeper_core::access::{AccessDenial, PREFIX, Role, TokenHash, TokenHolder, judge};
-use treekeeper_core::model::remedy::Retry;
-use treekeeper_core::operation::Timestamp;
-use treekeeper_core::report::Command;
-use treekeeper_core::report::remedies::sentence;
+use treekeeper_app::app::Problem;
+use treekeeper_model::model::remedy::Retry;
+use treekeeper_sync::access::{AccessDenial, PREFIX, Role, TokenHash, TokenHolder, judge};
+use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::remedies::{Command, sentence};
 
 use super::hook::{self, Refusal};
 use super::oidc::Rejection;
 use super::prefix::ClusterPath;
 use super::sessions::{self, Login};
 use super::{RequestContext, answer, browser};
-use crate::app::Problem;
 
 /// The largest body of a request.
 const BODY_BYTES_MAX: usize = 1024 * 1024;

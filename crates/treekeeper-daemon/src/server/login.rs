@@ -8,8 +8,8 @@ use axum::extract::RawQuery;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::future::join_all;
-use treekeeper_core::access::TokenHash;
-use treekeeper_core::operation::Timestamp;
+use treekeeper_sync::access::TokenHash;
+use treekeeper_sync::operation::Timestamp;
 
 use super::gate::Peer;
 use super::pages::{Frame, show};

@@ -36,25 +36,24 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use axum::Router;
+use gate::Peer;
 use hyper::body::Incoming;
 use hyper::service::{Service, service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use hyper_util::service::TowerToHyperService;
+use limits::Limiter;
+use metrics::ResponseCounters;
 use tokio::io::{AsyncRead, AsyncWrite};
 use tokio::net::TcpListener;
 use tokio::sync::{Semaphore, watch};
 use tokio::task::JoinError;
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::access::Tokens;
 use treekeeper_core::controller::signal::Receiver;
 use treekeeper_core::report::hint::{Invocation, Scope};
+use treekeeper_sync::access::Tokens;
+use write_timeout::WriteTimeout;
 
 use crate::supervisor::{Changes, Cluster, Fleet, Handle, Reader};
-
-use gate::Peer;
-use limits::Limiter;
-use metrics::ResponseCounters;
-use write_timeout::WriteTimeout;
 
 pub use hook::{Followed, HookRules, HookSecrets, Hooks};
 pub use oidc::Oidc;

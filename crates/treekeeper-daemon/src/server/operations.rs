@@ -10,8 +10,7 @@ use axum::routing::{MethodRouter, get, post};
 use schemars::JsonSchema;
 use serde_json::{Map, Value};
 use strum::VariantArray;
-use treekeeper_core::access::Role;
-use treekeeper_core::action::ActionKind;
+use treekeeper_app::app::service::{Printed, WithCommits};
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::{ActionReport, AuditReport};
 use treekeeper_core::report::blame::BlameReport;
@@ -27,12 +26,13 @@ use treekeeper_core::report::reply::{Messages, Nothing, Reply};
 use treekeeper_core::report::shapes::{Maybe, WithPlan, WithProperties};
 use treekeeper_core::report::status::StatusReport;
 use treekeeper_core::report::znode::{LevelReport, SearchReport, ZnodeReport};
+use treekeeper_sync::access::Role;
+use treekeeper_sync::action::ActionKind;
 
 use super::api::{self, Form};
 use super::openapi::{Operation, document, inlined};
 use super::prefix::Prefix;
 use super::{actions, answer, events, fleet};
-use crate::app::service::{Printed, WithCommits};
 
 /// An operation and its handler.
 type Entry = (Operation, MethodRouter);

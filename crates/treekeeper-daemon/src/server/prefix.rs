@@ -10,10 +10,10 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use treekeeper_core::access::is_fleet_name;
+use treekeeper_app::app::settings::serve::base_path;
+use treekeeper_sync::access::is_fleet_name;
 
 use super::{RequestContext, Server};
-use crate::app::settings::serve::base_path;
 
 /// The beginnings of the paths that are the same for all clusters.
 const SHARED: [&str; 4] = ["/login", "/logout", "/fleet", "/clusters/"];

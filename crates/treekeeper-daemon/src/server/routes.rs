@@ -8,7 +8,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
 use axum::routing::{MethodRouter, any, get, post};
 use axum::{Extension, Router, middleware};
-use treekeeper_core::access::Role;
+use treekeeper_sync::access::Role;
 
 use super::gate::{AccessPolicy, Caller, RouteScope, admit};
 use super::metrics::{self, MetricSources};
@@ -143,7 +143,7 @@ async fn nothing(uri: Uri) -> Response {
         let hint = "`treekeeper fleet` lists the clusters";
         return answer::refusal(
             StatusCode::NOT_FOUND,
-            crate::app::remote::NO_SUCH_CLUSTER,
+            treekeeper_app::app::remote::NO_SUCH_CLUSTER,
             Some(hint),
         );
     }

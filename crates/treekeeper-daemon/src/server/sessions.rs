@@ -10,8 +10,8 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::rand::{SystemRandom, generate};
-use treekeeper_core::access::{TokenHash, TokenHolder, Tokens};
-use treekeeper_core::model::hex;
+use treekeeper_model::model::hex;
+use treekeeper_sync::access::{TokenHash, TokenHolder, Tokens};
 
 use super::oidc::Oidc;
 
@@ -92,7 +92,7 @@ fn key(secret: &[u8; 32]) -> Option<LessSafeKey> {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_core::access::{NewToken, Role};
+    use treekeeper_sync::access::{NewToken, Role};
 
     use super::*;
 

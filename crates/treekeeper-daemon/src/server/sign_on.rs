@@ -9,8 +9,10 @@ use axum::extract::RawQuery;
 use axum::http::{HeaderMap, StatusCode, Uri, header};
 use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use ring::rand::{SystemRandom, generate};
-use treekeeper_core::model::hex;
-use treekeeper_core::operation::Timestamp;
+use treekeeper_app::http::Address;
+use treekeeper_app::progress::NOTE;
+use treekeeper_model::model::hex;
+use treekeeper_sync::operation::Timestamp;
 
 use super::gate::{Peer, status_of};
 use super::oidc::{Oidc, Pending, Rejection, shown};
@@ -18,8 +20,6 @@ use super::pages::{Frame, show};
 use super::prefix::Prefix;
 use super::sessions::{self, SESSION_MAX};
 use super::{RequestContext, browser, form, login};
-use crate::http::Address;
-use crate::progress::NOTE;
 
 /// How long a user may take at the provider.
 const PENDING_MAX: Duration = Duration::from_secs(10 * 60);

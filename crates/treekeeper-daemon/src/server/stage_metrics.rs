@@ -3,8 +3,8 @@
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::promotion::{Backlog, Facts, Member, VerdictState};
+use treekeeper_sync::operation::Timestamp;
 
 const VERDICTS: [&str; 5] = ["passed", "watching", "failed", "rolled-back", "unknown"];
 

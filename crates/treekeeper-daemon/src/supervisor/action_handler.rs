@@ -9,20 +9,20 @@ use std::time::Duration;
 use futures_util::stream::{FuturesUnordered, StreamExt};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::action::{Action, ActionRequest};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::{ActionResult, ClusterService, Run};
+use treekeeper_app::engine::{self, Connection};
+use treekeeper_app::progress::NOTE;
 use treekeeper_core::controller::changes::Topic;
 use treekeeper_core::controller::daemon::{Controls, aborted, queue};
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::operation::Timestamp;
 
 use super::handle::Snapshot;
 use super::journal::Journal;
 use super::{PendingAction, Submitted};
-use crate::app::Problem;
-use crate::app::service::{ActionResult, ClusterService, Run};
-use crate::engine::{self, Connection};
-use crate::progress::NOTE;
 
 /// The most actions that run concurrently.
 const DOING_MAX: usize = 16;

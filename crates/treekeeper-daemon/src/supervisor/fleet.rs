@@ -7,30 +7,31 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::action::Action;
-use treekeeper_core::code::Code;
+use treekeeper_app::app::operate::audit;
+use treekeeper_app::app::promotion::grant;
+use treekeeper_app::app::repository::Repository;
+use treekeeper_app::app::service::fleet::folded;
+use treekeeper_app::app::service::several::FleetAction;
+use treekeeper_app::app::service::{Answer, Preview, Query, SyncPreview};
+use treekeeper_app::app::session::SESSIONS_MAX;
+use treekeeper_app::app::{Kind, Problem};
+use treekeeper_app::engine;
+use treekeeper_app::runtime::Tokio;
 use treekeeper_core::controller::{Promoter, Source};
-use treekeeper_core::model::Revision;
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::promotion::{ClusterBlocker, CommitRequest, Facts, Member};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Revision;
+use treekeeper_sync::action::Action;
+use treekeeper_sync::operation::Timestamp;
 
 use super::handle::Handle;
 use super::journal::Note;
 use super::measures::GitMetrics;
 use super::reader::Reader;
-use crate::app::operate::audit;
-use crate::app::promotion::grant;
-use crate::app::repository::Repository;
-use crate::app::service::several::FleetAction;
-use crate::app::service::{Answer, Preview, Query, SyncPreview, fleet::folded};
-use crate::app::session::SESSIONS_MAX;
-use crate::app::{Kind, Problem};
-use crate::engine;
-use crate::runtime::Tokio;
 
 /// How long a request waits for a fetch, for plans, and for the clusters that store an approval or run an action; the server answers
 /// within 5 s.

@@ -4,24 +4,24 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot, watch};
-use treekeeper_core::action::ActionRequest;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::operate::audit;
+use treekeeper_app::app::service::ClusterService;
+use treekeeper_app::progress::NOTE;
 use treekeeper_core::controller::changes::Changes;
 use treekeeper_core::controller::daemon::Controls;
 use treekeeper_core::controller::signal::Receiver;
-use treekeeper_core::gate::Expected;
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::status::{ClusterStatus, Observations};
+use treekeeper_model::model::ZnodePath;
+use treekeeper_sync::action::ActionRequest;
+use treekeeper_sync::gate::Expected;
+use treekeeper_sync::operation::Timestamp;
 
 use super::journal::{Journal, Note};
 use super::logouts::Logouts;
 use super::{DaemonMetrics, PendingAction, Settings, Submitted};
-use crate::app::Problem;
-use crate::app::operate::audit;
-use crate::app::service::ClusterService;
-use crate::progress::NOTE;
 
 /// How long the daemon may go without a heartbeat.
 const SILENT_MAX: Duration = Duration::from_secs(60);
@@ -230,12 +230,15 @@ impl Snapshot {
         output: Vec<String>,
         change: impl FnOnce(&mut treekeeper_core::report::reading::Reading),
     ) -> Snapshot {
-        use treekeeper_core::gate::Blocker;
-        use treekeeper_core::model::Revision;
-        use treekeeper_core::model::cluster::ClusterReading;
         use treekeeper_core::observation::ClusterObservation;
-        use treekeeper_core::operation::{Outcome, Receipt};
-        use treekeeper_core::report::{Command, drift::Drift, reading::Reading, status::Attempt};
+        use treekeeper_core::report::drift::Drift;
+        use treekeeper_core::report::reading::Reading;
+        use treekeeper_core::report::status::Attempt;
+        use treekeeper_model::model::Revision;
+        use treekeeper_model::model::cluster::ClusterReading;
+        use treekeeper_sync::gate::Blocker;
+        use treekeeper_sync::operation::{Outcome, Receipt};
+        use treekeeper_sync::remedies::Command;
 
         let now = Timestamp::UNIX_EPOCH;
         let mut reading = Reading::of(

@@ -2,13 +2,13 @@
 
 use std::collections::VecDeque;
 use std::sync::{Mutex, MutexGuard, PoisonError};
-use treekeeper_core::model::{printable, utc};
-use treekeeper_core::report::audit::AuditEntry;
 
 use treekeeper_core::controller::changes::{Changes, Topic};
 use treekeeper_core::controller::signal::{Receiver, Signal};
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::activity::{Activity, ActivityKind};
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_model::model::{printable, utc};
+use treekeeper_sync::operation::Timestamp;
 
 /// Activities that are kept.
 const KEPT_MAX: usize = 500;

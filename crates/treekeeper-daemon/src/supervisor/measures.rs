@@ -9,12 +9,11 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
+use treekeeper_app::app::service::ClusterService;
 use treekeeper_core::controller::Service;
-use treekeeper_core::model::Revision;
-use treekeeper_core::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_core::report::reading::Reading;
-
-use crate::app::service::ClusterService;
+use treekeeper_model::model::Revision;
+use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 
 /// Histogram buckets, from a check of an unchanged commit to a tree of a million znodes.
 const WORK_SECONDS: [f64; 12] = [
@@ -303,16 +302,14 @@ impl DaemonMetrics {
 #[cfg(test)]
 mod tests {
     use prometheus_client::encoding::text::encode;
-    use treekeeper_core::model::cluster::ClusterReading;
-    use treekeeper_core::operation::Failure;
+    use treekeeper_app::git::GitError;
+    use treekeeper_core::observation::ClusterObservation;
     use treekeeper_core::report::drift::{Drift, UnknownDrift};
     use treekeeper_core::report::reading::HostReport;
-
-    use treekeeper_core::observation::ClusterObservation;
-    use treekeeper_core::operation::Timestamp;
+    use treekeeper_model::model::cluster::ClusterReading;
+    use treekeeper_sync::operation::{Failure, Timestamp};
 
     use super::*;
-    use crate::git::GitError;
 
     fn poll(digit: &str, outcome: Outcome) -> Receipt {
         Receipt {

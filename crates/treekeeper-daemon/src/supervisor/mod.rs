@@ -16,19 +16,18 @@ mod settings;
 
 use std::sync::Arc;
 
-use tokio::sync::mpsc::{self, Receiver};
-use tokio::sync::{Mutex, oneshot, watch};
-use tokio_util::sync::CancellationToken;
-use treekeeper_core::action::ActionRequest;
-use treekeeper_core::controller::daemon::{self, Controls};
-use treekeeper_core::report::audit::AuditEntry;
-
-use crate::app::Problem;
-use crate::engine::{CacheClient, CacheRequest};
 use action_handler::ActionHandler;
 use journal::Journal;
 use logouts::Logouts;
 use process::{ObserverThreads, ThisProcess};
+use tokio::sync::mpsc::{self, Receiver};
+use tokio::sync::{Mutex, oneshot, watch};
+use tokio_util::sync::CancellationToken;
+use treekeeper_app::app::Problem;
+use treekeeper_app::engine::{CacheClient, CacheRequest};
+use treekeeper_core::controller::daemon::{self, Controls};
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_sync::action::ActionRequest;
 
 pub use fleet::{Cluster, Fleet};
 pub use handle::{Counters, Handle, Snapshot};

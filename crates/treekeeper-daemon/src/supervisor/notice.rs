@@ -1,14 +1,15 @@
 //! The activities that follow from a daemon's notices, and from changes of its conditions.
 
 use treekeeper_core::controller::daemon::Notice;
-use treekeeper_core::model::listed;
-use treekeeper_core::operation::{Outcome, Receipt};
-use treekeeper_core::reconciler::Role;
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::drift::Drift;
 use treekeeper_core::report::reasons::needs_another_commit;
 use treekeeper_core::report::status::{Attempt, ClusterStatus, Kind};
-use treekeeper_core::report::{Command, summary};
+use treekeeper_core::report::summary;
+use treekeeper_model::model::listed;
+use treekeeper_sync::operation::{Outcome, Receipt};
+use treekeeper_sync::reconciler::Role;
+use treekeeper_sync::remedies::Command;
 
 use super::journal::{Note, sentence};
 

@@ -5,10 +5,9 @@ use std::time::Duration;
 
 use tokio::sync::Mutex;
 use tokio_util::sync::CancellationToken;
-
-use crate::app::Problem;
-use crate::app::service::{Answer, ClusterService, Query, Run};
-use crate::engine::{CacheClient, Connection, updates};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::{Answer, ClusterService, Query, Run};
+use treekeeper_app::engine::{CacheClient, Connection, updates};
 
 /// How long the session and the last comparison are kept after the last query.
 const KEPT: Duration = Duration::from_secs(300);

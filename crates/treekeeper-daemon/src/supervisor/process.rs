@@ -5,24 +5,24 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tokio::sync::{Mutex, mpsc, watch};
+use treekeeper_app::app::service::ClusterService;
+use treekeeper_app::engine::{CacheRequest, Connection};
+use treekeeper_app::zk::Session;
 use treekeeper_core::controller::Promoter;
 use treekeeper_core::controller::changes::Topic;
 use treekeeper_core::controller::daemon::{Notice, Observer, ObserverTask, Process, Progress};
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::operation::Timestamp;
-use treekeeper_core::reconciler::Ending;
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::status::{ClusterStatus, Observations};
+use treekeeper_model::model::ZnodePath;
+use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::reconciler::Ending;
 
 use super::handle::Snapshot;
 use super::journal::{Journal, Note};
 use super::logouts::Logouts;
 use super::measures::DaemonMetrics;
 use super::notice::{activity, new_activities};
-use crate::app::service::ClusterService;
-use crate::engine::{CacheRequest, Connection};
-use crate::zk::Session;
 
 /// The outputs of one cluster's daemon.
 #[derive(Clone)]

@@ -11,22 +11,22 @@ use std::time::{Duration, Instant};
 use tokio::runtime::Handle;
 use tokio::sync::{Semaphore, watch};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::code::Code;
+use treekeeper_app::app::promotion::grant::DIGITS_MIN;
+use treekeeper_app::app::service::{Answer, ClusterService, Preview, Query, StatusAnswer};
+use treekeeper_app::app::{Kind, Problem};
+use treekeeper_app::engine::CacheClient;
+use treekeeper_app::zk::Session;
 use treekeeper_core::controller::Source;
 use treekeeper_core::controller::rollback::Target;
-use treekeeper_core::model::Revision;
-use treekeeper_core::operation::Failure;
 use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::subjects::Subjects;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::subjects::Subjects;
+use treekeeper_sync::operation::Failure;
 
 use super::Settings;
 use super::handle::Snapshot;
 use super::planner::Planner;
-use crate::app::promotion::grant::DIGITS_MIN;
-use crate::app::service::{Answer, ClusterService, Preview, Query, StatusAnswer};
-use crate::app::{Kind, Problem};
-use crate::engine::CacheClient;
-use crate::zk::Session;
 
 /// Queries that wait for their answers.
 const QUERIES_MAX: usize = 64;

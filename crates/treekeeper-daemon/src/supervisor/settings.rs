@@ -5,18 +5,17 @@ use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::deploy::syncer::Syncer;
+use treekeeper_app::app::promotion::health_check::HealthCheck;
+use treekeeper_app::app::repository::Repository;
+use treekeeper_app::app::service::{ClusterService, FleetFacts, FleetGates};
+use treekeeper_app::runtime::Tokio;
+use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::controller::{Membership, daemon};
-use treekeeper_core::model::Revision;
 use treekeeper_core::promotion::{Facts, Member};
-use treekeeper_core::reconciler::Schedule;
-
-use crate::app::Problem;
-use crate::app::deploy::syncer::Syncer;
-use crate::app::promotion::health_check::HealthCheck;
-use crate::app::repository::Repository;
-use crate::app::service::{ClusterService, FleetFacts, FleetGates};
-use crate::runtime::Tokio;
-use crate::zk::SessionOptions;
+use treekeeper_model::model::Revision;
+use treekeeper_sync::reconciler::Schedule;
 
 /// The connections to the clusters of a fleet, by name.
 pub type Peers = Arc<BTreeMap<String, SessionOptions>>;

@@ -4,26 +4,26 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use memkeeper::database::{self, ConnectionId, Delete, ErrorCode, Response};
-use treekeeper_core::exchange::{
+use treekeeper_model::model::acl::{ALL, Acl, Identity, READ};
+use treekeeper_model::model::acl_rules::{AclMode, AclPolicy, AclRule};
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::treefile::SourceFile;
+use treekeeper_sync::exchange::{
     Acquire, Barrier, Exchange, ExchangeStep, Expected, LockTimeouts, Multi, Pipeline, Prepare, ReadAnswer,
     ReadCluster, ReadLimits, ReadMethod, TreeReader, ZkReply,
 };
-use treekeeper_core::gate::Relation;
-use treekeeper_core::layer::{self, Rules};
-use treekeeper_core::model::acl::{ALL, Acl, Identity, READ};
-use treekeeper_core::model::acl_rules::{AclMode, AclPolicy, AclRule};
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
-use treekeeper_core::operation::stepper::{Answer, Request, Stepper};
-use treekeeper_core::operation::{
+use treekeeper_sync::gate::Relation;
+use treekeeper_sync::operation::stepper::{Answer, Request, Stepper};
+use treekeeper_sync::operation::{
     BackupRules, CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, Survey, SyncOptions,
     Timestamp,
 };
-use treekeeper_core::plan::BatchLimits;
-use treekeeper_core::plan::acls::{FoundAcl, SetAcl};
-use treekeeper_core::treefile::SourceFile;
+use treekeeper_sync::plan::BatchLimits;
+use treekeeper_sync::plan::acls::{FoundAcl, SetAcl};
 
 use super::ensemble::{Ensemble, READERS, address, revision};
 use super::{AclBug, Commit, Mishap, tree_file};

@@ -4,13 +4,13 @@ use std::rc::Rc;
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_core::gate::HostRules;
-use treekeeper_core::model::acl::Identity;
-use treekeeper_core::model::acl_rules::{AclMode, AclPolicy};
-use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::operation::{BackupRules, Context, FollowUpRules, Hook};
-use treekeeper_core::plan::{BatchLimits, DeleteBudget};
+use treekeeper_model::model::acl::Identity;
+use treekeeper_model::model::acl_rules::{AclMode, AclPolicy};
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_sync::gate::HostRules;
+use treekeeper_sync::operation::{BackupRules, Context, FollowUpRules, Hook};
+use treekeeper_sync::plan::{BatchLimits, DeleteBudget};
 
 use super::Scene;
 use crate::commit::READERS;

@@ -6,13 +6,13 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
-use treekeeper_core::convergence::restore::SeenWrites;
-use treekeeper_core::convergence::rollout::Parallel;
-use treekeeper_core::convergence::{Convergence, Failed, WAITING, status_word};
-use treekeeper_core::exchange::agent::{Agent, Halt, Machine, Note, Rules, WaitOutcome, first};
-use treekeeper_core::intervention::Command;
-use treekeeper_core::model::{DataVersion, Value, ZnodePath, write_json};
-use treekeeper_core::operation::Timestamp;
+use treekeeper_model::model::{DataVersion, Value, ZnodePath, write_json};
+use treekeeper_sync::convergence::restore::SeenWrites;
+use treekeeper_sync::convergence::rollout::Parallel;
+use treekeeper_sync::convergence::{Convergence, Failed, WAITING, status_word};
+use treekeeper_sync::exchange::agent::{Agent, Halt, Machine, Note, Rules, WaitOutcome, first};
+use treekeeper_sync::intervention::Command;
+use treekeeper_sync::operation::Timestamp;
 
 use super::operator::act;
 use super::treekeeper::access;

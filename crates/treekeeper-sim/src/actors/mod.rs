@@ -20,10 +20,10 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use memkeeper::database::{Create, CreateMode, Delete, ErrorCode, Request, Response, SetData, Stat};
-use treekeeper_core::gate::HostRules;
-use treekeeper_core::model::Bump;
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::protect::Glob;
+use treekeeper_model::model::Bump;
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_sync::gate::HostRules;
 
 pub use agent::agent;
 pub use author::author;

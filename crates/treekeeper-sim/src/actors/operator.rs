@@ -3,9 +3,9 @@
 use std::rc::Rc;
 
 use treekeeper_core::controller::Connection as _;
-use treekeeper_core::exchange::Client;
-use treekeeper_core::intervention::{Command, Ending};
-use treekeeper_core::model::pauses::PAUSES_PATH;
+use treekeeper_model::model::pauses::PAUSES_PATH;
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::intervention::{Command, Ending};
 
 use super::Scene;
 use super::treekeeper::access;

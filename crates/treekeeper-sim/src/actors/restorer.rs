@@ -3,7 +3,7 @@
 use std::rc::Rc;
 
 use memkeeper::database::Restored;
-use treekeeper_core::intervention::Command;
+use treekeeper_sync::intervention::Command;
 
 use super::Scene;
 use super::operator::act;

@@ -4,10 +4,10 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{HashKey, OnDrift, Overlay};
-use treekeeper_core::operation::Receipt;
-use treekeeper_core::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata, write};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{HashKey, OnDrift, Overlay};
+use treekeeper_sync::operation::Receipt;
+use treekeeper_sync::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata, write};
 
 use super::Scene;
 

@@ -5,17 +5,18 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use treekeeper_core::action::Overrides;
-use treekeeper_core::gate::{Admission, Blocker, Policy};
-use treekeeper_core::layer::Rules;
-use treekeeper_core::layer::{LayerLimits, merge_at};
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::{Bump, Intent, Overlay, RootScope, Text, Value, ZnodePath};
-use treekeeper_core::model::{OnDrift, Ownership, OwnershipRule, RuleSource, Share};
-use treekeeper_core::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mode, Operation, SyncOptions};
-use treekeeper_core::plan::{DriftFingerprint, Trim};
 use treekeeper_core::report::drift::Compared;
-use treekeeper_core::treefile::{ParseLimits, SourceFile, parse};
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::{
+    Bump, Intent, OnDrift, Overlay, Ownership, OwnershipRule, RootScope, RuleSource, Share, Text, Value,
+    ZnodePath,
+};
+use treekeeper_sources::layer::{LayerLimits, Rules, merge_at};
+use treekeeper_sources::treefile::{ParseLimits, SourceFile, parse};
+use treekeeper_sync::action::Overrides;
+use treekeeper_sync::gate::{Admission, Blocker, Policy};
+use treekeeper_sync::operation::{CommitChoice, Edit, EditOptions, HeldDrift, Mode, Operation, SyncOptions};
+use treekeeper_sync::plan::{DriftFingerprint, Trim};
 
 use super::Scene;
 use super::context::context;

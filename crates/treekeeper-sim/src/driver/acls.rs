@@ -1,9 +1,9 @@
 //! Reads and sets ACLs on a session.
 
 use memkeeper::database::Request;
-use treekeeper_core::exchange::ZkReply;
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::plan::acls::{FoundAcl, SetAcl};
+use treekeeper_model::model::ZnodePath;
+use treekeeper_sync::exchange::ZkReply;
+use treekeeper_sync::plan::acls::{FoundAcl, SetAcl};
 
 use crate::process::{Answer, Session, SessionError};
 use crate::translate::{entries, found_acl, op_fault};

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use treekeeper_core::controller::{ClusterClient, Runtime};
-use treekeeper_core::exchange::{Client, Delivery, Fault, Found, ZkReply, ZkRequest, contender};
-use treekeeper_core::model::cluster::{ClusterReading, Host, LockStyle};
-use treekeeper_core::model::history::{self, Entry, HISTORY_PATH, HistoryRecord};
-use treekeeper_core::model::lock_queue::{Contender, Queue};
-use treekeeper_core::model::{ClusterVersion, LiveTree, Observed};
-use treekeeper_core::operation::{Denial, Depth, Scope};
-use treekeeper_core::plan::Plan;
+use treekeeper_model::model::cluster::{ClusterReading, Host, LockStyle};
+use treekeeper_model::model::history::{self, Entry, HISTORY_PATH, HistoryRecord};
+use treekeeper_model::model::lock_queue::{Contender, Queue};
+use treekeeper_model::model::{ClusterVersion, LiveTree, Observed};
+use treekeeper_sync::exchange::{Client, Delivery, Fault, Found, ZkReply, ZkRequest, contender};
+use treekeeper_sync::operation::{Denial, Depth, Scope};
+use treekeeper_sync::plan::Plan;
 
 use super::run::read_cluster;
 use crate::process::{Clock, Session, SessionError};

@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use memkeeper::database::Request;
-use treekeeper_core::exchange::{Delivery, Exchange, ExchangeStep, Need, Pipeline, ZkReply, ZkRequest};
-use treekeeper_core::operation::{CommitAnswer, Commitment};
+use treekeeper_sync::exchange::{Delivery, Exchange, ExchangeStep, Need, Pipeline, ZkReply, ZkRequest};
+use treekeeper_sync::operation::{CommitAnswer, Commitment};
 
 use crate::process::{Answer, Session, SessionError};
 use crate::sabotage::Bug;

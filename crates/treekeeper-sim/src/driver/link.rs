@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::controller::{self, WatchError, WatchedChanges, Watches};
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::model::cluster::OWN_PATH;
 use treekeeper_core::problem::Problem;
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::cluster::OWN_PATH;
 
 use crate::commit::is_within;
 use crate::process::{Access, Session, SessionError};

@@ -7,24 +7,23 @@ use std::time::Duration;
 
 use memkeeper::database::Response;
 use treekeeper_core::controller::store::records;
-use treekeeper_core::exchange::{
+use treekeeper_core::report::plan::masked_json;
+use treekeeper_model::model::acl::{Acl, Identity};
+use treekeeper_model::model::backup::BACKUPS_PATH;
+use treekeeper_model::model::cluster::{ClusterReading, LockStyle, OWN_PATH};
+use treekeeper_model::model::lock_queue::Queue;
+use treekeeper_model::model::{LiveNode, Tree, ZnodePath};
+use treekeeper_sync::exchange::{
     Acquire, AwaitLockExpiry, Barrier, Expected, LastReading, LockTimeouts, Prepare, ReadCluster, Release,
     ServerCheck, WriteOnce,
 };
-use treekeeper_core::intervention::{self, Command, Intervention};
-use treekeeper_core::model::acl::{Acl, Identity};
-use treekeeper_core::model::backup::BACKUPS_PATH;
-use treekeeper_core::model::cluster::OWN_PATH;
-use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_core::model::lock_queue::Queue;
-use treekeeper_core::model::{LiveNode, Tree, ZnodePath};
-use treekeeper_core::operation::stepper::{Answer, Request};
-use treekeeper_core::operation::{
-    CommitAnswer, Commitment, Depth, Event, Failure, LockAnswer, Operation, Outcome, Receipt, Timestamp,
+use treekeeper_sync::intervention::{self, Command, Intervention};
+use treekeeper_sync::operation::stepper::{Answer, Request};
+use treekeeper_sync::operation::{
+    CommitAnswer, Commitment, Depth, Event, Failure, LockAnswer, Operation, Outcome, Receipt, Scope, Store,
+    Survey, Timestamp,
 };
-use treekeeper_core::operation::{Scope, Store, Survey};
-use treekeeper_core::report::plan::masked_json;
-use treekeeper_core::solr::{Znodes, baseline, read_indexes};
+use treekeeper_sync::solr::{Znodes, baseline, read_indexes};
 
 use crate::checker::{self, Ended, Ending};
 use crate::ending;

@@ -4,8 +4,8 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use memkeeper::database::CreateMode;
-use treekeeper_core::intervention::Command;
-use treekeeper_core::model::pauses::{PAUSES_PATH, Pauses};
+use treekeeper_model::model::pauses::{PAUSES_PATH, Pauses};
+use treekeeper_sync::intervention::Command;
 
 use super::{author, operator};
 use crate::actors::{self, Fleet, Plain};

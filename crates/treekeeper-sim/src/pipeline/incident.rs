@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use treekeeper_core::controller::store::{ledger, pauses};
 use treekeeper_core::controller::{Connection, Runtime, Service as _};
-use treekeeper_core::intervention::{Command, Ending};
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::fleet_stop::FleetStop;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Ledger, LedgerChange};
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::fleet_stop::FleetStop;
+use treekeeper_sync::intervention::{Command, Ending};
 
 use crate::actors::{self, Fleet, Service};
 use crate::checker::Who;

@@ -13,10 +13,10 @@ use std::time::Duration;
 
 use memkeeper::database::{Request, Response};
 use treekeeper_core::admission::ServiceRules;
-use treekeeper_core::gate::Expected;
-use treekeeper_core::model::OnDrift;
 use treekeeper_core::promotion::{OnFailure, Stage, StageRecord, WatchRules};
-use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
+use treekeeper_model::model::OnDrift;
+use treekeeper_sync::gate::Expected;
+use treekeeper_sync::reconciler::{Drift, Schedule, Syncing};
 
 use crate::actors::{self, ClusterSettings, Daemons, Fleet, Plain, Scene, Setting};
 use crate::checker::{Checker, Limits, Promotion, StageRules, Who};

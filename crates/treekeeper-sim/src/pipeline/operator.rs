@@ -2,14 +2,14 @@
 
 use std::rc::Rc;
 
-use treekeeper_core::action::{
-    Action, ActionRequest, HealBody, Overrides, RestoreBody, RollbackBody, SyncBody,
-};
 use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::controller::daemon::queue;
 use treekeeper_core::controller::{Connection, Run, Runtime, Service as _, deploy};
-use treekeeper_core::intervention::Command;
 use treekeeper_core::promotion::{CommitAction, Grant};
+use treekeeper_sync::action::{
+    Action, ActionRequest, HealBody, Overrides, RestoreBody, RollbackBody, SyncBody,
+};
+use treekeeper_sync::intervention::Command;
 
 use super::author::PATHS;
 use super::incident::{self, change_ledger};

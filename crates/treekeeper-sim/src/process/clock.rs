@@ -7,7 +7,7 @@ use std::task::{Poll, Waker};
 use std::time::Duration;
 
 use treekeeper_core::controller::Runtime;
-use treekeeper_core::operation::Timestamp;
+use treekeeper_sync::operation::Timestamp;
 
 use crate::time::{DAEMON_SPEED, Micros};
 use crate::world::World;

@@ -4,11 +4,11 @@
 use std::collections::VecDeque;
 
 use memkeeper::database::{Reads, Request, Response};
-use treekeeper_core::exchange::{
+use treekeeper_model::model::{LiveNode, LiveTree, Tree};
+use treekeeper_sync::exchange::{
     Batch, Expected, Found, ReadAnswer, ReadKind, ReadLimits, ReadMethod, TreeReader,
 };
-use treekeeper_core::model::{LiveNode, LiveTree, Tree};
-use treekeeper_core::operation::Scope;
+use treekeeper_sync::operation::Scope;
 
 use super::session::{Session, SessionError};
 use crate::sabotage::{Bug, hidden};

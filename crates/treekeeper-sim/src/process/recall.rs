@@ -2,11 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_core::exchange::{Expected, TreeCache};
-use treekeeper_core::model::{LiveTree, ZnodePath};
-use treekeeper_core::operation::stepper::Stepper;
-use treekeeper_core::operation::{Operation, Scope};
-use treekeeper_core::plan::DiffCache;
+use treekeeper_model::model::{LiveTree, ZnodePath};
+use treekeeper_sync::exchange::{Expected, TreeCache};
+use treekeeper_sync::operation::stepper::Stepper;
+use treekeeper_sync::operation::{Operation, Scope};
+use treekeeper_sync::plan::DiffCache;
 
 use super::remembered::{Known, Remembered};
 use super::session::{Session, SessionError};

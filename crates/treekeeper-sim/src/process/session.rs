@@ -4,10 +4,10 @@ use std::cell::Cell;
 use std::fmt;
 
 use memkeeper::database::{ErrorCode, Request, Response};
-use treekeeper_core::code::Code;
-use treekeeper_core::exchange::Fault;
-use treekeeper_core::operation::{Failure, FailureKind, OpFault};
 use treekeeper_core::problem::{self, Kind};
+use treekeeper_model::code::Code;
+use treekeeper_sync::exchange::Fault;
+use treekeeper_sync::operation::{Failure, FailureKind, OpFault};
 
 use super::mishap::Process;
 use super::remembered::Remembered;

@@ -8,9 +8,10 @@ use std::collections::BTreeMap;
 use std::ops::Range;
 use std::rc::Rc;
 
+use treekeeper_model::model::ZnodePath;
+
 use super::text::{TextFile, line_start, next_line};
 use super::working_copy::Files;
-use crate::model::ZnodePath;
 
 /// The number of bytes that are compared at once.
 const CHUNK: usize = 256;

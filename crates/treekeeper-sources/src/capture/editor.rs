@@ -5,11 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
+use treekeeper_model::model::{
+    DataVersion, DesiredTree, Layout, LiveNode, LiveTree, NodeId, SharedBytes, ZnodePath, decode,
+};
+
 use super::batch::Batch;
 use super::working_copy::{Files, WorkingCopy, Znodes, znodes};
 use crate::layer::DeclaredMount;
-use crate::model::{DataVersion, decode};
-use crate::model::{DesiredTree, Layout, LiveNode, LiveTree, NodeId, SharedBytes, ZnodePath};
 use crate::treefile::FileTree;
 
 /// A znode that differs from the deployed commit.

@@ -5,13 +5,14 @@
 
 use std::collections::BTreeMap;
 
+use treekeeper_model::model::{Layout, Mount, SharedBytes, ZnodePath};
+
 use super::batch::{Batch, Splice};
 use super::editor::{DriftedZnode, Editor, ReadDeployed, Reason};
 use super::text::TextFile;
 use super::working_copy::{Files, Znodes};
 use super::{properties, yaml};
 use crate::layer::DeclaredMount;
-use crate::model::{Layout, Mount, SharedBytes, ZnodePath};
 
 /// The maximum number of definitions of one key, in all layers and documents, that are removed.
 const DEFINITIONS_MAX: usize = 32;

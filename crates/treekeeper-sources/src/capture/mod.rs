@@ -24,8 +24,9 @@ pub use editor::{DriftedZnode, Reason};
 pub use secrets::{files_with_secrets, is_secret_file};
 pub use working_copy::WorkingCopy;
 
+use treekeeper_model::model::{DesiredTree, SharedBytes, ZnodePath};
+
 use self::editor::Editor;
-use crate::model::{DesiredTree, SharedBytes, ZnodePath};
 use crate::treefile::Diagnostic;
 
 /// The maximum number of passes over the changes that failed: a later change may have made them possible.

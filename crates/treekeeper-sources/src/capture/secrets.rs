@@ -3,13 +3,14 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use treekeeper_model::model::secret::{SecretNames, has_secrets, secrets_in};
+use treekeeper_model::model::{
+    Layout, NODE_DATA_FILE, Properties, SOLR_DATA_FILE, SharedBytes, ZnodePath, encode, file_path,
+};
+
 use super::editor::Editor;
 use super::working_copy::{source, values};
 use crate::layer::Rules;
-use crate::model::secret::{SecretNames, has_secrets, secrets_in};
-use crate::model::{
-    Layout, NODE_DATA_FILE, Properties, SOLR_DATA_FILE, SharedBytes, ZnodePath, encode, file_path,
-};
 use crate::treefile::{self, FileProperty, FileValues, SourceFile};
 
 /// Returns which of a tree file and the files that its values name hold secrets; its nodes are below `above`.

@@ -1,7 +1,8 @@
 //! Keeps an application's keys and formatting out of the captured files of `[ownership.json]`.
 
+use treekeeper_model::model::{DesiredTree, Ownership, SharedBytes, json_layout, json_object};
+
 use super::editor::DriftedZnode;
-use crate::model::{DesiredTree, Ownership, SharedBytes, json_layout, json_object};
 
 /// Returns the drift of a znode in terms of the working copy's file, if it is compared as JSON.
 pub(super) fn relative(drifted: &DriftedZnode, ownership: &Ownership, working: &DesiredTree) -> DriftedZnode {

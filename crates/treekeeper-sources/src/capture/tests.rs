@@ -4,11 +4,11 @@ mod laws;
 mod spring;
 
 use insta::assert_snapshot;
+use treekeeper_model::model::{Layers, Mount};
 
 use super::working_copy::{Znodes, znodes};
 use super::*;
 use crate::layer::DeclaredMount;
-use crate::model::{Layers, Mount};
 
 /// A change of others: the new data, or `None` for a deletion.
 type Change<'a> = (&'a str, Option<&'a str>);

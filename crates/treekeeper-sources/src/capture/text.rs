@@ -4,8 +4,9 @@
 
 use std::ops::Range;
 
+use treekeeper_model::model::text_file;
+
 use crate::document::latin1;
-use crate::model::text_file;
 
 /// A text file.
 pub(super) struct TextFile {

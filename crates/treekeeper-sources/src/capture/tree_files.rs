@@ -3,11 +3,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use treekeeper_model::model::{
+    NodeData, Properties, SharedBytes, Text, Value, ZnodePath, decode, encode, file_path,
+};
+
 use super::batch::Splice;
 use super::editor::{Editor, ReadDeployed, Reason, alone, is_same};
 use super::text::TextFile;
 use crate::layer::{NodeOrigins, Origin, origins};
-use crate::model::{NodeData, Properties, SharedBytes, Text, Value, ZnodePath, decode, encode, file_path};
 use crate::treefile::{self, FileValues, PrintOptions, SourceFile, edit};
 
 /// The property whose value, if it is the only one, is the data of its znode.

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeMap;
 
+use treekeeper_model::model::{DesiredTree, SharedBytes, ZnodePath};
+
 use crate::layer::validation::Checks;
 use crate::layer::{self, DeclaredMount, Kind, MountEntry, MountedFile, Rules};
-use crate::model::{DesiredTree, SharedBytes, ZnodePath};
 use crate::treefile::{Diagnostic, FileValues, SourceFile, named_files};
 
 /// The bytes of files by name.
@@ -16,7 +17,7 @@ pub(super) type Znodes = BTreeMap<ZnodePath, SharedBytes>;
 #[derive(Clone, Debug, Default)]
 pub struct WorkingCopy {
     /// The znodes that are never captured, since they hold decrypted data.
-    pub secret: crate::model::SecretPaths,
+    pub secret: treekeeper_model::model::SecretPaths,
     /// Tree files, the files that their values name, and mounted files.
     pub files: BTreeMap<String, SharedBytes>,
     /// The other entries below the mounts: ignored files, and entries that are not regular files.
@@ -26,7 +27,7 @@ pub struct WorkingCopy {
     /// The mounts, the lowest layer first.
     pub mounts: Vec<DeclaredMount>,
     /// The rules of the repository files.
-    pub ownership: crate::model::Ownership,
+    pub ownership: treekeeper_model::model::Ownership,
     pub rules: Rules,
     pub checks: Checks,
 }

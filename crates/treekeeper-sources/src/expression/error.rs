@@ -2,7 +2,7 @@
 
 use std::ops::Range;
 
-use crate::code::Code;
+use treekeeper_model::code::Code;
 
 /// Why an expression has no value.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -4,12 +4,12 @@ use std::ops::Range;
 
 use num_bigint::BigInt;
 use num_traits::ToPrimitive;
+use treekeeper_model::code::Code;
 
 use super::error::{EvalResult, ExpressionError, limit};
 use super::limits::INTEGER_BITS_MAX;
 use super::strings;
 use super::value::PyValue;
-use crate::code::Code;
 
 /// A token.
 #[derive(Clone, Debug)]
@@ -106,7 +106,7 @@ fn token(text: &str, at: usize) -> EvalResult<Token> {
         }),
         None => {
             let character = rest.chars().next().unwrap_or(' ');
-            let shown = crate::model::quoted(&character.to_string());
+            let shown = treekeeper_model::model::quoted(&character.to_string());
             Err(
                 ExpressionError::new(Code::SYNTAX, format!("unexpected {shown} in the expression"))
                     .at(at..at + character.len_utf8()),

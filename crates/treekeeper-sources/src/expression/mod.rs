@@ -25,8 +25,8 @@ pub use lookalikes::accidental_arithmetic;
 pub use strings::{expression_end as end, literal_length};
 pub use value::PyValue;
 
-use crate::code::Code;
-use crate::model::{Text, Value, write_json};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{Text, Value, write_json};
 
 /// Returns the value of `expression`.
 ///

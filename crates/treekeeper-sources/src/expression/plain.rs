@@ -3,8 +3,9 @@
 //!
 //! Everything else is left to the evaluator; where both can read a value, they agree.
 
+use treekeeper_model::model::{Text, Value, json};
+
 use super::lexer::decimal;
-use crate::model::{Text, Value, json};
 
 /// Elements of a list or dict that are read here.
 const ELEMENTS_MAX: usize = 64;
@@ -248,9 +249,10 @@ impl<'a> Cursor<'a> {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::write_json;
+
     use super::super::evaluate;
     use super::*;
-    use crate::model::write_json;
 
     #[test]
     fn plain_values_are_those_of_the_evaluator() {

@@ -2,13 +2,13 @@
 
 use num_bigint::BigInt;
 use num_traits::{Signed, ToPrimitive, Zero};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Text;
 
 use super::compare::equal;
 use super::error::{EvalResult, ExpressionError, limit, type_error};
 use super::limits::{ELEMENTS_MAX, STRING_BYTES_MAX};
 use super::value::PyValue;
-use crate::code::Code;
-use crate::model::Text;
 
 /// Returns ASCII bytes as text, as Python decodes where bytes and unicode meet.
 ///

@@ -2,10 +2,11 @@
 
 use std::borrow::Cow;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Text;
+
 use super::error::{EvalResult, ExpressionError};
 use super::value::PyValue;
-use crate::code::Code;
-use crate::model::Text;
 
 /// Returns the string literal at the start of `text` and its length in bytes, or `None` if none begins there.
 ///

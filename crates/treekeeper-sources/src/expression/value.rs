@@ -2,11 +2,11 @@
 
 use num_bigint::BigInt;
 use num_traits::{ToPrimitive, Zero};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::python::{repr_bytes, repr_float, repr_text};
+use treekeeper_model::model::{Text, Value};
 
 use super::error::{EvalResult, ExpressionError};
-use crate::code::Code;
-use crate::model::python::{repr_bytes, repr_float, repr_text};
-use crate::model::{Text, Value};
 
 /// A value of Python 2.
 #[derive(Clone, Debug)]
@@ -212,7 +212,7 @@ fn object(mut entries: Vec<(PyValue, PyValue)>) -> EvalResult<Value> {
         .map(|(key, value)| Ok((key_text(key)?, value.into_value()?)))
         .collect::<EvalResult<Vec<_>>>()?;
     Ok(Value::Object(
-        crate::model::Properties::from_entries(entries).into_entries(),
+        treekeeper_model::model::Properties::from_entries(entries).into_entries(),
     ))
 }
 

@@ -16,12 +16,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use self::group::MountEdit;
+use treekeeper_model::model::{DesiredNode, DesiredTree, Part, RootScope, SharedBytes, Tree, ZnodePath};
+
 use self::group::MountGroup;
 use self::merge::Origin;
 use self::walk::{Source, Walk};
 use super::vault::Secrets;
 use super::{DeclaredMount, Rules, Vault};
-use crate::model::{DesiredNode, DesiredTree, Part, RootScope, SharedBytes, Tree, ZnodePath};
 use crate::treefile::{self, SourceFile};
 
 /// The desired tree of a valid commit, with the contribution of each source. A clone shares the trees.

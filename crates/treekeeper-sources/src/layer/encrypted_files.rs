@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{DesiredTree, FilePattern, listed, printable};
+
 use super::{DeclaredMount, LayerLimits, Leaf, leaves};
-use crate::code::Code;
-use crate::model::protect::Glob;
-use crate::model::{DesiredTree, FilePattern, listed, printable};
 use crate::treefile::{Diagnostic, Label, SourceFile};
 
 /// An `[[encrypted]]` section; if several match a file, the last section applies.

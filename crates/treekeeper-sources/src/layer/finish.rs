@@ -6,14 +6,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_model::model::{
+    ChunkBuilder, DesiredNode, DesiredTree, EncodeError, NodeId, RootScope, Span, Tree, ZnodePath,
+    encode_entries,
+};
+
 use super::draft::{Draft, DraftId, Drafts, Place};
 use super::join::{Joined, property_place};
 use super::refusal::{self, Limit, Sources};
 use super::{Graft, LayerLimits};
-use crate::model::{
-    ChunkBuilder, DesiredNode, DesiredTree, EncodeError, NodeId, RootScope, Span, Tree, ZnodePath,
-    encode_entries,
-};
 use crate::treefile::{Diagnostic, FileProperty};
 
 /// Returns the desired tree for a draft, or all diagnostics about the files.

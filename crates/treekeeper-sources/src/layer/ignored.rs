@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::code::Code;
-use crate::model::{DesiredTree, Ownership, OwnershipRule, ZnodePath};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{DesiredTree, Ownership, OwnershipRule, ZnodePath};
+
 use crate::treefile::{Diagnostic, Label, SourceFile};
 
 /// Returns a warning for the znodes that the files define and a repository file ignores.

@@ -5,9 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_model::model::{Layers, Overlay, RESERVED_ROOTS, ZnodePath};
+
 use super::draft::{Draft, DraftId, Drafts, Place};
 use super::refusal;
-use crate::model::{Layers, Overlay, RESERVED_ROOTS, ZnodePath};
 use crate::treefile::{Diagnostic, FileNode, FileProperty, FileTree, SourceFile};
 
 /// The handling of a path such as `/a/b` when no file defines `/a`.

@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::links::{self, KnownZnodes, LinkError};
+use treekeeper_model::model::{DesiredTree, NodeId, Properties, ZnodePath, decode};
+
 use super::Rules;
 use super::origin::origins;
-use crate::code::Code;
-use crate::model::links::{self, KnownZnodes, LinkError};
-use crate::model::{DesiredTree, NodeId, Properties, ZnodePath, decode};
 use crate::treefile::{self, Diagnostic, FileTree, Label, SourceFile};
 
 /// The maximum number of warnings: any more usually have the same cause.

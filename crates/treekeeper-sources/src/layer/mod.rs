@@ -23,10 +23,10 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use smart_default::SmartDefault;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 
-use crate::code::Code;
-use crate::model::secret::SecretNames;
-use crate::model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
 
 pub use assembly::{Assembly, Edits, EvaluatedFile, MountEdit};
@@ -84,7 +84,7 @@ pub struct Rules {
     /// Names that look secret besides the built-in ones, for diagnostics about the data of znodes.
     pub secret_names: SecretNames,
     /// The ownership rules of the machine configuration, in addition to the repository's own rules.
-    pub ownership: crate::model::Ownership,
+    pub ownership: treekeeper_model::model::Ownership,
 }
 
 impl Rules {

@@ -6,8 +6,9 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use treekeeper_model::model::{Overlay, Text, Value, ZnodePath};
+
 use super::Rules;
-use crate::model::{Overlay, Text, Value, ZnodePath};
 use crate::treefile::{FileTree, SourceFile};
 
 /// A location in a file.

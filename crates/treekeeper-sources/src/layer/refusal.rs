@@ -4,9 +4,10 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{EncodeError, RESERVED_ROOTS};
+
 use super::draft::Place;
-use crate::code::Code;
-use crate::model::{EncodeError, RESERVED_ROOTS};
 use crate::treefile::{Diagnostic, Label, SourceFile};
 
 /// The source files that labels refer to.

@@ -6,9 +6,9 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use proptest::prelude::*;
+use treekeeper_model::model::{RootScope, Text, Value, json_value};
 
 use super::*;
-use crate::model::{RootScope, Text, Value, json_value};
 use crate::treefile::{FileNode, FileProperty, SourceFile};
 
 /// Reads the notation: two blanks per level, `/name` a node, `key = JSON` a property.

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
-
-use super::encrypted_files::{Destination, EncryptedFiles};
-use super::{DeclaredMount, LayerLimits, Leaves, MountedFile};
-use crate::code::Code;
-use crate::model::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{
     DesiredTree, Encrypted, Layout, Plaintext, Properties, SharedBytes, Text, Value, ZnodePath, decode,
     encode, hex,
 };
+
+use super::encrypted_files::{Destination, EncryptedFiles};
+use super::{DeclaredMount, LayerLimits, Leaves, MountedFile};
 use crate::treefile::{Diagnostic, FileValues, GitFilterOutput, SourceFile, unresolved_conflict};
 
 /// The prefix of every placeholder.

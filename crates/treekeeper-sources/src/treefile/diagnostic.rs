@@ -5,8 +5,9 @@ mod render;
 use std::ops::Range;
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+
 use super::SourceFile;
-use crate::code::Code;
 
 pub use render::{Region, escape, shown_line};
 

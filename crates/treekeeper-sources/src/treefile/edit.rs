@@ -4,11 +4,12 @@
 
 use std::ops::Range;
 
+use treekeeper_model::model::Value;
+use treekeeper_model::model::python::{Prefix, write_lines, write_repr};
+
 use super::lines::{self, Line};
 use super::statements::first_statements;
 use crate::expression::literal_length;
-use crate::model::Value;
-use crate::model::python::{Prefix, write_lines, write_repr};
 
 /// The indentation of a level in a file that has none yet.
 const INDENT: &str = "  ";

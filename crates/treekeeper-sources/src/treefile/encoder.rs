@@ -5,11 +5,14 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::{
+    ChunkBuilder, Part, SharedBytes, Span, Tree, Value, json, text_file, write_json,
+};
+
 use super::file_values::directory_of;
 use super::sink::{Key, Sink};
 use super::{FileValues, ParseLimits, SourceFile, parser};
 use crate::expression::{self, ExpressionError};
-use crate::model::{ChunkBuilder, Part, SharedBytes, Span, Tree, Value, json, text_file, write_json};
 
 /// Returns a file's definition of each znode; `None` if the file has any error.
 pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues) -> Option<Tree<Part>> {

@@ -5,11 +5,14 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{
+    LiveTree, NodeId, Properties, SharedBytes, ZnodePath, decode, encode, file_path,
+};
+
 use super::lines::{Line, read_back};
 use super::printer::{PrintPurpose, Printer, PrinterOutput, SpecialNodes};
 use super::{FileNode, FileTree, FileValues, ParseLimits, PrintOptions, SourceFile, parse_with, stored};
-use crate::model::secret::SecretNames;
-use crate::model::{LiveTree, NodeId, Properties, SharedBytes, ZnodePath, decode, encode, file_path};
 
 /// A live tree as a tree file.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -5,12 +5,13 @@
 
 use std::collections::BTreeMap;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::file_path::{below, leads_outside, spelled};
+use treekeeper_model::model::{SharedBytes, Text, Value, printable};
+
 use super::lines::{self, Line, blank};
 use super::{GitFilterOutput, SourceFile, statements};
-use crate::code::Code;
 use crate::expression::{self, ExpressionError};
-use crate::model::file_path::{below, leads_outside, spelled};
-use crate::model::{SharedBytes, Text, Value, printable};
 
 /// The contents of the files that values name, as far as they are available.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -139,7 +140,7 @@ fn named(expression: &str) -> Result<String, ExpressionError> {
 
 /// Returns the files that values of a tree file name, as paths relative to the directory of the tree files.
 pub fn named_files(file: &SourceFile) -> Vec<String> {
-    let bytes = crate::model::text_file::readable(&file.bytes);
+    let bytes = treekeeper_model::model::text_file::readable(&file.bytes);
     let text = std::str::from_utf8(&bytes).unwrap_or_default();
     let names_any = |text: &str| text.contains('@');
     if !names_any(text) {

@@ -1,7 +1,8 @@
 //! A parsed file as JSON, for the `parse` command.
 
+use treekeeper_model::model::{Text, Value, write_json};
+
 use super::{FileNode, FileTree, stored};
-use crate::model::{Text, Value, write_json};
 
 /// Returns the file as one line of JSON: `{"name":"","properties":{...},"children":[...]}` for every node, children
 /// sorted by name (bytes), properties by key, values as they are stored.

@@ -3,7 +3,7 @@
 
 use std::ops::Range;
 
-use crate::code::Code;
+use treekeeper_model::code::Code;
 
 /// A pointer file is shorter than this (the specification of Git LFS).
 const POINTER_BYTES_MAX: usize = 1_024;

@@ -1,7 +1,8 @@
 //! JSON output of a live tree, in the same form as that of a parsed file: one line, children nested in their node.
 
+use treekeeper_model::model::{LiveTree, NodeId, Properties, Text, Value, decode, write_json};
+
 use super::printer::is_hidden;
-use crate::model::{LiveTree, NodeId, Properties, Text, Value, decode, write_json};
 
 /// Whether an export has the children of the root that [`super::print`] hides.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -73,8 +74,9 @@ fn open(tree: &LiveTree, id: NodeId, out: &mut Vec<u8>) {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::{DataVersion, LiveNode, Tree};
+
     use super::*;
-    use crate::model::{DataVersion, LiveNode, Tree};
 
     fn node(data: &[u8], ephemeral_owner: Option<i64>) -> LiveNode {
         LiveNode {

@@ -9,6 +9,9 @@ mod indents;
 
 use std::sync::Arc;
 
+use treekeeper_model::model::text_file::{BYTE_ORDER_MARK, text_start};
+use treekeeper_model::model::{check_name, json, unprintable};
+
 use self::indents::{Indents, Item, Misplaced};
 use super::file_values::directory_of;
 use super::leftovers::{GitFilterOutput, is_conflict_marker};
@@ -20,8 +23,6 @@ use super::statements::{self, Length};
 use super::tree::{is_path, levels};
 use super::{Diagnostic, FileTree, FileValues, ParseLimits, SourceFile, stored};
 use crate::expression::{self, ExpressionError};
-use crate::model::text_file::{BYTE_ORDER_MARK, text_start};
-use crate::model::{check_name, json, unprintable};
 
 /// Parses `source` and returns the tree and all diagnostics, in line order.
 ///

@@ -5,11 +5,12 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::iter;
 
+use treekeeper_model::model::python::{Prefix, write_lines, write_repr, write_repr_text};
+use treekeeper_model::model::{LiveTree, NodeId, Properties, Text, Value, decode, file_path, unprintable};
+
 use super::diagnostic::escape;
 use super::filed::ValueFiles;
 use super::lines::{self, Line};
-use crate::model::python::{Prefix, write_lines, write_repr, write_repr_text};
-use crate::model::{LiveTree, NodeId, Properties, Text, Value, decode, file_path, unprintable};
 
 /// The top-level nodes that are left out when the root is printed.
 const HIDDEN_ROOTS: [&str; 3] = ["zookeeper", "keeper", "treekeeper"];

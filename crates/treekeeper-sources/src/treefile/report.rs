@@ -5,10 +5,11 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{EncodeError, PathError};
+
 use super::leftovers::GitFilterOutput;
 use super::{Diagnostic, Label, ParseLimits, SourceFile};
-use crate::code::Code;
-use crate::model::{EncodeError, PathError};
 
 /// The diagnostics of one file, up to the limit.
 pub(super) struct Report<'a> {

@@ -5,11 +5,12 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
+use treekeeper_model::model::secret::{SecretNames, apart, holds_secrets, looks_secret, secrets_in};
+use treekeeper_model::model::text_file::text_start;
+
 use super::lines::{self, Line};
 use super::statements;
 use crate::expression;
-use crate::model::secret::{SecretNames, apart, holds_secrets, looks_secret, secrets_in};
-use crate::model::text_file::text_start;
 
 /// The number of bytes before a line that are searched for the start of a multi-line text.
 const BEFORE_BYTES_MAX: usize = 4 << 10;

@@ -4,10 +4,11 @@
 
 use std::cmp::Ordering;
 
+use treekeeper_model::model::{Text, Value, json};
+
 use super::tree::USUAL_PROPERTIES;
 use super::{FileNode, FileProperty, FileValues};
 use crate::expression::{self, ExpressionError};
-use crate::model::{Text, Value, json};
 
 /// How a property is written; a name may occur once in each way.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

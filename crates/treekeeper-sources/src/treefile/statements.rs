@@ -2,9 +2,10 @@
 
 use std::iter;
 
+use treekeeper_model::model::text_file::text_start;
+
 use super::lines::{self, Line};
 use crate::expression;
-use crate::model::text_file::text_start;
 
 /// A statement's length, without its line end.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -1,8 +1,9 @@
 //! The checks of whether a node can be stored that depend on all of its properties together.
 
+use treekeeper_model::model::{EncodeError, Properties, Value, encode};
+
 use super::report::Report;
 use super::{FileNode, FileProperty, ParseLimits};
-use crate::model::{EncodeError, Properties, Value, encode};
 
 /// Reports every node whose properties cannot be stored together.
 ///

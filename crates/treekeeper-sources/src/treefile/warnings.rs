@@ -6,9 +6,10 @@
 use std::ops::Range;
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+
 use super::lines::{self, Line};
 use super::{Diagnostic, Label, SourceFile, leftovers, statements};
-use crate::code::Code;
 use crate::expression::{self, accidental_arithmetic};
 
 /// The maximum number of warnings per file: any more usually have the same cause.

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
+use treekeeper_model::model::printable;
 
 use super::Role;
-use crate::model::printable;
 
 /// The claims of a token.
 pub type Claims = Map<String, Value>;

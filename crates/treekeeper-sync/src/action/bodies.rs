@@ -4,11 +4,11 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::de::{Deserializer, Error};
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::pauses::Hold;
+use treekeeper_model::model::{OnDrift, Revision, ZnodePath};
 
 use super::overrides::Overrides;
 use super::path_text::{self, PathText};
-use crate::model::pauses::Hold;
-use crate::model::{OnDrift, Revision, ZnodePath};
 
 /// The body of `sync`. Overriding a check needs the role admin.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

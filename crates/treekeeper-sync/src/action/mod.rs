@@ -15,10 +15,10 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
+use treekeeper_model::model::pauses::Hold;
+use treekeeper_model::model::{NAMED_MAX, ZnodePath, listed, printable};
 
 use crate::access::Role;
-use crate::model::pauses::Hold;
-use crate::model::{NAMED_MAX, ZnodePath, listed, printable};
 
 pub use bodies::{
     CommitBody, DrainBody, GrantBody, HealBody, HostBody, LockBody, PauseBody, RestoreBody, ResumeBody,

@@ -5,10 +5,10 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::{EnumDiscriminants, VariantArray};
+use treekeeper_model::model::cluster::KeptGrants;
+use treekeeper_model::model::{NAMED_MAX, OnDrift, Revision, ZnodePath, listed, printable};
 
 use super::path_text;
-use crate::model::cluster::KeptGrants;
-use crate::model::{NAMED_MAX, OnDrift, Revision, ZnodePath, listed, printable};
 
 /// The options of one sync or rollback, named as its flags.
 #[derive(Clone, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize, JsonSchema)]

@@ -4,9 +4,9 @@
 //! its own. A later leader refuses unknown overrides.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
+use treekeeper_model::model::{Revision, ZnodePath};
 
 use super::{Action, HealBody, Overrides, RollbackBody, SyncBody};
-use crate::model::{Revision, ZnodePath};
 
 #[derive(Serialize, Deserialize)]
 #[serde(tag = "order", rename_all = "kebab-case")]

@@ -2,10 +2,10 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::{Revision, ZnodePath};
 
 use super::{Action, Overrides, RollbackBody};
 use crate::access::Role;
-use crate::model::{Revision, ZnodePath};
 
 /// One thing that an operator can do next.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,9 +6,10 @@ use std::collections::BTreeMap;
 use std::iter::Peekable;
 
 use serde::{Deserialize, Serialize};
-
-use crate::model::links::{self, KnownZnodes, LinkError};
-use crate::model::{LiveTree, NodeData, NodeId, Value, ZnodePath, decode, encode, json_value, write_json};
+use treekeeper_model::model::links::{self, KnownZnodes, LinkError};
+use treekeeper_model::model::{
+    LiveTree, NodeData, NodeId, Value, ZnodePath, decode, encode, json_value, write_json,
+};
 
 /// The maximum depth of a subtree that is rendered.
 const DEPTH_MAX: usize = 100;

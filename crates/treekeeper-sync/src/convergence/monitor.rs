@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::{ClusterVersion, printable, utc};
 
 use crate::gate::HostConvergence;
-use crate::model::cluster::ClusterReading;
-use crate::model::{ClusterVersion, printable, utc};
 
 /// The severity; the number is the exit code for monitoring systems.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -242,10 +242,10 @@ pub fn cluster(cluster: &ClusterReading, hosts: &HostConvergence, now: Timestamp
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::cluster::{Host, HostsNode};
+    use treekeeper_model::model::{DataVersion, Observed, Zxid};
+
     use super::*;
-    use crate::model::Observed;
-    use crate::model::cluster::{Host, HostsNode};
-    use crate::model::{DataVersion, Zxid};
 
     fn reading(hosts: &str, version: Option<&str>) -> ClusterReading {
         let node = HostsNode::new(hosts.as_bytes(), DataVersion(1)).modified(60_000, Zxid(1));

@@ -5,8 +5,9 @@
 mod flat;
 mod template;
 
+use treekeeper_model::model::{Value, write_json};
+
 use super::content::Content;
-use crate::model::{Value, write_json};
 
 pub use template::Template;
 

@@ -1,8 +1,7 @@
 //! An agent's memory of `/hosts`, by which it notices that ZooKeeper was restored from an older copy.
 
 use serde::{Deserialize, Serialize};
-
-use crate::model::cluster::{CarriedVersion, HostsNode, HostsWrite};
+use treekeeper_model::model::cluster::{CarriedVersion, HostsNode, HostsWrite};
 
 /// The newest writes of `/hosts` that an agent has seen. It is stored in the run directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -57,8 +56,9 @@ impl SeenWrites {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::{DataVersion, Zxid};
+
     use super::*;
-    use crate::model::{DataVersion, Zxid};
 
     /// A reading: the creation time, the data version, the time, and the write whose version it only carries on.
     type Read = (i64, i32, i64, Option<(i32, i64)>);

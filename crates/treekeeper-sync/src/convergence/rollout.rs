@@ -4,8 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::model::cluster::{ClusterReading, Fleet, Host, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
-use crate::model::{ClusterVersion, LiveTree, NodeData, Value, ZnodePath, decode};
+use treekeeper_model::model::cluster::{
+    ClusterReading, Fleet, Host, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry,
+};
+use treekeeper_model::model::{ClusterVersion, LiveTree, NodeData, Value, ZnodePath, decode};
 
 /// The progress of a version's rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -213,9 +215,9 @@ impl Parallel {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::{Observed, Text};
+
     use super::*;
-    use crate::model::Observed;
-    use crate::model::Text;
 
     fn rollout(soak_seconds: u64) -> Rollout {
         Rollout {

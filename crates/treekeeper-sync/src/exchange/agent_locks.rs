@@ -2,12 +2,12 @@
 //! host at a time. A lock below `/role-locks` admits one host of a role, which keeps the lock if it fails.
 
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
 
 use super::client::{Client, TRIES_MAX, contended, creation, refusal};
 use super::host_node::owns;
 use super::{Found, Kind, Mode, ZkReply};
-use crate::model::ZnodePath;
-use crate::model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
 
 /// The prefix of a lock's slot directory; the name of the lock's queue begins with a comma. The slot is a persistent
 /// znode that names the deploying host and a time limit, so that the lock outlives the host's session.

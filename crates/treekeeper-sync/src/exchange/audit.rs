@@ -1,10 +1,10 @@
 //! The znodes of the audit log; the caller encodes their content.
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
+use treekeeper_model::model::audit::{AUDIT_PATH, ENTRIES_MAX, EntryName};
 
 use super::own_node::create_below_own;
 use super::{Client, Mode};
-use crate::model::audit::{AUDIT_PATH, ENTRIES_MAX, EntryName};
 
 /// The maximum number of reads in flight.
 const READS_IN_FLIGHT_MAX: usize = 64;

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::{DataVersion, ZnodePath};
+
 use super::{Delivery, Exchange, ExchangeStep, Fault, Multi, ZkReply, ZkRequest};
-use crate::model::{DataVersion, ZnodePath};
 use crate::operation::{Op, OpFault};
 
 /// The maximum number of attempts while the connection keeps breaking.

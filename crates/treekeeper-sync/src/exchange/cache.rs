@@ -9,8 +9,9 @@ mod tests;
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::model::{LiveNode, LiveTree, Ownership, Subtrees, Tree, ZnodePath, Zxid};
+
 use super::Stat;
-use crate::model::{LiveNode, LiveTree, Ownership, Subtrees, Tree, ZnodePath, Zxid};
 use crate::operation::Scope;
 
 /// The maximum number of written znodes that are tracked: reading more costs as much as reading everything.

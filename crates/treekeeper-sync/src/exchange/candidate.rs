@@ -6,12 +6,13 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::lock_queue::{CandidateStat, Contender, Queue};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{Observed, RecordFault, SharedBytes, ZnodePath, printable};
+
 use super::{
     Created, Delivery, Exchange, ExchangeStep, Fault, Found, NewNode, Prepare, Read, Stat, ZkReply, ZkRequest,
 };
-use crate::model::lock_queue::{CandidateStat, Contender, Queue};
-use crate::model::secret::SecretNames;
-use crate::model::{Observed, RecordFault, SharedBytes, ZnodePath, printable};
 use crate::operation::OpFault;
 
 /// The maximum number of attempts to create a candidate while the connection keeps breaking.

@@ -3,9 +3,10 @@
 use std::fmt::Display;
 use std::time::Duration;
 
+use treekeeper_model::model::cluster::{Host, STATE_PATH};
+use treekeeper_model::model::{DataVersion, LiveTree, SharedBytes, ZnodePath};
+
 use super::{Fault, Found, Kind, Multi, NewNode, Read, Stat, ZkReply, ZkRequest};
-use crate::model::cluster::{Host, STATE_PATH};
-use crate::model::{DataVersion, LiveTree, SharedBytes, ZnodePath};
 use crate::operation::{Op, OpFault, Scope};
 
 /// The maximum number of attempts to write a znode that other clients write at the same time.

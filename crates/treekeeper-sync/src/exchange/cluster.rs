@@ -3,18 +3,19 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use super::{Exchange, ExchangeStep, Fault, FollowLinks, Found, LinkCache, Need, Read, ZkReply, ZkRequest};
-use crate::model::cluster::{
+use treekeeper_model::model::cluster::{
     ClusterReading, ClusterState, Fleet, Host, HostsNode, HostsPath, ROLLOUT_PATH, ROOTS_PATH, ROSTER_PATH,
     STATE_PATH, StateNode, StateReading,
 };
-use crate::model::history::{self, EDITS_PATH, HISTORY_PATH};
-use crate::model::links::{self, KnownZnodes, LinkError};
-use crate::model::secret::{MASK, SecretNames};
-use crate::model::{
+use treekeeper_model::model::history::{self, EDITS_PATH, HISTORY_PATH};
+use treekeeper_model::model::links::{self, KnownZnodes, LinkError};
+use treekeeper_model::model::secret::{MASK, SecretNames};
+use treekeeper_model::model::{
     ClusterVersion, LiveTree, NodeData, Observed, RecordFault, SharedBytes, Text, Value, ZnodePath, Zxid,
     decode, printable, write_json,
 };
+
+use super::{Exchange, ExchangeStep, Fault, FollowLinks, Found, LinkCache, Need, Read, ZkReply, ZkRequest};
 use crate::operation::{Depth, OpFault, Scope};
 
 /// Above this many hosts `/hosts` is considered damaged.
@@ -44,7 +45,7 @@ struct OwnNodes {
     names: Vec<String>,
     /// `None` if the znode is absent.
     state: Option<StateReading>,
-    roots: Option<(SharedBytes, crate::model::DataVersion)>,
+    roots: Option<(SharedBytes, treekeeper_model::model::DataVersion)>,
     history: Option<BTreeSet<u64>>,
     edits: Option<BTreeSet<u64>>,
     fleet: Option<Fleet>,

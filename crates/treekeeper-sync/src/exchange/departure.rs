@@ -5,10 +5,11 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::lock_queue::Queue;
+
 use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest};
-use crate::model::ZnodePath;
-use crate::model::cluster::LockStyle;
-use crate::model::lock_queue::Queue;
 
 /// Pause between two reads.
 const PAUSE: Duration = Duration::from_millis(200);

@@ -6,7 +6,8 @@
 
 use std::fmt::Display;
 
-use crate::model::cluster::ClusterReading;
+use treekeeper_model::model::cluster::ClusterReading;
+
 use crate::operation::CommitAnswer;
 
 /// An operation's latest reading of the cluster.

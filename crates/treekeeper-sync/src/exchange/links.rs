@@ -2,10 +2,11 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::links::{KnownZnodes, LinkError};
+use treekeeper_model::model::secret::without_hashes;
+use treekeeper_model::model::{Properties, ZnodePath, decode};
+
 use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest};
-use crate::model::links::{KnownZnodes, LinkError};
-use crate::model::secret::without_hashes;
-use crate::model::{Properties, ZnodePath, decode};
 
 /// The maximum number of znodes read by lookups that share their results.
 const READS_MAX: usize = 1_000;

@@ -5,11 +5,12 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::lock_queue::Queue;
+
 use super::turn::Turn;
 use super::{Created, Exchange, ExchangeStep, Found, NewCandidate, Release, ZkReply};
-use crate::model::ZnodePath;
-use crate::model::cluster::LockStyle;
-use crate::model::lock_queue::Queue;
 use crate::operation::LockHeld;
 
 /// How long to wait for other clients and for the server.

@@ -4,8 +4,9 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::{DataVersion, LiveTree, SharedBytes, ZnodePath, Zxid};
+
 use super::Multi;
-use crate::model::{DataVersion, LiveTree, SharedBytes, ZnodePath, Zxid};
 use crate::operation::OpFault;
 
 /// A request to a server.

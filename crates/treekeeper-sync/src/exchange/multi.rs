@@ -2,7 +2,8 @@
 
 use std::sync::Arc;
 
-use crate::model::{DataVersion, SharedBytes, ZnodePath};
+use treekeeper_model::model::{DataVersion, SharedBytes, ZnodePath};
+
 use crate::operation::{Commitment, Op};
 use crate::plan::{Change, Plan};
 

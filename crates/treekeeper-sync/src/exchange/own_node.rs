@@ -1,9 +1,10 @@
 //! Writes of treekeeper's small znodes outside a sync: requests, pauses, heals, the outbox and the audit log.
 
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::cluster::OWN_PATH;
+
 use super::client::{Client, ReadNode, creation, refusal};
 use super::{Fault, Kind, Mode, NewNode, ZkReply, ZkRequest};
-use crate::model::ZnodePath;
-use crate::model::cluster::OWN_PATH;
 use crate::operation::OpFault;
 
 /// The most attempts of an update while other clients write the same znode.

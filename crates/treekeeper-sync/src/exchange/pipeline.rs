@@ -5,8 +5,9 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::Zxid;
+
 use super::{Multi, ZkReply};
-use crate::model::Zxid;
 use crate::operation::{CommitAnswer, Commitment};
 use crate::plan::acls::SetAcl;
 
@@ -156,8 +157,9 @@ impl Pipeline {
 mod tests {
     use std::panic::{AssertUnwindSafe, catch_unwind};
 
+    use treekeeper_model::model::ZnodePath;
+
     use super::*;
-    use crate::model::ZnodePath;
     use crate::operation::Transaction;
 
     /// Sends until nothing more can be sent or an assertion fails.

@@ -5,11 +5,12 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::cluster::{OWN_PATH, ROOTS_PATH, STATE_PATH};
+use treekeeper_model::model::history::HISTORY_PATH;
+use treekeeper_model::model::lock_queue::{KAZOO_LOCK, Queue, ZKTOOLS_LOCK, ZKTOOLS_ROOT};
+
 use super::{Exchange, ExchangeStep, Fault, NewNode, ZkReply, ZkRequest};
-use crate::model::ZnodePath;
-use crate::model::cluster::{OWN_PATH, ROOTS_PATH, STATE_PATH};
-use crate::model::history::HISTORY_PATH;
-use crate::model::lock_queue::{KAZOO_LOCK, Queue, ZKTOOLS_LOCK, ZKTOOLS_ROOT};
 use crate::operation::{Absent, OpFault};
 
 /// Data of treekeeper's own nodes while they are empty.

@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::ZnodePath;
+
 use super::{Delivery, Exchange, ExchangeStep, Fault, ZkReply, ZkRequest};
-use crate::model::ZnodePath;
 use crate::operation::OpFault;
 
 /// An exchange that deletes candidates, and ignores candidates that are already gone.

@@ -2,11 +2,11 @@
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
+use treekeeper_model::model::lock_queue::CandidateOwner;
+use treekeeper_model::model::{DataVersion, printable};
 
 use super::own_node::{create_below_own, create_own};
 use super::{Client, Mode};
-use crate::model::lock_queue::CandidateOwner;
-use crate::model::{DataVersion, printable};
 use crate::reconciler::election::{self, LEADER_PATH};
 use crate::reconciler::requests::{POLL, REQUESTS_PATH, Request};
 use crate::reconciler::{HEALS_PATH, Heals, Moment, Role};

@@ -2,12 +2,13 @@
 //!
 //! An agent writes its own host's entry, and an operator any entry; neither holds the cluster lock.
 
+use treekeeper_model::model::cluster::{ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
+use treekeeper_model::model::{DataVersion, ZnodePath};
+
 use super::agent_locks::AgentLock;
 use super::client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
 use super::own_node::{create_directory, update_own};
 use super::{Kind, Mode, Multi, ZkReply, ZkRequest};
-use crate::model::cluster::{ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
-use crate::model::{DataVersion, ZnodePath};
 use crate::operation::{Op, OpFault};
 
 /// The result of a change to a host's entry.

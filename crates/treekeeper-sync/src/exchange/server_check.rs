@@ -7,10 +7,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_model::model::{DataVersion, ZnodePath};
+
 use super::multi::Body;
 use super::prepare::absent_nodes;
 use super::{Delivery, Exchange, ExchangeStep, Fault, Multi, ZkReply, ZkRequest};
-use crate::model::{DataVersion, ZnodePath};
 use crate::operation::{Absent, Commitment, Op, OpFault, ServerCheckAnswer};
 use crate::plan::Plan;
 

@@ -6,12 +6,13 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::cluster::{OWN_PATH, SLOTS_PATH};
+
 use super::client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
 use super::own_node::create_directory;
 use super::{Found, Kind, Mode, Multi, ZkReply, ZkRequest, agent_locks};
 use crate::convergence::slot::{self, Held, Holder};
-use crate::model::ZnodePath;
-use crate::model::cluster::{OWN_PATH, SLOTS_PATH};
 use crate::operation::{Op, OpFault, Scope};
 
 /// How long a host waits if others take every slot that is freed.

@@ -2,9 +2,10 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::lock_queue::Queue;
+
 use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest, contender, unread_contender};
-use crate::model::ZnodePath;
-use crate::model::lock_queue::Queue;
 use crate::operation::{LockHeld, OpFault};
 
 /// While waiting, the queue is read this often even if no watch fires (a watch is a hint).

@@ -2,12 +2,13 @@
 
 use std::ops::RangeInclusive;
 
+use treekeeper_model::model::backup::OriginalZnode;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::remedy::LiftBlocker;
+use treekeeper_model::model::{Intent, RecordFault, Revision, history};
+
 use super::undone::{Recurrence, UndoneChange};
 use super::{Relation, Target};
-use crate::model::backup::OriginalZnode;
-use crate::model::cluster::ClusterReading;
-use crate::model::remedy::LiftBlocker;
-use crate::model::{Intent, RecordFault, Revision, history};
 
 /// The commits that a sync may not deploy because of health verdicts and stages.
 #[derive(Clone, Debug, Default)]

@@ -1,13 +1,13 @@
 //! The reasons why a sync may not continue, with their wording, codes and remedies.
 
 use jiff::Timestamp;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{FailingHost, HostsPath, LockStyle, Meaning, Pin};
+use treekeeper_model::model::protect::Protection;
+use treekeeper_model::model::remedy::{LiftBlocker, Remedy};
+use treekeeper_model::model::{ClusterVersion, Revision, ZnodePath, listed, printable};
 
 use super::{Absence, BranchChoice, Conflicts, Relation, TargetBranch, Withheld};
-use crate::code::Code;
-use crate::model::cluster::{FailingHost, HostsPath, LockStyle, Meaning, Pin};
-use crate::model::protect::Protection;
-use crate::model::remedy::{LiftBlocker, Remedy};
-use crate::model::{ClusterVersion, Revision, ZnodePath, listed, printable};
 use crate::plan::acls::AclFault;
 use crate::plan::{NestedCluster, OverBudget, TakeoverLosses};
 use crate::solr::{BrokenConfigset, SchemaFinding};

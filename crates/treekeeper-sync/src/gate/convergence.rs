@@ -6,10 +6,10 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::ClusterVersion;
+use treekeeper_model::model::cluster::ClusterReading;
 
 use super::{Absence, Expected, HostFailure, HostRules, MissingHost};
-use crate::model::ClusterVersion;
-use crate::model::cluster::ClusterReading;
 
 /// The hosts' progress with the version in `/hosts`, by the rules of `[hosts]`.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::cluster::{ClusterReading, Fleet, Host, LastDeploy};
+use treekeeper_model::model::{ClusterVersion, NAMED_MAX, Revision, listed, printable};
 
 use super::{Absence, HostRules};
-use crate::model::cluster::{ClusterReading, Fleet, Host, LastDeploy};
-use crate::model::{ClusterVersion, NAMED_MAX, Revision, listed, printable};
 
 /// The failure of some hosts to deploy the deployed commit; all texts are safe to print.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

@@ -4,9 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-
-use crate::model::cluster::{ClusterReading, Fleet, Host, Rollout, RosterEntry};
-use crate::model::{NAMED_MAX, Revision, listed, printable};
+use treekeeper_model::model::cluster::{ClusterReading, Fleet, Host, Rollout, RosterEntry};
+use treekeeper_model::model::{NAMED_MAX, Revision, listed, printable};
 
 /// The configured rules about hosts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -259,11 +258,10 @@ fn is_given_up(known: &RosterEntry, missing_after: Option<Duration>, now: Timest
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::cluster::{Drained, HostsNode};
+    use treekeeper_model::model::{ClusterVersion, DataVersion, Observed, Text};
+
     use super::*;
-    use crate::model::ClusterVersion;
-    use crate::model::Observed;
-    use crate::model::cluster::{Drained, HostsNode};
-    use crate::model::{DataVersion, Text};
 
     const NOW: &str = "2026-01-10T00:00:00Z";
     const COMMIT: &str = "0123456789012345678901234567890123456789";

@@ -4,7 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::{DesiredTree, NAMED_MAX, Revision, Share, ZnodePath, listed, printable};
+use treekeeper_model::model::{DesiredTree, NAMED_MAX, Revision, Share, ZnodePath, listed, printable};
+
 use crate::solr::layout::{CONFIG_FILE, configset_of};
 
 /// The difference between two commits, which has failed and is no longer live.

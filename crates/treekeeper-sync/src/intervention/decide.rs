@@ -1,16 +1,17 @@
 //! The decision of an intervention, based on a reading of the cluster: no change, a refusal, or one transaction.
 
 use jiff::Timestamp;
-
-use super::{Command, Ending, Refusal};
-use crate::code::Code;
-use crate::model::cluster::{CarriedVersion, ClusterReading, ClusterState, STATE_PATH, StopNote};
-use crate::model::cluster::{PauseNote, StateNode};
-use crate::model::secret::masked_text;
-use crate::model::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{
+    CarriedVersion, ClusterReading, ClusterState, PauseNote, STATE_PATH, StateNode, StopNote,
+};
+use treekeeper_model::model::secret::masked_text;
+use treekeeper_model::model::{
     ClusterVersion, DataVersion, Observed, Properties, Revision, Text, Value, ZnodePath, encode, json_value,
     utc, write_json,
 };
+
+use super::{Command, Ending, Refusal};
 use crate::operation::{Failure, Op};
 
 /// The maximum combined length of the reasons of several stops.

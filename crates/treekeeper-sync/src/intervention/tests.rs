@@ -3,10 +3,12 @@
 use std::fmt::Write;
 
 use insta::assert_snapshot;
+use treekeeper_model::model::cluster::{
+    ClusterState, HostsNode, LockStyle, StateNode, StateReading, StopNote,
+};
+use treekeeper_model::model::{DataVersion, Observed, Revision, Zxid};
 
 use super::*;
-use crate::model::cluster::{ClusterState, HostsNode, LockStyle, StateNode, StateReading, StopNote};
-use crate::model::{DataVersion, Observed, Revision, Zxid};
 use crate::operation::FailureKind;
 
 const AT: &str = "2026-01-02T03:04:05Z";
@@ -322,8 +324,8 @@ fn a_resume_puts_back_what_the_stop_replaced() {
     read Versions
     refused[TK1117]: the live tree is at c0ffeec0ffee, the last deployed commit, and not at the requested version
     ");
-    let applying =
-        Cluster::at("null").with_state(|state| state.phase = crate::model::cluster::Phase::Applying);
+    let applying = Cluster::at("null")
+        .with_state(|state| state.phase = treekeeper_model::model::cluster::Phase::Applying);
     assert_snapshot!(conversation(RESUME, &[applying.answer(), Answer::Written]), @r#"
     read Versions
     write /hosts@7 {"note":1,"version":false}, /treekeeper/state@3 stop null, pin null

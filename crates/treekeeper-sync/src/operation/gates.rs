@@ -1,14 +1,14 @@
 //! Step 4: the gates that need no tree. A plan only reports their blockers.
 
+use treekeeper_model::model::cluster::{ROSTER_PATH, RosterEntry};
+use treekeeper_model::model::remedy::LiftBlocker;
+use treekeeper_model::model::{Intent, ZnodePath, utc};
+
 use super::evaluate::{Deployment, Evaluated, Subject};
 use super::read::Reading;
 use super::run::{End, Run};
 use super::{Event, Mode, Op, Outcome, Receipt, Timestamp};
-use crate::gate;
-use crate::gate::{Absence, Blocker, MissingHost, Withheld};
-use crate::model::cluster::{ROSTER_PATH, RosterEntry};
-use crate::model::remedy::LiftBlocker;
-use crate::model::{Intent, ZnodePath, utc};
+use crate::gate::{self, Absence, Blocker, MissingHost, Withheld};
 use crate::plan::TreeDigest;
 
 /// Reads the hosts, and runs the gates of a sync.

@@ -2,15 +2,16 @@
 
 use std::mem::take;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{ClusterReading, LockStyle, OWN_PATH};
+use treekeeper_model::model::remedy::{Inspect, Retry};
+use treekeeper_model::model::{DataVersion, ZnodePath};
+
 use super::evaluate::{Evaluated, Subject};
 use super::progress::Progress;
 use super::read::Reading;
 use super::run::{End, Run, Setback};
 use super::{Depth, Event, Failure, LockAnswer, Op, OpFault, Outcome, Timestamp, evaluate, fetch, gates};
-use crate::code::Code;
-use crate::model::cluster::{ClusterReading, LockStyle, OWN_PATH};
-use crate::model::remedy::{Inspect, Retry};
-use crate::model::{DataVersion, ZnodePath};
 
 /// The cluster lock.
 #[derive(Default)]

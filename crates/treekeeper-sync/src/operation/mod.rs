@@ -25,13 +25,13 @@ mod types;
 use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
+use treekeeper_model::model::{Intent, Layers, Redaction};
+use treekeeper_sources::layer::Rules;
 
 use self::progress::Progress;
 use self::run::Run;
 use crate::action::Overrides;
 use crate::gate::Policy;
-use crate::layer::Rules;
-use crate::model::{Intent, Layers, Redaction};
 use crate::plan::DiffCache;
 use crate::plan::saved::SavedPlan;
 

@@ -1,13 +1,14 @@
 //! Step 9: the release of the lock after an early end. A failure here does not change the outcome.
 
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::backup::{PartName, pending_path};
+use treekeeper_model::model::cluster::ClusterReading;
+
 use super::lock::Lock;
 use super::progress::Progress;
 use super::read::Reading;
 use super::run::{End, Run};
 use super::{FailureKind, Op, Store};
-use crate::model::ZnodePath;
-use crate::model::backup::{PartName, pending_path};
-use crate::model::cluster::ClusterReading;
 
 /// Releases the lock if it is still ours, after removing a backup that was written ahead and is not needed.
 pub async fn release(

@@ -17,23 +17,24 @@ mod unchanged;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use super::stepper::{Answer, Request, Stepper};
-use super::*;
-use crate::gate::{HostRules, Policy, Relation};
-use crate::layer::LayerLimits;
-use crate::model::cluster::{
+use treekeeper_model::model::cluster::{
     ClusterReading, ClusterState, Host, HostsNode, LockStyle, Meaning, Phase, Pin, StateNode, StateReading,
 };
-use crate::model::history::Entry;
-use crate::model::protect::Glob;
-use crate::model::secret::SecretNames;
-use crate::model::{
+use treekeeper_model::model::history::Entry;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{
     Bump, ClusterVersion, DataVersion, Intent, LiveNode, LiveTree, Observed, Overlay, Revision, Text, Tree,
     ZnodePath, Zxid,
 };
+use treekeeper_sources::layer::LayerLimits;
+use treekeeper_sources::treefile::{ParseLimits, SourceFile};
+
+use super::stepper::{Answer, Request, Stepper};
+use super::*;
+use crate::gate::{HostRules, Policy, Relation};
 use crate::plan::{BatchLimits, Change, DeleteBudget, Trim};
 use crate::remedies::{Command, sentence, sentences};
-use crate::treefile::{ParseLimits, SourceFile};
 
 const OLD: &str = "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
 const NEW: &str = "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb";
@@ -109,7 +110,7 @@ impl World {
 
     /// Runs `set /a v=2` and reports it.
     fn edit(mut self) -> String {
-        let changes = vec![(Text::from("v"), crate::model::Value::Int(2.into()))];
+        let changes = vec![(Text::from("v"), treekeeper_model::model::Value::Int(2.into()))];
         let edit = EditOptions {
             dry_run: false,
             policy: Policy::default(),

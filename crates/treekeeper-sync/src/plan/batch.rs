@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 
 use smart_default::SmartDefault;
+use treekeeper_model::model::ZnodePath;
 
 use super::{Change, Plan};
-use crate::model::ZnodePath;
 
 /// The default of a server's `jute.maxbuffer`: the most bytes of a request.
 pub const JUTE_MAXBUFFER: usize = 1_048_575;

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::{DataVersion, DesiredNode, DesiredTree, LiveNode, SecretPaths, Tree};
+
 use super::{DiffOptions, Plan, diff};
-use crate::model::{DataVersion, DesiredNode, DesiredTree, LiveNode, SecretPaths, Tree};
 
 /// Returns the plan for a live tree that equals `before`, or for an empty tree if `before` is `None`.
 ///

@@ -7,10 +7,10 @@
 use std::fmt;
 
 use smart_default::SmartDefault;
+use treekeeper_model::model::{DesiredTree, ZnodePath, decode};
 
 use super::Plan;
 use super::property::removed;
-use crate::model::{DesiredTree, ZnodePath, decode};
 use crate::plan::Change;
 
 /// The number of losses per top-level znode that is allowed at any percentage: small trees change as a whole.

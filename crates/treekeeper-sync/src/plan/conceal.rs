@@ -4,8 +4,9 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::{SecretPaths, SharedBytes};
+
 use super::{Change, Plan};
-use crate::model::{SecretPaths, SharedBytes};
 
 impl Change {
     /// Returns the change without its old and new data, if they are secret.

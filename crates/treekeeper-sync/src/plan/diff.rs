@@ -11,6 +11,11 @@ mod recall;
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use smart_default::SmartDefault;
+use treekeeper_model::model::dubbo::is_empty_group;
+use treekeeper_model::model::protect::Protection;
+use treekeeper_model::model::{DesiredTree, LiveTree, NodeId, RootScope, Tree, ZnodePath, decode};
+
 use self::reach::Mounts;
 use self::recall::SubtreeStart;
 use super::added;
@@ -18,10 +23,6 @@ use super::memory::DiffCache;
 use super::property::removed;
 use super::reach::ManagedAs;
 use super::{Change, Obstacle, Plan};
-use crate::model::dubbo::is_empty_group;
-use crate::model::protect::Protection;
-use crate::model::{DesiredTree, LiveTree, NodeId, RootScope, Tree, ZnodePath, decode};
-use smart_default::SmartDefault;
 
 /// Whether znodes that no file defines are deleted below the defined znodes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

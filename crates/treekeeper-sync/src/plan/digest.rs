@@ -5,11 +5,11 @@
 //! that look secret are masked, so that a digest can't be used to guess passwords.
 
 use sha2::{Digest, Sha256};
+use treekeeper_model::model::secret::MASK;
+use treekeeper_model::model::{LiveTree, ZnodePath, decode, hex};
 
 use super::json::{string, text, write_value};
 use super::{Change, Plan, Secrets};
-use crate::model::secret::MASK;
-use crate::model::{LiveTree, ZnodePath, decode, hex};
 
 /// Returns the digest of a plan, in hexadecimal digits.
 pub fn digest(plan: &Plan, secrets: Secrets<'_>) -> String {
@@ -81,9 +81,10 @@ fn spelled(action: &str, path: &ZnodePath, data: Option<&[u8]>, secrets: Secrets
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::secret::SecretNames;
+    use treekeeper_model::model::{DataVersion, LiveNode, Tree, Zxid};
+
     use super::*;
-    use crate::model::secret::SecretNames;
-    use crate::model::{DataVersion, LiveNode, Tree, Zxid};
 
     fn path(text: &str) -> ZnodePath {
         ZnodePath::parse(text).unwrap()

@@ -14,11 +14,12 @@ use super::property::{PropertyChange, property_changes};
 pub use super::property_text::without_middle;
 use super::property_text::{PropertyLine, PropertyView};
 pub use super::spelling::escaped;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{NAMED_MAX, Text, Value, ZnodePath, decode, listed, utc};
+
 use super::{
     Batch, Change, LastWrite, Obstacle, Origin, Origins, OrphanReason, Plan, Protected, Secrets, spared_texts,
 };
-use crate::model::secret::SecretNames;
-use crate::model::{NAMED_MAX, Text, Value, ZnodePath, decode, listed, utc};
 
 /// The maximum number of ACL differences of each kind that a page lists.
 const ACLS_ON_A_PAGE_MAX: usize = 200;

@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::{Change, Plan, added};
-use crate::model::dubbo::is_empty_group;
-use crate::model::{
+use treekeeper_model::model::dubbo::is_empty_group;
+use treekeeper_model::model::{
     DesiredNode, DesiredTree, KEEP_FILE, LiveTree, RootScope, Share, SharedBytes, ZnodePath, decode,
 };
+
+use super::{Change, Plan, added};
 
 /// A new commit, and the commits that wrote the live tree: the deployed commit, and commits whose syncs were
 /// interrupted.

@@ -4,8 +4,9 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::iter;
 
+use treekeeper_model::model::{DesiredTree, ZnodePath};
+
 use super::{Change, Plan};
-use crate::model::{DesiredTree, ZnodePath};
 
 /// A fingerprint of drift: a znode's path and a hash of its live state. The same external write gives the same value.
 pub type DriftFingerprint = (ZnodePath, u64);
@@ -101,8 +102,9 @@ fn ancestors(path: &ZnodePath) -> impl Iterator<Item = ZnodePath> {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::{DataVersion, SharedBytes, Zxid};
+
     use super::*;
-    use crate::model::{DataVersion, SharedBytes, Zxid};
 
     #[test]
     fn what_depends_on_a_change_that_is_left_out_is_left_out_too() {

@@ -257,9 +257,10 @@ fn numbered(text: &str, secrets: Secrets<'_>) -> (Vec<NumberedLine>, Vec<String>
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::HashKey;
+    use treekeeper_model::model::secret::SecretNames;
+
     use super::*;
-    use crate::model::HashKey;
-    use crate::model::secret::SecretNames;
 
     fn text(old: &str, new: &str) -> String {
         let key = HashKey::new([1; 16]);

@@ -5,9 +5,10 @@
 
 use std::collections::HashMap;
 
+use treekeeper_model::model::{DesiredTree, NodeId, Stamp};
+
 use super::Spared;
 use super::reach::ManagedAs;
-use crate::model::{DesiredTree, NodeId, Stamp};
 
 /// The results of earlier comparisons.
 #[derive(Clone, Debug, Default)]

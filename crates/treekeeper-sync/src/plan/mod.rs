@@ -38,12 +38,11 @@ mod unnamed;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::secret::Neighbors;
-use crate::model::{
+use treekeeper_model::model::secret::Neighbors;
+use treekeeper_model::model::{
     DataVersion, DesiredTree, KeyConflicts, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid,
 };
 
-pub use crate::model::TreeDigest;
 pub use added::added;
 pub use alignment::similarity;
 pub use batch::{Batch, BatchLimits, JUTE_MAXBUFFER, TooLarge, WireSizes, batches, independent};
@@ -62,6 +61,7 @@ pub use protect::{Protected, protected};
 pub use secrets::Secrets;
 pub use sides::both_sides;
 pub use spared::spared_texts;
+pub use treekeeper_model::model::TreeDigest;
 pub use unnamed::TakeoverLosses;
 
 /// The changes that turn the live tree into the desired tree, and the differences that are left unchanged.

@@ -5,10 +5,10 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
+use treekeeper_model::model::cluster::{HOSTS_PATH, STATE_PATH};
+use treekeeper_model::model::{LiveTree, NodeData, NodeId, ZnodePath, decode};
 
 use super::{Change, Plan};
-use crate::model::cluster::{HOSTS_PATH, STATE_PATH};
-use crate::model::{LiveTree, NodeData, NodeId, ZnodePath, decode};
 
 /// Siblings that identify a `hosts` znode as the one that hosts follow, rather than an unrelated znode of that name.
 const COMPANIONS: [&str; 3] = ["treekeeper", "ZktoolsLocks", "hosts-lock"];

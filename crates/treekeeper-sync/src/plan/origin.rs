@@ -4,8 +4,9 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::model::{DesiredTree, SharedBytes, Text, ZnodePath};
+
 use super::{Change, Plan, PropertyChange, property_changes};
-use crate::model::{DesiredTree, SharedBytes, Text, ZnodePath};
 
 /// The cause of a change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]

@@ -1,7 +1,10 @@
 //! The znodes that `[ownership]` leaves to applications, where a plan has no change although the files differ.
 
+use treekeeper_model::model::{
+    DesiredTree, LiveTree, NodeId, OwnershipRule, Share, SharedBytes, ZnodePath, decode,
+};
+
 use super::{Change, Plan, SpareReason};
-use crate::model::{DesiredTree, LiveTree, NodeId, OwnershipRule, Share, SharedBytes, ZnodePath, decode};
 
 /// The differences that a plan omits because applications own the znodes.
 #[derive(Clone, Debug, Default)]

@@ -13,13 +13,14 @@ mod texts;
 use sha2::{Digest, Sha256};
 
 pub use self::excerpt::without_middle;
+use treekeeper_model::model::secret::MASK;
+use treekeeper_model::model::{Text, Value, is_redacted, json_value};
+
 use self::lists::{ItemChange, item_changes};
 use super::line_diff::Sign;
 use super::secrets::{Secrets, link};
 use super::spelling::{escaped, value_text};
 use super::text_view::{is_raw, numbered_lines, shown_text};
-use crate::model::secret::MASK;
-use crate::model::{Text, Value, is_redacted, json_value};
 
 /// The maximum number of lines shown for one property's change.
 const LINES_MAX: usize = 60;
@@ -404,7 +405,7 @@ impl PropertyView<'_> {
             Value::String(target) if link(key).is_some() => escaped(&target.to_str_lossy()),
             Value::Bytes(bytes) if self.width.is_some() && std::str::from_utf8(bytes).is_err() => {
                 let plural = if bytes.len() == 1 { "" } else { "s" };
-                let hash = crate::model::hex(&Sha256::digest(self.secrets.bytes(bytes)));
+                let hash = treekeeper_model::model::hex(&Sha256::digest(self.secrets.bytes(bytes)));
                 format!("{} byte{plural} (sha256 {}…)", bytes.len(), &hash[..8])
             }
             _ => value_text(key, value, self.secrets),

@@ -3,9 +3,10 @@
 //! A glob forbids a deletion and never skips it: a plan that deletes a protected znode is refused entirely, so that the
 //! live tree is never mistaken for the commit's.
 
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::protect::Protection;
+
 use super::{Change, Plan};
-use crate::model::ZnodePath;
-use crate::model::protect::Protection;
 
 /// A protected znode that the plan deletes.
 #[derive(Clone, Debug, PartialEq, Eq)]

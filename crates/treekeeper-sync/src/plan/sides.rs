@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::{LiveTree, SharedBytes, printable};
+
 use super::display::change_lines;
 use super::{Change, DisplayOptions, Plan, Secrets, overwritten};
-use crate::model::{LiveTree, SharedBytes, printable};
 
 /// A refusal is also a log entry and a notification, so it stays short; `plan` shows everything.
 const ZNODES_MAX: usize = 10;

@@ -2,9 +2,10 @@
 
 use std::collections::HashMap;
 
+use treekeeper_model::model::NAMED_BRIEF_MAX;
+
 use super::spelling::escaped;
 use super::{SpareReason, Spared};
-use crate::model::NAMED_BRIEF_MAX;
 
 /// Returns the messages about spared znodes, safe to print. They are grouped: registered providers alone may be
 /// thousands.
@@ -57,8 +58,9 @@ fn of_many(first: &Spared, count: usize) -> String {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::ZnodePath;
+
     use super::*;
-    use crate::model::ZnodePath;
 
     #[test]
     fn few_are_named_and_many_are_counted() {

@@ -6,9 +6,10 @@
 use std::borrow::Cow;
 use std::fmt::Write;
 
+use treekeeper_model::model::python::{Prefix, write_repr, write_repr_text};
+use treekeeper_model::model::{Text, Value, unprintable};
+
 use super::secrets::Secrets;
-use crate::model::python::{Prefix, write_repr, write_repr_text};
-use crate::model::{Text, Value, unprintable};
 
 /// Returns `text` with every character escaped that is not plainly visible.
 pub fn escaped(text: &str) -> String {
@@ -131,8 +132,9 @@ fn hidden(character: char) -> bool {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::secret::SecretNames;
+
     use super::*;
-    use crate::model::secret::SecretNames;
 
     fn text(value: Value) -> String {
         value_text(&Text::from("x"), &value, Secrets::Masked(SecretNames::built_in()))

@@ -12,8 +12,9 @@ mod texts;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_model::model::{DesiredNode, DesiredTree, LiveNode, LiveTree, RootScope, Tree};
+
 use super::*;
-use crate::model::{DesiredNode, DesiredTree, LiveNode, LiveTree, RootScope, Tree};
 
 /// A desired tree of these paths, parents first; a top-level name in `keep` is defined by overlays only.
 fn desired(nodes: &[(&str, &str)], keep: &[&str]) -> DesiredTree {

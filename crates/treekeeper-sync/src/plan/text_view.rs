@@ -3,11 +3,11 @@
 use std::collections::HashMap;
 
 use similar::DiffOp;
+use treekeeper_model::model::{Text, Value, is_redacted};
 
 use super::Secrets;
 use super::alignment::align;
 use super::line_diff::{Equality, MaskedText, numbers};
-use crate::model::{Text, Value, is_redacted};
 
 /// A line with its number, from 1. Its text may hold control characters.
 pub type NumberedLine = (usize, String);

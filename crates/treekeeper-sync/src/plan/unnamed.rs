@@ -5,9 +5,10 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use treekeeper_model::model::ZnodePath;
+
 use super::display::escaped;
 use super::{Change, Plan, PropertyChange, property_changes};
-use crate::model::ZnodePath;
 
 /// The maximum number of znodes and properties that a refusal lists.
 const LISTED_MAX: usize = 20;

@@ -7,9 +7,9 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::{Revision, ZnodePath};
 
 use super::Moment;
-use crate::model::{Revision, ZnodePath};
 use crate::plan::{DriftFingerprint, Plan};
 
 /// The delays before the second and third heal of a znode if the same change returns. After the third heal, the znode
@@ -214,8 +214,9 @@ impl Heals {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::{DataVersion, SharedBytes, Zxid};
+
     use super::*;
-    use crate::model::{DataVersion, SharedBytes, Zxid};
     use crate::plan::Change;
 
     fn s(seconds: u64) -> Moment {

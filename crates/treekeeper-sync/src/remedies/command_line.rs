@@ -1,11 +1,12 @@
 //! The command line that requests an action or follows a step.
 
+use treekeeper_model::model::pauses::Hold;
+use treekeeper_model::model::{CommandLine, Phrase, ZnodePath, short_version};
+
 use crate::action::{
     Action, CommitBody, DrainBody, GrantBody, HostBody, LockBody, Overrides, PauseBody, ResumeBody, Step,
     StepAction, Subject,
 };
-use crate::model::pauses::Hold;
-use crate::model::{CommandLine, Phrase, ZnodePath, short_version};
 
 impl Action {
     /// Returns the equivalent command; `None` for an action that only the API has.

@@ -1,13 +1,14 @@
 //! The steps that remove the cause of each blocker: inspect, wait or fix. `sync_command` has the overrides.
 
+use treekeeper_model::model::cluster::{HOSTS_PATH, STATE_PATH};
+use treekeeper_model::model::pauses::PAUSES_PATH;
+use treekeeper_model::model::protect::ProtectedBy;
+use treekeeper_model::model::remedy::LiftBlocker;
+use treekeeper_model::model::{Revision, ZnodePath, printable, shell_word};
+
 use super::command::Command;
 use super::sync_command::CONFLICTS_NAMED_MAX;
 use crate::action::{Action, CommitBody, GrantBody, Step, StepAction, StepKind, Subject};
-use crate::model::cluster::{HOSTS_PATH, STATE_PATH};
-use crate::model::pauses::PAUSES_PATH;
-use crate::model::protect::ProtectedBy;
-use crate::model::remedy::LiftBlocker;
-use crate::model::{Revision, ZnodePath, printable, shell_word};
 
 /// Returns the steps that remove the cause of a blocker, the safest first. There is at least one.
 pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {

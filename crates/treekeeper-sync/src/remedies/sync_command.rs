@@ -1,12 +1,13 @@
 //! A sync, a rollback or an `apply` as data, with the overrides that let it pass its blockers.
 
+use treekeeper_model::model::remedy::LiftBlocker;
+use treekeeper_model::model::{OnDrift, Revision};
+
 use super::command::Command;
 use crate::action::{
     Action, Deployer, Override, Overrides, RollbackBody, Step, StepAction, StepKind, SyncBody,
 };
 use crate::gate::Blocker;
-use crate::model::remedy::LiftBlocker;
-use crate::model::{OnDrift, Revision};
 use crate::operation::Receipt;
 
 /// The most conflicts that a command lists.

@@ -2,12 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use super::{FORMAT, SCHEMA, Snapshot};
-use crate::model::cluster::{ClusterReading, Host, HostsNode, StateNode, StateReading};
-use crate::model::{
+use treekeeper_model::model::cluster::{ClusterReading, Host, HostsNode, StateNode, StateReading};
+use treekeeper_model::model::{
     ClusterVersion, DataVersion, HashKey, LiveNode, LiveTree, Observed, Redaction, Text, Tree, Value,
     ZnodePath, Zxid, json_value, printable, write_json,
 };
+
+use super::{FORMAT, SCHEMA, Snapshot};
 
 /// Why a file is not a snapshot that this release reads; safe to print.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -3,12 +3,13 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::Snapshot;
-use crate::model::cluster::{ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode};
-use crate::model::{
+use treekeeper_model::model::cluster::{ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode};
+use treekeeper_model::model::{
     ClusterVersion, DataVersion, DesiredNode, DesiredTree, HashKey, LiveNode, LiveTree, Observed, Redaction,
     Revision, RootScope, Text, Tree, ZnodePath, Zxid,
 };
+
+use super::Snapshot;
 use crate::plan::{Change, DiffOptions, diff};
 
 const CANARY: &str = "canary-7f3a";

@@ -1,8 +1,9 @@
 //! Serialization of a snapshot: JSON in a fixed order, one znode per line.
 
+use treekeeper_model::model::cluster::{ClusterReading, ClusterState};
+use treekeeper_model::model::{ClusterVersion, NodeId, Text, Value, decode, printable_json, write_json};
+
 use super::{FORMAT, SCHEMA, Snapshot};
-use crate::model::cluster::{ClusterReading, ClusterState};
-use crate::model::{ClusterVersion, NodeId, Text, Value, decode, printable_json, write_json};
 
 impl Snapshot {
     /// Returns the file's text; equal snapshots give equal text.

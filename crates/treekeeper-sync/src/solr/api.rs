@@ -7,12 +7,12 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::follow_up::Reload;
 
 use super::cloud::SolrCloud;
 use super::judge::Evidence;
 use super::response::Response;
-use crate::model::ZnodePath;
-use crate::model::follow_up::Reload;
 
 /// The timeout of the request that is sent under the cluster lock.
 const BEFORE_WRITE_MAX: Duration = Duration::from_secs(5);

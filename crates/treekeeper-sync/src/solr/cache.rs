@@ -6,10 +6,11 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
+use treekeeper_model::model::{DataVersion, SharedBytes, ZnodePath, printable};
+
 use super::configsets::{Configset, is_essential};
 use super::files::Files;
 use super::xml::path_of;
-use crate::model::{DataVersion, SharedBytes, ZnodePath, printable};
 use crate::plan::Change;
 
 /// The data versions at which a file starts if it may have existed before. Few files are edited as often as the lowest.

@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::model::follow_up::{Reload, StepResult};
+use treekeeper_model::model::skipped::{ReplicaChanges, SkippedReplicas};
+
 use super::api::{Configsets, Nodes};
 use super::reload::reload;
-use crate::model::follow_up::{Reload, StepResult};
-use crate::model::skipped::{ReplicaChanges, SkippedReplicas};
 
 /// The result of one attempt.
 #[derive(Debug, Default, PartialEq, Eq)]

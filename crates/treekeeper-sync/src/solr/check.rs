@@ -2,6 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_model::model::follow_up::Reload;
+use treekeeper_model::model::{
+    DesiredTree, LiveTree, NAMED_REVIEW_MAX, SecretPaths, ZnodePath, listed, printable,
+};
+
 use super::cache::{self, Rewrite};
 use super::cloud::{Collection, SolrCloud};
 use super::configsets::{self, BrokenConfigset, Configset, ConfigsetUsers, EssentialFile, NeededReload};
@@ -12,8 +17,6 @@ use super::layout::CONFIG_FILE;
 use super::probe::{Baseline, Probe};
 use super::schema::{SchemaCheck, SchemaFinding};
 use super::xml::FileSet;
-use crate::model::follow_up::Reload;
-use crate::model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, SecretPaths, ZnodePath, listed, printable};
 use crate::plan::Plan;
 
 /// The configsets that a plan changes.

@@ -6,9 +6,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use miniz_oxide::inflate::decompress_to_vec_zlib_with_limit;
 use serde_json::Value;
+use treekeeper_model::model::{LiveTree, NodeId, ZnodePath, printable};
 use treekeeper_sources::document::entities::resolve;
-
-use crate::model::{LiveTree, NodeId, ZnodePath, printable};
 
 /// The largest `state.json` that is decompressed.
 const STATE_BYTES_MAX: usize = 64 << 20;

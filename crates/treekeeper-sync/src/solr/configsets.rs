@@ -5,10 +5,10 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::model::{LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
 
 use super::cloud::{OwnFiles, SolrCloud};
 use super::layout::CONFIG_FILE;
-use crate::model::{LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
 use crate::plan::{Change, Plan};
 
 /// The names under which Solr looks for a schema, unless `solrconfig.xml` gives another.

@@ -3,6 +3,8 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
+use treekeeper_model::model::{ZnodePath, printable};
+
 use super::api::{COLLECTIONS, Configsets, Nodes, REQUEST_MAX};
 use super::cloud::OwnFiles;
 use super::config::SolrConfig;
@@ -12,7 +14,6 @@ use super::handlers::HandlerTests;
 use super::probe::Probe;
 use super::response::Request;
 use super::xml::FileSet;
-use crate::model::{ZnodePath, printable};
 
 const POLL: Duration = Duration::from_millis(500);
 

@@ -1,11 +1,11 @@
 //! The collections that a repository file declares. They are only used to create the missing ones.
 
 use serde::Deserialize;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{DesiredTree, quoted};
 use treekeeper_sources::treefile::{Diagnostic, Label};
 
 use super::layout::CONFIG_FILE;
-use crate::code::Code;
-use crate::model::{DesiredTree, quoted};
 
 /// The most cores that one command creates.
 pub const CORES_MAX: usize = 200;

@@ -2,13 +2,14 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::model::{LiveNode, LiveTree, printable};
+
 use super::cloud::OwnFiles;
 use super::config::{CLASSIC_SCHEMA, SolrConfig};
 use super::configsets::{Configset, EssentialFile, SCHEMA_FILES};
 use super::documents::Documents;
 use super::layout::{CONFIG_FILE, MISPLACED};
 use super::xml::FileSet;
-use crate::model::{LiveNode, LiveTree, printable};
 use crate::plan::Change;
 
 /// A configset with the changes of a plan. Files are named relative to the configset.

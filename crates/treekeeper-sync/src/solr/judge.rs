@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_model::model::follow_up::{Reload, StepResult};
+use treekeeper_model::model::{NAMED_DETAILED_MAX, listed, printable};
+
 use super::cloud::{Collection, Replica};
 use super::response::{Reloaded, before_quotation};
-use crate::model::follow_up::{Reload, StepResult};
-use crate::model::{NAMED_DETAILED_MAX, listed, printable};
 
 /// The messages with which a node reports that it failed to load a core; the second is the wording of Solr 8.
 pub(super) const LOAD_FAILED: [&str; 2] = ["Unable to reload core", "Error handling 'reload' action"];

@@ -5,10 +5,10 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde_json::Value;
+use treekeeper_model::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 
 use super::api::Nodes;
 use super::files::Files;
-use crate::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use crate::plan::JUTE_MAXBUFFER;
 
 /// The overhead of a reply: its header, the data's length and the stat.

@@ -6,12 +6,12 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::rc::Rc;
 
+use treekeeper_model::model::SharedBytes;
 use treekeeper_sources::document::entities::{self, resolve};
 use treekeeper_sources::document::{Document, Format, XmlElement, has_unknown_encoding, xml_elements};
 
 use super::overlay::Properties;
 use super::xml::{Element, FileSet, Xml};
-use crate::model::SharedBytes;
 
 const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
 /// The deepest nesting of elements and includes.

@@ -7,14 +7,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt};
+use treekeeper_model::model::follow_up::{Reload, StepResult};
+use treekeeper_model::model::{NAMED_REVIEW_MAX, listed, printable};
 
 use super::api::{Nodes, failed_before};
 use super::cloud::Collection;
 use super::handlers::{DICTIONARY_PARAMETERS, PING};
 use super::judge::Evidence;
 use super::response::Response;
-use crate::model::follow_up::{Reload, StepResult};
-use crate::model::{NAMED_REVIEW_MAX, listed, printable};
 
 /// The error of a query that the login may not send.
 pub const QUERY_DENIED: &str = "the login lacks the permission `read`";

@@ -1,12 +1,13 @@
 //! The owed reloads: finds the collections, reloads them, and determines the result for each configset.
 
+use treekeeper_model::model::follow_up::{Reload, StepResult};
+use treekeeper_model::model::skipped::ReplicaChanges;
+use treekeeper_model::model::{ZnodePath, printable};
+
 use super::api::{Configsets, Nodes};
 use super::judge::Evidence;
 use super::probe;
 use super::round::ReloadRound;
-use crate::model::follow_up::{Reload, StepResult};
-use crate::model::skipped::ReplicaChanges;
-use crate::model::{ZnodePath, printable};
 
 /// The results of one attempt at the owed reloads.
 #[derive(Debug, Default)]

@@ -6,13 +6,13 @@ use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
+use treekeeper_model::model::follow_up::Reload;
+use treekeeper_model::model::printable;
 
 use super::api::{COLLECTIONS, CORES, Configsets, FailedCores, Nodes, REQUEST_MAX, Unanswered, failed_cores};
 use super::cloud::Collection;
 use super::judge::{Evidence, LOAD_FAILED};
 use super::response::{Reloaded, Request};
-use crate::model::follow_up::Reload;
-use crate::model::printable;
 
 /// How long a synchronous reload is awaited. It is tried first because Solr checks an asynchronous one only once a
 /// second, which is several times as long as a small collection takes.

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 use std::time::Instant;
 
-use treekeeper::zk::{self, ReadMethod, Session};
-use treekeeper_core::model::acl::ALL;
-use treekeeper_core::model::acl_rules::{ANYONE, AclRule};
-use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{DesiredTree, Revision};
-use treekeeper_core::operation::stepper::{Answer, Request, Stepper};
-use treekeeper_core::operation::{Mode, Operation, SyncOptions, Timestamp};
+use treekeeper_app::zk::{self, ReadMethod, Session};
+use treekeeper_model::model::acl::ALL;
+use treekeeper_model::model::acl_rules::{ANYONE, AclRule};
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{DesiredTree, Revision};
+use treekeeper_sync::operation::stepper::{Answer, Request, Stepper};
+use treekeeper_sync::operation::{Mode, Operation, SyncOptions, Timestamp};
 use treekeeper_wire::message;
 
 use crate::Options;
@@ -81,7 +81,7 @@ async fn plan(session: &Session, desired: &DesiredTree) -> f64 {
                 revision: revision.clone(),
                 repository: revision.clone(),
             },
-            Request::Relate { .. } => Answer::Relation(treekeeper_core::gate::Relation::Forward),
+            Request::Relate { .. } => Answer::Relation(treekeeper_sync::gate::Relation::Forward),
             Request::ReadFiles { .. } => Answer::Desired {
                 names: ["a.zk".to_owned()].into(),
                 desired: Box::new(desired.clone()),

@@ -12,10 +12,10 @@ use tokio::task::LocalSet;
 use tokio_util::sync::CancellationToken;
 use tracing::{Event, Metadata, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
-use treekeeper::agent::{Agent, BEGUN};
-use treekeeper::app::settings::agent::{AgentSettings, OnFailure};
-use treekeeper::zk::SessionOptions;
-use treekeeper_core::model::secret::SecretNames;
+use treekeeper_app::app::settings::agent::{AgentSettings, OnFailure};
+use treekeeper_app::zk::SessionOptions;
+use treekeeper_daemon::agent::{Agent, BEGUN};
+use treekeeper_model::model::secret::SecretNames;
 use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::wire::client::chroot_on;
 

@@ -40,14 +40,13 @@ mod tree_text;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use treekeeper_core::layer::{self, Rules};
-use treekeeper_core::model::DesiredTree;
-use treekeeper_core::treefile::SourceFile;
-use treekeeper_testkit::launcher::ZooKeeper;
-
 use measure::Report;
 use program::Program;
 use shape::Shape;
+use treekeeper_model::model::DesiredTree;
+use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::treefile::SourceFile;
+use treekeeper_testkit::launcher::ZooKeeper;
 
 /// The same trees on every machine.
 const SEED: u64 = 1;

@@ -1,7 +1,7 @@
 //! The comparison of two Solr schemas with 5,000 fields, from their bytes to the findings.
 
-use treekeeper_core::model::{SecretPaths, ZnodePath};
-use treekeeper_core::solr::{FileSet, SchemaCheck};
+use treekeeper_model::model::{SecretPaths, ZnodePath};
+use treekeeper_sync::solr::{FileSet, SchemaCheck};
 
 use crate::Options;
 use crate::measure::{Budget, Report, Samples, timed};

@@ -5,16 +5,16 @@ use std::sync::Arc;
 use memkeeper::database::Reads;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
-use treekeeper::zk::{self, HeldLock, ReadMethod, Session, SessionOptions};
-use treekeeper_core::gate::HostRules;
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{DataVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
-use treekeeper_core::operation::stepper::{Answer, Request as Step, Stepper};
-use treekeeper_core::operation::{
+use treekeeper_app::zk::{self, HeldLock, ReadMethod, Session, SessionOptions};
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{DataVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_sync::gate::HostRules;
+use treekeeper_sync::operation::stepper::{Answer, Request as Step, Stepper};
+use treekeeper_sync::operation::{
     CommitAnswer, Commitment, Context, Depth, LockAnswer, Operation, Scope, SyncOptions, Timestamp,
 };
-use treekeeper_core::plan::{self, BatchLimits, Change, DeleteBudget, DiffOptions, Plan, WireSizes};
+use treekeeper_sync::plan::{self, BatchLimits, Change, DeleteBudget, DiffOptions, Plan, WireSizes};
 use treekeeper_testkit::launcher::ZooKeeper;
 
 use crate::Options;
@@ -205,7 +205,7 @@ fn empty_again(connect: &str, plan: &Plan) {
         .map(|change| Change::Delete {
             path: change.path().clone(),
             version: DataVersion(0),
-            czxid: treekeeper_core::model::Zxid(0),
+            czxid: treekeeper_model::model::Zxid(0),
         })
         .collect();
     let frames: Vec<Vec<u8>> = deletes

@@ -1,15 +1,15 @@
 //! The options that all actions share, and the call that runs an action locally or through a daemon.
 
 use clap::Args;
-use treekeeper_core::action::Action;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::check_action;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_sync::action::Action;
 
 use super::client::perform;
 use super::global::Global;
 use super::output::{JsonReceipt, print_performed};
 use super::server::{ServerArgs, WaitUntil};
-use crate::app::Problem;
-use crate::app::service::check_action;
 
 /// Why an action is taken.
 #[derive(Clone, Debug, Args)]

@@ -1,12 +1,16 @@
 //! Calls the cluster service: in this process, or through a daemon with `--server`.
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::action::Action;
-use treekeeper_core::operation::{Event, Receipt};
-use treekeeper_core::plan::Secrets;
-use treekeeper_core::plan::json::PlanAnnotations;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::files::private_file::random_key;
+use treekeeper_app::app::service::{ActionResult, ClusterService, Query, View};
+use treekeeper_app::engine::{Job, Updates};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::plan::write_changes;
+use treekeeper_sync::action::Action;
+use treekeeper_sync::operation::{Event, Receipt};
+use treekeeper_sync::plan::Secrets;
+use treekeeper_sync::plan::json::PlanAnnotations;
 
 use super::global::Global;
 use super::output::{JsonReceipt, print_answer, print_performed, reveal, reveal_program_output};
@@ -15,10 +19,6 @@ use super::runtime::block_on;
 use super::say;
 use super::server::ServerArgs;
 use super::stdout::print_with;
-use crate::app::Problem;
-use crate::app::files::private_file::random_key;
-use crate::app::service::{ActionResult, ClusterService, Query, View};
-use crate::engine::{Job, Updates};
 
 /// Prints the answer to a query, and returns the exit code.
 ///

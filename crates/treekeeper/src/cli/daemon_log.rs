@@ -3,16 +3,17 @@
 //! A reconciliation that finds nothing new prints nothing. A refusal or an error is printed only if it differs from the
 //! previous one.
 
-use treekeeper_core::model::{listed, printable};
-use treekeeper_core::operation::{Event, FollowUpEnd, Outcome, Receipt};
-use treekeeper_core::reconciler::Role;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::drift::{Drift, UnknownDrift};
-use treekeeper_core::report::{Command, Line, ending, follow_up, summary};
+use treekeeper_core::report::{Line, ending, follow_up, summary};
+use treekeeper_daemon::supervisor::Notice;
+use treekeeper_model::model::{listed, printable};
+use treekeeper_sync::operation::{Event, FollowUpEnd, Outcome, Receipt};
+use treekeeper_sync::reconciler::Role;
+use treekeeper_sync::remedies::Command;
 
 use super::say;
-use crate::supervisor::Notice;
 
 /// A printer of the daemon's notices that suppresses repetitions.
 pub struct DaemonLog {

@@ -1,10 +1,17 @@
 //! The code that `import`, `set` and `ln` share to run an edit and report its outcome.
 
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::operation::Outcome;
-use treekeeper_core::report::Command;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::authoring::edit::{EditTarget, PropertyAssignment, place, set, set_host, set_raw};
+use treekeeper_app::app::service::ClusterService;
+use treekeeper_app::app::session::on_writing_session;
+use treekeeper_app::app::settings::Settings;
+use treekeeper_app::engine::Job;
+use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
+use treekeeper_model::model::ZnodePath;
+use treekeeper_sync::operation::Outcome;
+use treekeeper_sync::remedies::Command;
 
 use super::client;
 use super::flags::LockWait;
@@ -12,13 +19,6 @@ use super::global::Global;
 use super::output::{JsonReceipt, print_performed, print_receipt};
 use super::runtime::block_on;
 use super::stdout::print_json;
-use crate::app::Problem;
-use crate::app::authoring::edit::{EditTarget, PropertyAssignment, place, set, set_host, set_raw};
-use crate::app::service::ClusterService;
-use crate::app::session::on_writing_session;
-use crate::app::settings::Settings;
-use crate::engine::Job;
-use crate::zk::SessionOptions;
 
 /// Changes properties of a znode, and reports the outcome.
 pub fn change(

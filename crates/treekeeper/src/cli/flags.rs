@@ -8,9 +8,8 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use schemars::{JsonSchema, schema_for};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use treekeeper_core::model::OnDrift;
-
-use crate::app::duration;
+use treekeeper_app::app::duration;
+use treekeeper_model::model::OnDrift;
 
 /// `--on-drift`, which every command that plans a commit takes.
 #[derive(Clone, Copy, Debug, Args)]

@@ -3,13 +3,13 @@
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::Nothing;
 
 use super::global::Global;
 use super::interrupt::Interrupts;
 use super::{reply, say};
-use crate::app::Problem;
 
 /// Reports that the configuration is valid, for `--check`.
 ///

@@ -3,18 +3,18 @@
 use std::path::PathBuf;
 
 use clap::{ArgAction, Args, ValueEnum};
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::{Layers, Overlay};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::config::Overrides;
+use treekeeper_app::app::service::{ClusterService, Format, View};
+use treekeeper_app::app::settings::Settings;
+use treekeeper_app::app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::{Layers, Overlay};
 
 use super::flags::choice;
 use super::log_format::LogFormat;
-use crate::app::Problem;
-use crate::app::config::Overrides;
-use crate::app::service::{ClusterService, Format, View};
-use crate::app::settings::Settings;
-use crate::app::settings::fleet_settings::FleetSettings;
 
 /// Options that every command takes, before or after its name.
 #[derive(Clone, Debug, Args)]

@@ -3,11 +3,19 @@
 use std::io::{IsTerminal, stderr, stdin, stdout};
 
 use clap::Args;
-use treekeeper_core::action::{Action, CommitBody, GrantBody};
-use treekeeper_core::model::printable;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::actor::actor;
+use treekeeper_app::app::promotion::grant::{
+    UnresolvedCommitRequest, check_reason, check_stages, refusal, ruling, stage_named, store_decision,
+    warnings,
+};
+use treekeeper_app::app::service::{SyncPreview, fleet};
+use treekeeper_app::app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_plan::FleetPlan;
+use treekeeper_model::model::printable;
+use treekeeper_sync::action::{Action, CommitBody, GrantBody};
 
 use super::action::Reason;
 use super::client::perform;
@@ -18,14 +26,6 @@ use super::runtime::block_on;
 use super::say;
 use super::server::{Daemon, ServerArgs, WaitUntil, print_action};
 use super::stdout::print_text;
-use crate::app::Problem;
-use crate::app::actor::actor;
-use crate::app::promotion::grant::{
-    UnresolvedCommitRequest, check_reason, check_stages, refusal, ruling, stage_named, store_decision,
-    warnings,
-};
-use crate::app::service::{SyncPreview, fleet};
-use crate::app::settings::fleet_settings::FleetSettings;
 
 /// The stage and the commit of an approval or a promotion.
 #[derive(Debug, Args)]

@@ -8,11 +8,11 @@ use tracing::{Event, Level, Subscriber};
 use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
-use treekeeper_core::model::printable;
+use treekeeper_app::progress::NOTE;
+use treekeeper_model::model::printable;
 
 use super::global::Global;
 use super::{log_format, say};
-use crate::progress::NOTE;
 
 /// Installs the logger with the requested format and verbosity; `--quiet` also disables notes.
 pub fn set_log(global: &Global) {

@@ -5,8 +5,8 @@ use std::sync::OnceLock;
 use clap::ValueEnum;
 use jiff::Timestamp;
 use serde::Serialize;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::printable_json;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::printable_json;
 
 /// How messages on standard error are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -37,7 +37,7 @@ pub fn time(now: Timestamp) -> String {
 /// Returns the cluster that a daemon's message is about, if the daemon has several.
 pub fn cluster() -> Option<String> {
     #[cfg(feature = "serve")]
-    return crate::daemon::cluster_of_thread();
+    return treekeeper_daemon::daemon::cluster_of_thread();
     #[cfg(not(feature = "serve"))]
     None
 }

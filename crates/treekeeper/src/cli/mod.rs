@@ -46,11 +46,10 @@ mod wait;
 
 use std::process::ExitCode;
 
-use clap::CommandFactory;
-use treekeeper_core::model::{printable, unprintable};
-use treekeeper_core::report::exit::Exit;
-
 use arguments::Arguments;
+use clap::CommandFactory;
+use treekeeper_core::report::exit::Exit;
+use treekeeper_model::model::{printable, unprintable};
 
 /// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).
 pub fn main() -> ExitCode {

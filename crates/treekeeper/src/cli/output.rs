@@ -4,12 +4,16 @@ use std::io::IsTerminal;
 
 use clap::ValueEnum;
 use serde_json::Value;
-use treekeeper_core::model::printable;
-use treekeeper_core::operation::Receipt;
-use treekeeper_core::plan::Style;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::files::private_file::random_key;
+use treekeeper_app::app::service::{ActionResult, Answer, Detail, Format, Output, Printed, Query, View};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
-use treekeeper_core::report::{Command, Line, ending};
+use treekeeper_core::report::{Line, ending};
+use treekeeper_model::model::printable;
+use treekeeper_sync::operation::Receipt;
+use treekeeper_sync::plan::Style;
+use treekeeper_sync::remedies::Command;
 
 use super::fold::{self, FoldedSentences};
 use super::global::Global;
@@ -17,9 +21,6 @@ use super::stdout::{
     print_bytes, print_data_with, print_folded, print_json, print_reply, print_text, print_with,
 };
 use super::{hints, say, signals};
-use crate::app::Problem;
-use crate::app::files::private_file::random_key;
-use crate::app::service::{ActionResult, Answer, Detail, Format, Output, Printed, Query, View};
 
 /// How `plan`, `diff` and dry runs show a plan.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
@@ -53,7 +54,7 @@ pub fn view(global: &Global, format: Option<PlanFormatArg>) -> Result<View, Prob
 /// Shows the output of programs that saw decrypted data, if `--show-secrets` asks for that on a terminal.
 pub fn reveal_program_output(show_secrets: bool) {
     if show_secrets && std::io::stdout().is_terminal() && std::io::stderr().is_terminal() {
-        crate::plaintext::show();
+        treekeeper_app::plaintext::show();
     }
 }
 

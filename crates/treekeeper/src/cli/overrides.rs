@@ -5,10 +5,10 @@ use std::marker::PhantomData;
 use clap::builder::{StringValueParser, TypedValueParser, ValueParser};
 use clap::{Arg, ArgAction, ArgMatches, Args, Command, Error, FromArgMatches};
 use strum::VariantArray;
-use treekeeper_core::action::{Deployer, Override, OverrideKind, Overrides};
+use treekeeper_app::app::duration;
+use treekeeper_sync::action::{Deployer, Override, OverrideKind, Overrides};
 
 use super::flags::choice;
-use crate::app::duration;
 
 /// The arguments of a command that takes overrides.
 pub trait TakesOverrides {
@@ -139,8 +139,8 @@ fn help(kind: OverrideKind, command: Deployer) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_core::action::{AfterInterruption, RollbackBody};
-    use treekeeper_core::model::Revision;
+    use treekeeper_model::model::Revision;
+    use treekeeper_sync::action::{AfterInterruption, RollbackBody};
 
     use super::*;
 

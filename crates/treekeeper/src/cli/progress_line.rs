@@ -7,11 +7,11 @@ use std::io::IsTerminal;
 use std::time::{Duration, Instant};
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use treekeeper_core::operation::Event;
+use treekeeper_app::engine::{Update, Updates, updates};
+use treekeeper_app::progress::{Amount, Work};
+use treekeeper_sync::operation::Event;
 
 use super::log_format;
-use crate::engine::{Update, Updates, updates};
-use crate::progress::{Amount, Work};
 
 /// Shorter operations show no progress.
 const SHOWN_AFTER: Duration = Duration::from_secs(2);
@@ -110,9 +110,9 @@ mod tests {
     use std::sync::{Arc, Mutex};
 
     use indicatif::TermLike;
+    use treekeeper_app::progress::Progress;
 
     use super::*;
-    use crate::progress::Progress;
 
     /// A terminal of one line.
     #[derive(Clone, Debug, Default)]

@@ -2,16 +2,16 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::secret::SecretNames;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::check::ConfigCheck;
 use treekeeper_core::report::diagnostics::{self, DiagnosticReport};
-use treekeeper_core::report::remedies::{Command, sentences};
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
-use treekeeper_core::treefile::Diagnostic;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_sync::remedies::{Command, sentences};
 
 use super::stdout::{print_bytes, print_json};
-use crate::app::Problem;
-use crate::app::service::check::ConfigCheck;
 
 /// Prints the reply of a command that succeeded.
 ///

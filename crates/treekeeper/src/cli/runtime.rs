@@ -6,9 +6,9 @@ use std::sync::OnceLock;
 use futures_util::FutureExt;
 use tokio::runtime::{Builder, Runtime};
 use tokio_util::sync::CancellationToken;
+use treekeeper_app::app::Problem;
 
 use super::signals;
-use crate::app::Problem;
 
 /// The stack size of the main thread: `serve` runs the same queries on other threads that a command runs on the main
 /// one.

@@ -7,15 +7,15 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstyle::Style;
 use jiff::Timestamp;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::Phrase;
-use treekeeper_core::operation::Event;
-use treekeeper_core::report::remedies::sentences;
-use treekeeper_core::report::{Command, Line, Word};
+use treekeeper_app::app::{Kind, Problem};
+use treekeeper_core::report::{Line, Word};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Phrase;
+use treekeeper_sync::operation::Event;
+use treekeeper_sync::remedies::{Command, sentences};
 
 use super::terminal::{DIM, RED, YELLOW};
 use super::{fold, hints, letters, log_format};
-use crate::app::{Kind, Problem};
 
 /// Whether human-readable lines begin with a timestamp; `--log-format` lines always have one.
 static HAS_TIMESTAMPS: AtomicBool = AtomicBool::new(false);

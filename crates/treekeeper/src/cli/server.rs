@@ -5,24 +5,24 @@ use std::path::PathBuf;
 use clap::Args;
 use serde::Deserialize;
 use serde_json::Value;
-use treekeeper_core::action::{Action, ActionRequest};
-use treekeeper_core::model::{phrase, printable};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::config::{SecretPlace, ServeKeys, read_text};
+use treekeeper_app::app::remote::{DaemonClient, RemoteOptions, parsed, unknown_outcome};
+use treekeeper_app::app::service::{Query, View};
+use treekeeper_app::http::Authorities;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_model::model::{phrase, printable};
+use treekeeper_sync::action::{Action, ActionRequest};
 
 use super::global::Global;
 use super::output::print_rendered;
 use super::runtime::block_on;
 use super::stdout::{print_folded, print_json, print_reply};
 use super::{hints, say};
-use crate::app::Problem;
-use crate::app::config::{SecretPlace, ServeKeys, read_text};
-use crate::app::remote::{DaemonClient, RemoteOptions, parsed, unknown_outcome};
-use crate::app::service::{Query, View};
-use crate::http::Authorities;
 
 /// The environment variable that holds the token if no token file is given.
 const TOKEN: &str = "TREEKEEPER_TOKEN";

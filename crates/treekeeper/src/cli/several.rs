@@ -1,13 +1,17 @@
 //! `--stage` and `--all`: one action on several clusters.
 
 use clap::Args;
-use treekeeper_core::action::{Action, ActionRequest};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::actor::actor;
+use treekeeper_app::app::promotion::grant::stage_named;
+use treekeeper_app::app::service::{Query, check_action, several};
 use treekeeper_core::problem::Kind;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_sync::action::{Action, ActionRequest};
 
 use super::action::ActionArgs;
 use super::client::show;
@@ -17,10 +21,6 @@ use super::runtime::block_on;
 use super::say;
 use super::server::ServerArgs;
 use super::stdout::{print_folded, print_reply, print_text};
-use crate::app::Problem;
-use crate::app::actor::actor;
-use crate::app::promotion::grant::stage_named;
-use crate::app::service::{Query, check_action, several};
 
 /// The clusters of an action, instead of one.
 #[derive(Clone, Debug, Args)]
@@ -105,7 +105,7 @@ impl FleetSelectionArgs {
         let names = self.names(global, server)?;
         let mut exit = Exit::Done;
         for name in &names {
-            print_text(&format!("{}:\n", treekeeper_core::model::printable(name)))?;
+            print_text(&format!("{}:\n", treekeeper_model::model::printable(name)))?;
             let one = Global {
                 // If `--all` finds a single cluster, that is the default one and needs no name.
                 cluster: if names.len() > 1 || self.stage.is_some() {

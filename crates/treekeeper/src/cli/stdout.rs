@@ -5,11 +5,11 @@ use std::io::Write;
 
 use anstream::adapter::StripStr;
 use serde::Serialize;
-use treekeeper_core::model::printable_json;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::Line;
+use treekeeper_model::model::printable_json;
 
 use super::{fold, hints, letters};
-use crate::app::Problem;
 
 /// Prints data.
 ///

@@ -7,16 +7,16 @@ use std::fs;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value};
-use treekeeper_core::access::NewToken;
+use treekeeper_app::app::config;
 use treekeeper_core::notification::Notification;
-use treekeeper_core::plan::json::Changes;
 use treekeeper_core::report::reply::{Messages, Nothing, Reply};
 use treekeeper_core::report::shapes::{Maybe, Node, WithProperties};
 use treekeeper_core::report::{audit, capture, files, findings, interventions, lock, page, status};
+use treekeeper_sync::access::NewToken;
+use treekeeper_sync::plan::json::Changes;
 
 use super::commands::{dev_server, export, get, init, ls, man, resolve, serve, tree};
 use super::reply;
-use crate::app::config;
 
 type Shape = fn(&mut SchemaGenerator) -> Schema;
 
@@ -74,7 +74,7 @@ struct Recovery {
 fn shapes() -> Vec<(&'static str, Shape)> {
     vec![
         ("action", audit::AuditEntry::json_schema),
-        ("agent", Reply::<crate::agent::Preview>::json_schema),
+        ("agent", Reply::<treekeeper_daemon::agent::Preview>::json_schema),
         ("candidate", lock::CandidateReport::json_schema),
         ("capture", Reply::<capture::CaptureReport>::json_schema),
         ("changes", Changes::json_schema),
@@ -133,7 +133,7 @@ fn the_schemas_are_those_of_the_types() {
     let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/schema");
     let shapes = shapes()
         .into_iter()
-        .chain(crate::server::answers().filter(|(name, _)| *name != "openapi"));
+        .chain(treekeeper_daemon::server::answers().filter(|(name, _)| *name != "openapi"));
     let mut files: BTreeMap<String, Value> = shapes
         .map(|(name, shape)| (format!("{name}.json"), file(name, shape)))
         .collect();

@@ -3,14 +3,17 @@
 use std::time::Duration;
 
 use clap::Args;
-use treekeeper_core::action::Action;
-use treekeeper_core::model::Revision;
-use treekeeper_core::operation::{Failure, Outcome, Receipt, Timestamp};
+use treekeeper_app::app::promotion::wait::Wait;
+use treekeeper_app::app::{Problem, duration};
+use treekeeper_core::report::Line;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::{Invocation, Scope};
-use treekeeper_core::report::{Command, Line};
+use treekeeper_model::model::Revision;
+use treekeeper_sync::action::Action;
+use treekeeper_sync::operation::{Failure, Outcome, Receipt, Timestamp};
+use treekeeper_sync::remedies::Command;
 
 use super::client::perform;
 use super::global::Global;
@@ -18,8 +21,6 @@ use super::output::{JsonReceipt, print_performed, print_receipt};
 use super::runtime::block_on;
 use super::say;
 use super::server::{Daemon, ServerArgs, WaitUntil, too_old};
-use crate::app::promotion::wait::Wait;
-use crate::app::{Problem, duration};
 
 /// The default timeout with `--server`, where the health period is not known in advance.
 const REMOTE_TIMEOUT: Duration = Duration::from_secs(3_600);

@@ -11,9 +11,9 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
-use treekeeper_core::layer::{LayerLimits, leaves};
-use treekeeper_core::model::check_name;
-use treekeeper_core::treefile::SourceFile;
+use treekeeper_model::model::check_name;
+use treekeeper_sources::layer::{LayerLimits, leaves};
+use treekeeper_sources::treefile::SourceFile;
 use treekeeper_testkit::launcher::java;
 
 const FILES: usize = 5_000;

@@ -9,8 +9,8 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use treekeeper_core::expression::evaluate_property;
-use treekeeper_core::model::{Value, write_json};
+use treekeeper_model::model::{Value, write_json};
+use treekeeper_sources::expression::evaluate_property;
 use treekeeper_testkit::random::Random;
 
 const PROGRAM: &str = include_str!("../data/literal_eval.py");

@@ -9,18 +9,18 @@ use std::time::Duration;
 
 use insta::assert_snapshot;
 use tokio_util::sync::CancellationToken;
-use treekeeper::app::config::Overrides;
-use treekeeper::app::settings::Settings as Configuration;
-use treekeeper::supervisor::{Daemon, Handle, Settings};
-use treekeeper_core::action::{
+use treekeeper_app::app::config::Overrides;
+use treekeeper_app::app::settings::Settings as Configuration;
+use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_daemon::supervisor::{Daemon, Handle, Settings};
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::pauses::Hold;
+use treekeeper_sync::action::{
     Action, ActionRequest, HealBody, PauseBody, ResumeBody, RollbackBody, SyncBody,
 };
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::model::pauses::Hold;
-use treekeeper_core::operation::Timestamp;
-use treekeeper_core::reconciler::requests::action_name;
-use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
-use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::reconciler::requests::action_name;
+use treekeeper_sync::reconciler::{Drift, Schedule, Syncing};
 use treekeeper_testkit::proxy::Proxy;
 use treekeeper_testkit::waiting;
 use treekeeper_testkit::wire::{GET_CHILDREN, MULTI_READ};

@@ -2,9 +2,10 @@
 //!
 //! What is in a commit, transports and the mirror on disk have their own files.
 
+use treekeeper_app::git::{GitError, Mirror, ReadLimits, Relation, escape};
+
 use crate::support::mirror::{fetched, options, read, reported, revision, without_place};
 use crate::support::repository::Repository;
-use treekeeper::git::{GitError, Mirror, ReadLimits, Relation, escape};
 
 #[test]
 fn first_and_second_fetch_and_a_new_commit() {

@@ -5,9 +5,10 @@
 use std::fs;
 use std::os::unix::fs::symlink;
 
+use treekeeper_app::git::{GitError, ReadLimits, read_directory, read_files};
+
 use crate::support::mirror::{fetched, options, read, read_with, reported, without_place};
 use crate::support::repository::Repository;
-use treekeeper::git::{GitError, ReadLimits, read_directory, read_files};
 
 #[test]
 fn a_directory_of_the_repository_is_read_and_nothing_below_it() {
@@ -145,7 +146,7 @@ fn files_of_a_directory_follow_the_same_rules() {
         fs::write(directory.join(name), text).unwrap();
     }
     let limits = ReadLimits::default();
-    let names = |files: Vec<treekeeper_core::treefile::SourceFile>| {
+    let names = |files: Vec<treekeeper_sources::treefile::SourceFile>| {
         files
             .into_iter()
             .map(|file| file.name)

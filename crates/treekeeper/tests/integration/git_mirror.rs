@@ -6,9 +6,10 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
+use treekeeper_app::git::{GitError, Mirror, ReadLimits};
+
 use crate::support::mirror::{fetched, options, options_for, read, revision, without_place};
 use crate::support::repository::{Repository, text_of};
-use treekeeper::git::{GitError, Mirror, ReadLimits};
 
 #[test]
 fn a_damaged_mirror_is_made_again() {

@@ -7,12 +7,12 @@ use std::os::unix::fs::symlink;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use treekeeper::system;
+use treekeeper_app::git::{GitError, GitOptions, Limit, Mirror};
+use treekeeper_app::system;
 use treekeeper_testkit::random::Random;
 
 use crate::support::mirror::{fetched, options, options_for, read, reported, revision};
 use crate::support::repository::{Repository, text_of};
-use treekeeper::git::{GitError, GitOptions, Limit, Mirror};
 
 /// Writes a script that replaces ssh: it ignores the host, logs the call and runs the command here.
 fn fake_ssh(repository: &Repository, name: &str) -> String {

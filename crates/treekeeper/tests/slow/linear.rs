@@ -12,12 +12,12 @@ use std::fmt::Write;
 use std::process::Command;
 use std::sync::Arc;
 
-use treekeeper_core::capture::{DriftedZnode, WorkingCopy, capture};
-use treekeeper_core::layer::{self, DeclaredMount, Rules};
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath};
-use treekeeper_core::plan::{self, BatchLimits, DiffOptions, DisplayOptions, Plan, Secrets};
-use treekeeper_core::treefile::{self, SourceFile};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_sources::capture::{DriftedZnode, WorkingCopy, capture};
+use treekeeper_sources::layer::{self, DeclaredMount, Rules};
+use treekeeper_sources::treefile::{self, SourceFile};
+use treekeeper_sync::plan::{self, BatchLimits, DiffOptions, DisplayOptions, Plan, Secrets};
 
 /// Holds the work for the test that runs under valgrind: `WORK SIZE`.
 const VARIABLE: &str = "TREEKEEPER_COUNTED_WORK";

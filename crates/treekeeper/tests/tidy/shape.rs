@@ -259,7 +259,7 @@ fn front_ends_do_not_reach_past_the_service() {
             continue;
         }
         let text = source.production();
-        let paths = ["crate::app::", "crate::engine::"]
+        let paths = ["treekeeper_app::app::", "treekeeper_app::engine::"]
             .iter()
             .flat_map(|root| text.split(root).skip(1));
         let paths: String = paths

@@ -2,18 +2,18 @@
 
 use std::sync::Arc;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::expression;
-use treekeeper_core::layer::{self, Graft, Rules, merge_at};
-use treekeeper_core::model::cluster::HostsPath;
-use treekeeper_core::model::links::{self, LinkError};
-use treekeeper_core::model::remedy::Fix;
-use treekeeper_core::model::secret::{MASK, SecretNames, looks_secret};
-use treekeeper_core::model::{Overlay, RootScope, Text, Value, ZnodePath, printable, quoted};
-use treekeeper_core::operation::{Edit, EditOptions, Operation};
-use treekeeper_core::plan::Trim;
-use treekeeper_core::treefile::{self, Diagnostic, SourceFile};
 use treekeeper_core::znode_path::znode_path;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::HostsPath;
+use treekeeper_model::model::links::{self, LinkError};
+use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::model::secret::{MASK, SecretNames, looks_secret};
+use treekeeper_model::model::{Overlay, RootScope, Text, Value, ZnodePath, printable, quoted};
+use treekeeper_sources::expression;
+use treekeeper_sources::layer::{self, Graft, Rules, merge_at};
+use treekeeper_sources::treefile::{self, Diagnostic, SourceFile};
+use treekeeper_sync::operation::{Edit, EditOptions, Operation};
+use treekeeper_sync::plan::Trim;
 
 use crate::app::deploy::syncer::Syncer;
 use crate::app::inspect::{link_problem, resolve};

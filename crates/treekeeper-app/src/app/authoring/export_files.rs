@@ -6,10 +6,10 @@ use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::layer::DeclaredMount;
-use treekeeper_core::model::{Layout, Mount, SharedBytes, ZnodePath, file_path, printable};
-use treekeeper_core::treefile::SourceFile;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{Layout, Mount, SharedBytes, ZnodePath, file_path, printable};
+use treekeeper_sources::layer::DeclaredMount;
+use treekeeper_sources::treefile::SourceFile;
 
 use crate::app::files::file_error::FileError;
 use crate::app::files::private_file::replace_with_mode;
@@ -144,7 +144,7 @@ pub fn declare(mount: &Mount) -> Result<(), Problem> {
     let path = Path::new(SETTINGS_FILE);
     let mut bytes = match fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-        read => treekeeper_core::model::text_file::readable(
+        read => treekeeper_model::model::text_file::readable(
             &read.map_err(|error| FileError::reading(path, error))?,
         )
         .into_owned(),

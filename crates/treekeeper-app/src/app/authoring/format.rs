@@ -8,10 +8,10 @@ use std::os::unix::fs::{MetadataExt, OpenOptionsExt, chown};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use treekeeper_core::model::secret::SecretNames;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::{FileForm, FileReport, FormatReport};
-use treekeeper_core::treefile::{self, Diagnostic, ParseLimits, SourceFile};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_sources::treefile::{self, Diagnostic, ParseLimits, SourceFile};
 
 use crate::app::files::file_error::FileError;
 use crate::app::files::source_file::source_file;

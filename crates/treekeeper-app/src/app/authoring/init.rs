@@ -13,10 +13,10 @@ use std::sync::Arc;
 use treekeeper_core::adoption::{
     ATTRIBUTES, AdoptedSubtree, DirectoryContents, FormatRule, Repository, System,
 };
-use treekeeper_core::code::Code;
-use treekeeper_core::model::{SharedBytes, ZnodePath, printable};
-use treekeeper_core::solr::layout::CONFIG_FILE;
-use treekeeper_core::treefile::SourceFile;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{SharedBytes, ZnodePath, printable};
+use treekeeper_sources::treefile::SourceFile;
+use treekeeper_sync::solr::layout::CONFIG_FILE;
 
 use crate::app::files::file_error::FileError;
 use crate::app::problem::Problem;

@@ -2,8 +2,8 @@
 
 use std::path::{Path, PathBuf};
 
-use treekeeper_core::layer::validation::{Checks, Rule};
-use treekeeper_core::treefile::{Diagnostic, SourceFile};
+use treekeeper_sources::layer::validation::{Checks, Rule};
+use treekeeper_sources::treefile::{Diagnostic, SourceFile};
 
 use crate::engine;
 use crate::git::{self, AsCommitted, Committed, DirectoryFiles, ReadLimits};

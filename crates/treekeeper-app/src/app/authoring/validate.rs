@@ -3,15 +3,15 @@
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use treekeeper_core::layer::validation::{Finding, Rule, Sources, json_faults};
-use treekeeper_core::layer::{self, DeclaredMount, EncryptedFiles, Rules, Vault};
-use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{DesiredTree, Layers, Ownership, printable};
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::ValidationReport;
-use treekeeper_core::solr;
-use treekeeper_core::treefile::{self, Diagnostic, Label, SourceFile, directory_of};
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{DesiredTree, Layers, Ownership, printable};
+use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults};
+use treekeeper_sources::layer::{self, DeclaredMount, EncryptedFiles, Rules, Vault};
+use treekeeper_sources::treefile::{self, Diagnostic, Label, SourceFile, directory_of};
+use treekeeper_sync::solr;
 
 use super::schemas;
 use crate::app::problem::Problem;

@@ -4,8 +4,8 @@ use std::fs;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::model::printable;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::printable;
 
 use crate::app::files::file_error::FileError;
 use crate::app::problem::Problem;

@@ -1,8 +1,8 @@
 //! Builds the configuration of one cluster by laying its `[clusters.NAME]` section over the shared keys.
 
 use toml::{Table, Value};
-use treekeeper_core::access::is_fleet_name;
-use treekeeper_core::model::{listed, printable, quoted};
+use treekeeper_model::model::{listed, printable, quoted};
+use treekeeper_sync::access::is_fleet_name;
 
 use super::catalogue::sections;
 use super::keys::Config;

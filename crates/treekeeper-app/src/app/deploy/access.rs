@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use treekeeper_core::layer::Destination;
-use treekeeper_core::model::acl::{Acl, Identity, READ};
-use treekeeper_core::model::acl_rules::{ANYONE, AclPolicy, SELF};
-use treekeeper_core::model::hardening::Hardening;
-use treekeeper_core::model::protect::{GLOBS_MAX, Glob};
-use treekeeper_core::model::{printable, quoted};
+use treekeeper_model::model::acl::{Acl, Identity, READ};
+use treekeeper_model::model::acl_rules::{ANYONE, AclPolicy, SELF};
+use treekeeper_model::model::hardening::Hardening;
+use treekeeper_model::model::protect::{GLOBS_MAX, Glob};
+use treekeeper_model::model::{printable, quoted};
+use treekeeper_sources::layer::Destination;
 
 use crate::app::config::{AclKeys, Config, DecryptKeys, HardeningKeys, IdentityKey, PrincipalKey};
 use crate::app::duration::duration;

@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::model::printable;
-use treekeeper_core::operation::Hook;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::printable;
+use treekeeper_sync::operation::Hook;
 
 use crate::app::config::HookKeys;
 use crate::app::duration::duration;

@@ -5,12 +5,12 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::model::remedy::FileRemedy;
-use treekeeper_core::model::{printable, utc};
-use treekeeper_core::operation::{Receipt, Timestamp};
-use treekeeper_core::plan::saved::{self, SavedOptions, SavedPlan, SavedPlanMetadata};
 use treekeeper_core::report;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::remedy::FileRemedy;
+use treekeeper_model::model::{printable, utc};
+use treekeeper_sync::operation::{Receipt, Timestamp};
+use treekeeper_sync::plan::saved::{self, SavedOptions, SavedPlan, SavedPlanMetadata};
 
 use super::syncer::Syncer;
 use crate::app::files::file_error::FileError;

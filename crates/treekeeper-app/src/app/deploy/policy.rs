@@ -3,22 +3,22 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_core::action::{Overrides, managed_root};
 use treekeeper_core::admission::{Clearance, SyncRequest};
-use treekeeper_core::code::Code;
-use treekeeper_core::gate::{HostRules, Policy};
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::acl::Acl;
-use treekeeper_core::model::acl_rules::AclPolicy;
-use treekeeper_core::model::backup::BACKUP_BYTES_MAX;
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::acl_rules::AclPolicy;
+use treekeeper_model::model::backup::BACKUP_BYTES_MAX;
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{
     AllowKind, Bump, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, ZnodePath, printable,
 };
-use treekeeper_core::operation::{BackupRules, CommitChoice, Context, FollowUpRules, Hook, SyncOptions};
-use treekeeper_core::plan::{BatchLimits, DeleteBudget, WireSizes};
-use treekeeper_core::reconciler::Drift;
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::action::{Overrides, managed_root};
+use treekeeper_sync::gate::{HostRules, Policy};
+use treekeeper_sync::operation::{BackupRules, CommitChoice, Context, FollowUpRules, Hook, SyncOptions};
+use treekeeper_sync::plan::{BatchLimits, DeleteBudget, WireSizes};
+use treekeeper_sync::reconciler::Drift;
 
 use super::access::acl_policy;
 use super::hooks;

@@ -1,9 +1,9 @@
 //! Restores the znodes of a backup, as an edit under the lock.
 
-use treekeeper_core::code::Code;
-use treekeeper_core::model::backup::{BackupIndexEntry, Replaced};
-use treekeeper_core::model::{Ownership, ZnodePath, phrase, printable};
-use treekeeper_core::operation::{Edit, EditOptions, Operation, Restore};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::backup::{BackupIndexEntry, Replaced};
+use treekeeper_model::model::{Ownership, ZnodePath, phrase, printable};
+use treekeeper_sync::operation::{Edit, EditOptions, Operation, Restore};
 
 use super::syncer::Syncer;
 use crate::app::problem::Problem;

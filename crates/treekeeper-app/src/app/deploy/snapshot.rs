@@ -5,13 +5,13 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::remedy::{FileRemedy, Retry};
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{LiveNode, RESERVED_ROOTS, Redaction, Tree, ZnodePath, printable, utc};
-use treekeeper_core::operation::{Depth, Scope, Timestamp, unusable};
-use treekeeper_core::snapshot::Snapshot;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::remedy::{FileRemedy, Retry};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{LiveNode, RESERVED_ROOTS, Redaction, Tree, ZnodePath, printable, utc};
+use treekeeper_sync::operation::{Depth, Scope, Timestamp, unusable};
+use treekeeper_sync::snapshot::Snapshot;
 
 use crate::app::files::file_error::FileError;
 use crate::app::files::private_file::{random_key, replace};
@@ -137,6 +137,6 @@ pub fn read(file: &Path, standard_input: impl Read) -> Result<Snapshot, Problem>
     if read.map_err(unreadable)? as u64 > BYTES_MAX {
         return Err(unreadable(io::Error::other("it is too large to be a snapshot")));
     }
-    let bytes = treekeeper_core::model::text_file::clean(&bytes);
+    let bytes = treekeeper_model::model::text_file::clean(&bytes);
     Snapshot::parse(&bytes).map_err(|fault| unreadable(io::Error::new(io::ErrorKind::InvalidData, fault)))
 }

@@ -3,15 +3,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_core::action::{Override, Overrides};
 use treekeeper_core::admission::{Clearance, SyncRequest};
-use treekeeper_core::gate::Automatic;
-use treekeeper_core::model::{Bump, Intent, OnDrift, Revision, ZnodePath};
-use treekeeper_core::operation::{Mode, Operation, SyncOptions};
-use treekeeper_core::plan::DriftFingerprint;
-use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::report::drift::Compared;
-use treekeeper_core::snapshot::Snapshot;
+use treekeeper_model::model::{Bump, Intent, OnDrift, Revision, ZnodePath};
+use treekeeper_sync::action::{Override, Overrides};
+use treekeeper_sync::gate::Automatic;
+use treekeeper_sync::operation::{Mode, Operation, SyncOptions};
+use treekeeper_sync::plan::DriftFingerprint;
+use treekeeper_sync::plan::saved::SavedPlan;
+use treekeeper_sync::snapshot::Snapshot;
 
 use super::syncer::Syncer;
 use crate::app::repository::Repository;

@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use treekeeper_core::model::acl::Identity;
-use treekeeper_core::model::printable;
 use treekeeper_core::report::findings::Finding;
+use treekeeper_model::model::acl::Identity;
+use treekeeper_model::model::printable;
 
 use crate::zk::{PersistentWatches, ServerAnswer, ZkError};
 

@@ -4,22 +4,22 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::layer::{self, DeclaredMount, Leaf, NodeOrigins, Origin, Rules};
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::history::Entry;
-use treekeeper_core::model::remedy::Inspect;
-use treekeeper_core::model::{
-    DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath,
-    decode, file_path, printable, utc,
-};
-use treekeeper_core::operation::{KnownCommits, Timestamp};
 use treekeeper_core::report::blame::{
     BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, OwnerReport, PlaceReport,
     UndefinedProperty, UndefinedWord, UndefinedZnode,
 };
 use treekeeper_core::report::counted;
-use treekeeper_core::treefile::{self, FileTree};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::history::Entry;
+use treekeeper_model::model::remedy::Inspect;
+use treekeeper_model::model::{
+    DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath,
+    decode, file_path, printable, utc,
+};
+use treekeeper_sources::layer::{self, DeclaredMount, Leaf, NodeOrigins, Origin, Rules};
+use treekeeper_sources::treefile::{self, FileTree};
+use treekeeper_sync::operation::{KnownCommits, Timestamp};
 
 pub use super::blame_input::BlameInput;
 use super::znode_comparison::{ZnodeComparison, is_sealed};

@@ -1,11 +1,11 @@
 //! Reads the input of `blame` from the cluster.
 
-use treekeeper_core::code::Code;
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::history::Entry;
-use treekeeper_core::model::remedy::Fix;
-use treekeeper_core::model::{LiveNode, Ownership, Properties, Tree, ZnodePath, decode};
-use treekeeper_core::operation::{Depth, Scope};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::history::Entry;
+use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::model::{LiveNode, Ownership, Properties, Tree, ZnodePath, decode};
+use treekeeper_sync::operation::{Depth, Scope};
 
 use crate::app::problem::Problem;
 use crate::zk::{self, ExpectedChildren, ReadMethod, Session, ZkError};

@@ -2,20 +2,20 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_core::model::LiveTree;
-use treekeeper_core::model::backup::is_backup;
-use treekeeper_core::model::cluster::{ClusterReading, ClusterState};
-use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::secret::{MASK, Neighbors, SecretNames};
-use treekeeper_core::model::{LiveNode, NodeData, Tree, ZnodePath, decode, printable};
-use treekeeper_core::model::{Ownership, Revision, SecretPaths};
-use treekeeper_core::operation::{Depth, Scope};
-use treekeeper_core::plan::display::property_text;
-use treekeeper_core::plan::json::write_data;
-use treekeeper_core::plan::text_view::{NumberedLine, numbered_lines};
-use treekeeper_core::plan::{DisplayOptions, Secrets};
 use treekeeper_core::report::znode::{ChildReport, Hit, LevelReport, SearchReport, ZnodeReport};
-use treekeeper_core::solr::SolrCloud;
+use treekeeper_model::model::backup::is_backup;
+use treekeeper_model::model::cluster::{ClusterReading, ClusterState};
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::secret::{MASK, Neighbors, SecretNames};
+use treekeeper_model::model::{
+    LiveNode, LiveTree, NodeData, Ownership, Revision, SecretPaths, Tree, ZnodePath, decode, printable,
+};
+use treekeeper_sync::operation::{Depth, Scope};
+use treekeeper_sync::plan::display::property_text;
+use treekeeper_sync::plan::json::write_data;
+use treekeeper_sync::plan::text_view::{NumberedLine, numbered_lines};
+use treekeeper_sync::plan::{DisplayOptions, Secrets};
+use treekeeper_sync::solr::SolrCloud;
 
 use crate::app::problem::Problem;
 use crate::solr::read_collections;

@@ -3,18 +3,17 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_core::code::Code;
 use treekeeper_core::controller::store::{follow_ups, records, status};
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::backup::PartName;
-use treekeeper_core::model::history::{Entry, HistoryRecord};
-use treekeeper_core::model::remedy::Inspect;
-use treekeeper_core::model::{DesiredTree, Revision};
-use treekeeper_core::model::{RecordFault, SecretPaths};
-use treekeeper_core::operation::{Depth, KnownCommits};
-use treekeeper_core::plan::{Plan, between};
 use treekeeper_core::promotion::VerdictState;
 use treekeeper_core::report::history::{Deployment, HistoryReport, KnownDeployment, SavedZnode};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::backup::PartName;
+use treekeeper_model::model::history::{Entry, HistoryRecord};
+use treekeeper_model::model::remedy::Inspect;
+use treekeeper_model::model::{DesiredTree, RecordFault, Revision, SecretPaths};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::operation::{Depth, KnownCommits};
+use treekeeper_sync::plan::{Plan, between};
 
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;

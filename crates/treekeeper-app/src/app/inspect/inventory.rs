@@ -3,12 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
-use treekeeper_core::exchange::Client;
-use treekeeper_core::model::{ZnodePath, printable};
-use treekeeper_core::operation::{Depth, KnownCommits};
 use treekeeper_core::report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_core::report::drift::Compared;
-use treekeeper_core::solr::{DeclaredCollection, SolrCloud};
+use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::operation::{Depth, KnownCommits};
+use treekeeper_sync::solr::{DeclaredCollection, SolrCloud};
 
 use super::browse;
 use crate::app::Problem;

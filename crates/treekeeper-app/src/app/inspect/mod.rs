@@ -11,19 +11,18 @@ pub mod inventory;
 pub mod places;
 pub(super) mod znode_comparison;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::layer::{ExportedFiles, LayerLimits, export_files, print_leaves};
-use treekeeper_core::model::SecretPaths;
-use treekeeper_core::model::backup::FORMAT_2;
-use treekeeper_core::model::links::{self, LinkError};
-use treekeeper_core::model::secret::{SecretNames, has_secrets, mask_tree, without_hashes};
-use treekeeper_core::model::{LiveTree, NodeId, SharedBytes, Value, ZnodePath, printable};
-use treekeeper_core::operation::Scope;
 use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_core::report::exposure::Exposure;
-use treekeeper_core::treefile::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::backup::FORMAT_2;
+use treekeeper_model::model::links::{self, LinkError};
+use treekeeper_model::model::secret::{SecretNames, has_secrets, mask_tree, without_hashes};
+use treekeeper_model::model::{LiveTree, NodeId, SecretPaths, SharedBytes, Value, ZnodePath, printable};
+use treekeeper_sources::layer::{ExportedFiles, LayerLimits, export_files, print_leaves};
+use treekeeper_sources::treefile::{
     Exported, LeftOut, ParseLimits, PrintOptions, ReservedZnodes, export, live_to_json, print,
 };
+use treekeeper_sync::operation::Scope;
 
 use super::problem::Problem;
 use crate::zk::{self, ReadMethod, Session, ZkError};

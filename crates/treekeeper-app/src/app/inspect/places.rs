@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_core::layer::{self, Rules};
-use treekeeper_core::model::{Revision, ZnodePath};
-use treekeeper_core::operation::{KnownCommits, Receipt};
-use treekeeper_core::plan::{Change, property_changes};
-use treekeeper_core::treefile::{self, FileValues};
+use treekeeper_model::model::{Revision, ZnodePath};
+use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::treefile::{self, FileValues};
+use treekeeper_sync::operation::{KnownCommits, Receipt};
+use treekeeper_sync::plan::{Change, property_changes};
 
 use crate::app::repository::Repository;
 use crate::git::escape;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_core::layer::{NodeOrigins, Origin};
-use treekeeper_core::model::secret::{MASK, Neighbors, SecretNames};
-use treekeeper_core::model::{DesiredTree, Properties, Text, Value, ZnodePath, decode, encode, printable};
-use treekeeper_core::plan::display::property_text;
-use treekeeper_core::plan::text_view::numbered_lines;
-use treekeeper_core::plan::{DisplayOptions, Secrets};
 use treekeeper_core::report::blame::{LiveWord, PlaceReport, PropertyReport};
+use treekeeper_model::model::secret::{MASK, Neighbors, SecretNames};
+use treekeeper_model::model::{DesiredTree, Properties, Text, Value, ZnodePath, decode, encode, printable};
+use treekeeper_sources::layer::{NodeOrigins, Origin};
+use treekeeper_sync::plan::display::property_text;
+use treekeeper_sync::plan::text_view::numbered_lines;
+use treekeeper_sync::plan::{DisplayOptions, Secrets};
 
 use super::blame_input::BlameInput;
 

@@ -3,16 +3,14 @@
 use std::time::{Duration, Instant};
 
 use jiff::Timestamp;
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::printable;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{ClusterVersion, ZnodePath};
-use treekeeper_core::operation::Depth;
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::conclusion::ActionState;
-use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::conclusion::{ActionState, Conclusion};
 use treekeeper_core::report::counted;
-use treekeeper_core::solr::{self, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{ClusterVersion, ZnodePath, printable};
+use treekeeper_sync::operation::Depth;
+use treekeeper_sync::solr::{self, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
 
 use super::audit;
 use crate::app::Problem;

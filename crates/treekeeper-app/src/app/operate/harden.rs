@@ -1,17 +1,17 @@
 //! Compares the ACLs of treekeeper's own znodes, the hosts' znode and the locks with `[acl.hardening]`, and applies them.
 
-use treekeeper_core::code::Code;
-use treekeeper_core::exchange::{Client, Kind, Mode};
-use treekeeper_core::model::acl::{ALL, Acl, Identity};
-use treekeeper_core::model::backup::BACKUPS_PATH;
-use treekeeper_core::model::cluster::{LockStyle, OWN_PATH};
-use treekeeper_core::model::hardening::{AGENT_DIRECTORIES, Hardening, HardeningArea, PRINCIPALS_PATH};
-use treekeeper_core::model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
-use treekeeper_core::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
-use treekeeper_core::operation::{Depth, Timestamp};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::hardening::{Difference, HardeningReport, root_advice};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::acl::{ALL, Acl, Identity};
+use treekeeper_model::model::backup::BACKUPS_PATH;
+use treekeeper_model::model::cluster::{LockStyle, OWN_PATH};
+use treekeeper_model::model::hardening::{AGENT_DIRECTORIES, Hardening, HardeningArea, PRINCIPALS_PATH};
+use treekeeper_model::model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
+use treekeeper_model::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+use treekeeper_sync::exchange::{Client, Kind, Mode};
+use treekeeper_sync::operation::{Depth, Timestamp};
 
 use super::audit;
 use crate::app::problem::Problem;

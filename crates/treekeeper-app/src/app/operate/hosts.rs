@@ -2,17 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_core::action::DrainBody;
-use treekeeper_core::code::Code;
-use treekeeper_core::exchange::{
+use treekeeper_core::report::hosts::HostsReport;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{Drained, RosterEntry};
+use treekeeper_model::model::{PathError, Revision, check_name, printable, quoted, utc};
+use treekeeper_sync::action::DrainBody;
+use treekeeper_sync::exchange::{
     RosterUpdate, forget_host, free_role_of, free_slots_of, leave_rollout, remember_host,
 };
-use treekeeper_core::gate::{Expected, HostRules};
-use treekeeper_core::model::cluster::{Drained, RosterEntry};
-use treekeeper_core::model::printable;
-use treekeeper_core::model::{PathError, Revision, check_name, quoted, utc};
-use treekeeper_core::operation::{Depth, Timestamp};
-use treekeeper_core::report::hosts::HostsReport;
+use treekeeper_sync::gate::{Expected, HostRules};
+use treekeeper_sync::operation::{Depth, Timestamp};
 
 use crate::app::config::{GateKey, HostsKeys};
 use crate::app::duration::duration;

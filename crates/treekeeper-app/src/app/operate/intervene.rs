@@ -6,17 +6,16 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::code::Code;
 use treekeeper_core::controller::store::status;
 use treekeeper_core::controller::{CANCEL_GRACE, ClusterClient};
-use treekeeper_core::intervention::{Command, Ending, Refusal};
-use treekeeper_core::model::cluster::FailedDeploy;
-use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_core::model::history::Entry;
-use treekeeper_core::model::remedy::{Inspect, Retry};
-use treekeeper_core::model::{Observed, Revision, quoted};
-use treekeeper_core::operation::{Depth, Failure, KnownCommits, Timestamp};
 use treekeeper_core::report::Line;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{ClusterReading, FailedDeploy, LockStyle};
+use treekeeper_model::model::history::Entry;
+use treekeeper_model::model::remedy::{Inspect, Retry};
+use treekeeper_model::model::{Observed, Revision, quoted};
+use treekeeper_sync::intervention::{Command, Ending, Refusal};
+use treekeeper_sync::operation::{Depth, Failure, KnownCommits, Timestamp};
 
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;

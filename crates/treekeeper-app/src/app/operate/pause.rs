@@ -1,10 +1,10 @@
 //! Adds and ends pauses, which every daemon of the cluster obeys.
 
 pub use treekeeper_core::controller::store::pauses::update;
-use treekeeper_core::model::pauses::Pause;
-use treekeeper_core::model::secret::masked_text;
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::counted;
+use treekeeper_model::model::pauses::Pause;
+use treekeeper_model::model::secret::masked_text;
+use treekeeper_sync::operation::Timestamp;
 
 use crate::app::problem::Problem;
 use crate::zk::Session;

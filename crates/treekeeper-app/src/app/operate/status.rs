@@ -2,12 +2,12 @@
 
 use std::time::SystemTime;
 
-use treekeeper_core::code::Code;
 pub use treekeeper_core::controller::store::status::{deployed, observe};
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::remedy::Inspect;
-use treekeeper_core::model::{ZnodePath, printable};
 use treekeeper_core::report::reading::AheadReport;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::remedy::Inspect;
+use treekeeper_model::model::{ZnodePath, printable};
 
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;

@@ -1,11 +1,6 @@
 //! `approve`, `promote`, `reject` and `retry`: stores a person's decision in the clusters of its stages, and in their audit logs.
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_core::action::Action;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::secret::masked_text;
-use treekeeper_core::model::{NAMED_MAX, Revision, listed, phrase, quoted};
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::promotion::{
     ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage,
 };
@@ -13,6 +8,11 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::{Line, Word, counted};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::secret::masked_text;
+use treekeeper_model::model::{NAMED_MAX, Revision, listed, phrase, quoted};
+use treekeeper_sync::action::Action;
+use treekeeper_sync::operation::Timestamp;
 
 use crate::app::operate::{audit, ledger};
 use crate::app::problem::Problem;

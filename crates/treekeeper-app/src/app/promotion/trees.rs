@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use treekeeper_core::controller::Written;
-use treekeeper_core::gate::Recurrence;
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::{DesiredTree, Ownership, Revision};
-use treekeeper_core::operation::KnownCommits;
-use treekeeper_core::plan::TreeDigest;
 use treekeeper_core::promotion::{Comparison, FailedChange, short_digest};
+use treekeeper_model::model::{DesiredTree, Ownership, Revision};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::gate::Recurrence;
+use treekeeper_sync::operation::KnownCommits;
+use treekeeper_sync::plan::TreeDigest;
 
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;

@@ -4,18 +4,18 @@
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::code::Code;
 use treekeeper_core::controller::Service;
 use treekeeper_core::controller::store::follow_ups;
 use treekeeper_core::controller::watch::Watch;
-use treekeeper_core::gate::HostConvergence;
-use treekeeper_core::model::{ClusterVersion, Phrase, Revision};
-use treekeeper_core::operation::{Depth, Failure, Timestamp};
 use treekeeper_core::promotion::{HostsState, Verdict, VerdictState};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::{Line, Word, follow_up};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{ClusterVersion, Phrase, Revision};
+use treekeeper_sync::gate::HostConvergence;
+use treekeeper_sync::operation::{Depth, Failure, Timestamp};
 
 use crate::app::problem::{Kind, Problem};
 use crate::engine::Connection;

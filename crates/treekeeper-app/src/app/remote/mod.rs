@@ -13,13 +13,13 @@ use hyper::{Method, Response, StatusCode};
 use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use treekeeper_core::access::is_fleet_name;
-use treekeeper_core::action::ActionRequest;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::{phrase, printable, quoted};
-use treekeeper_core::operation::Failure;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::reply::OutcomeWord;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{phrase, printable, quoted};
+use treekeeper_sync::access::is_fleet_name;
+use treekeeper_sync::action::ActionRequest;
+use treekeeper_sync::operation::Failure;
 
 use super::config::read_text;
 use super::problem::{Kind, Problem};

@@ -2,14 +2,14 @@
 
 use serde::Deserialize;
 use serde_json::Value;
-use treekeeper_core::action::Overrides;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::ZnodePath;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::audit::{AuditEntry, AuditReport};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_core::report::published::Published;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::ZnodePath;
+use treekeeper_sync::action::Overrides;
 
 use super::DaemonClient;
 use crate::app::problem::{Kind, Problem};

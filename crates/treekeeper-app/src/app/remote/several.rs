@@ -2,10 +2,10 @@
 
 use hyper::Method;
 use serde::Deserialize;
-use treekeeper_core::access::is_fleet_name;
-use treekeeper_core::action::ActionRequest;
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::fleet_action::FleetActionReport;
+use treekeeper_sync::access::is_fleet_name;
+use treekeeper_sync::action::ActionRequest;
+use treekeeper_sync::operation::Timestamp;
 
 use super::DaemonClient;
 use crate::app::problem::Problem;

@@ -7,12 +7,11 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::utc;
-use treekeeper_core::model::{Layers, Revision, history};
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::history::{CommitReport, Commits};
-use treekeeper_core::report::subjects::Subjects;
+use treekeeper_model::model::subjects::Subjects;
+use treekeeper_model::model::{Layers, Revision, history, utc};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::operation::Timestamp;
 
 use self::memory::GenerationRecord;
 use crate::engine::{CommitCache, Decrypters, EarlyFetch, RepositorySource};

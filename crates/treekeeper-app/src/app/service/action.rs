@@ -4,25 +4,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::action::{
-    Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, RollbackBody, SyncBody,
-};
 use treekeeper_core::admission::{SyncRequest, sync_request};
-use treekeeper_core::code::Code;
 use treekeeper_core::controller::steps::drop_owed;
 use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{self, Runtime, rollback};
-use treekeeper_core::intervention::{Command as Intervention, Ending, Refusal};
-use treekeeper_core::model::Intent;
-use treekeeper_core::model::pauses::{Hold, Pause};
-use treekeeper_core::operation::{Failure, Outcome, Receipt, Timestamp};
-use treekeeper_core::plan::saved::SavedPlan;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
-use treekeeper_core::report::interventions;
 use treekeeper_core::report::status::next;
-use treekeeper_core::report::{Command, Line, summary};
+use treekeeper_core::report::{Line, interventions, summary};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Intent;
+use treekeeper_model::model::pauses::{Hold, Pause};
+use treekeeper_sync::action::{
+    Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, RollbackBody, SyncBody,
+};
+use treekeeper_sync::intervention::{Command as Intervention, Ending, Refusal};
+use treekeeper_sync::operation::{Failure, Outcome, Receipt, Timestamp};
+use treekeeper_sync::plan::saved::SavedPlan;
+use treekeeper_sync::remedies::Command;
 
 use super::own_znodes::write;
 use super::performed::Audit;
@@ -238,7 +238,7 @@ impl ClusterService {
             syncer.policy.reason = request
                 .reason
                 .as_deref()
-                .map(treekeeper_core::model::secret::masked_text);
+                .map(treekeeper_model::model::secret::masked_text);
             syncer.order = id.map(str::to_owned);
         }
         service

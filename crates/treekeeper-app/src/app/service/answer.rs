@@ -4,9 +4,6 @@ use std::fmt::{self, Write};
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_core::model::{ZnodePath, printable_json};
-use treekeeper_core::operation::Timestamp;
-use treekeeper_core::plan::Style;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::audit::{AuditEntry, AuditReport, Message};
 use treekeeper_core::report::blame::BlameReport;
@@ -20,9 +17,12 @@ use treekeeper_core::report::masked_plan::{MaskedPlan, MessageOptions};
 use treekeeper_core::report::reading::Rows;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::status::{ClusterStatus, MonitorReport, Observations};
-use treekeeper_core::report::subjects::Subjects;
 use treekeeper_core::report::znode::{LevelReport, SearchReport};
-use treekeeper_core::solr::SolrCloud;
+use treekeeper_model::model::subjects::Subjects;
+use treekeeper_model::model::{ZnodePath, printable_json};
+use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::plan::Style;
+use treekeeper_sync::solr::SolrCloud;
 
 use crate::app::inspect::browse::{ValueExcerpt, ZnodeDetails};
 use crate::app::inspect::places::SourceLines;

@@ -4,14 +4,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::action::Step;
 use treekeeper_core::admission::SyncRequest;
-use treekeeper_core::controller::operate::Backlog;
-use treekeeper_core::controller::{Service, deploy, operate};
-use treekeeper_core::model::{OnDrift, Revision};
-use treekeeper_core::operation::Receipt;
-use treekeeper_core::plan::saved::SavedPlan;
+use treekeeper_core::controller::operate::{self, Backlog};
+use treekeeper_core::controller::{Service, deploy};
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_model::model::{OnDrift, Revision};
+use treekeeper_sync::action::Step;
+use treekeeper_sync::operation::Receipt;
+use treekeeper_sync::plan::saved::SavedPlan;
 
 use super::answer::{Answer, StatusAnswer};
 use super::query::Query;

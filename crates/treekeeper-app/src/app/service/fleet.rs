@@ -11,14 +11,14 @@ use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::{records, status};
-use treekeeper_core::model::{Observed, Revision};
 use treekeeper_core::observation::Records;
-use treekeeper_core::operation::{Failure, Timestamp};
 use treekeeper_core::promotion::{Branch, ClusterHealth, Facts, Member, Unavailable};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_model::model::{Observed, Revision};
+use treekeeper_sync::operation::{Failure, Timestamp};
 
 use super::answer::{Answer, StatusAnswer};
 use super::observe::Fetch;

@@ -1,14 +1,13 @@
 //! Collects the facts from which the next steps after a command follow: one plan, and the cluster's conditions.
 
-use treekeeper_core::action::{StepAction, Subject, SyncBody};
 use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::controller::{Service, foresight, rollback};
-use treekeeper_core::gate::Blocker;
-use treekeeper_core::model::{Intent, ZnodePath};
-use treekeeper_core::operation::{FollowUpEnd, Outcome, Receipt};
-use treekeeper_core::report::Command;
-use treekeeper_core::report::remedies::SyncCommand;
 use treekeeper_core::report::status::{Attempt, Kind, next};
+use treekeeper_model::model::{Intent, ZnodePath};
+use treekeeper_sync::action::{StepAction, Subject, SyncBody};
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
+use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use super::{ClusterService, Run, blocking};
 

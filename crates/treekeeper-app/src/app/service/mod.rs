@@ -24,11 +24,11 @@ use std::time::Duration;
 use futures_util::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::Trigger;
-use treekeeper_core::model::Revision;
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::operation::Failure;
 use treekeeper_core::promotion::{Facts, Member, StageRecord};
 use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_sync::operation::Failure;
 
 use super::actor::actor;
 use super::problem::Problem;

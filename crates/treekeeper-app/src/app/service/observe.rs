@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::{SyncRequest, Trigger};
-use treekeeper_core::code::Code;
 use treekeeper_core::controller::{Service, deploy, foresight};
-use treekeeper_core::model::cluster::{ClusterReading, Meaning};
-use treekeeper_core::model::{Revision, whole_seconds};
-use treekeeper_core::operation::{Depth, Mode, Timestamp};
 use treekeeper_core::promotion::{Facts, SyncTarget};
-use treekeeper_core::report::Command;
 use treekeeper_core::report::drift::{Compared, Drift, UnknownDrift};
 use treekeeper_core::report::reading::{AheadReport, Reading};
 use treekeeper_core::report::status::{Attempt, ClusterStatus, GitFailure, Observations};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{ClusterReading, Meaning};
+use treekeeper_model::model::{Revision, whole_seconds};
+use treekeeper_sync::operation::{Depth, Mode, Timestamp};
+use treekeeper_sync::remedies::Command;
 
 use super::answer::StatusAnswer;
 use super::{ClusterService, Run, blocking, unless};

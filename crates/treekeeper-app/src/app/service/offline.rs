@@ -3,19 +3,18 @@
 use std::path::Path;
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
-use treekeeper_core::model::{Intent, Revision};
-use treekeeper_core::operation::{Event, Mode, Timestamp};
-use treekeeper_core::plan::saved::SavedOptions;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::snapshot::SnapshotReport;
-use treekeeper_core::snapshot::Snapshot;
+use treekeeper_model::model::{Intent, Revision};
+use treekeeper_sync::operation::{Event, Mode, Timestamp};
+use treekeeper_sync::plan::saved::SavedOptions;
+use treekeeper_sync::snapshot::Snapshot;
 
 use super::ClusterService;
 use super::answer::Answer;
 use super::query::SyncPreview;
 use crate::app::actor::actor;
-use crate::app::deploy::plan_file;
-use crate::app::deploy::sync;
+use crate::app::deploy::{plan_file, sync};
 use crate::app::files::private_file::random_key;
 use crate::app::inspect::places::SourceLines;
 use crate::app::problem::Problem;

@@ -1,14 +1,14 @@
 //! The actions that only change one of treekeeper's own znodes: pauses, drains, and the removal of hosts and lock entries.
 
 use serde::Serialize;
-use treekeeper_core::action::{Action, DrainBody, HostBody, LockBody, PauseBody};
-use treekeeper_core::model::pauses::Pause;
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::interventions::{self, HostChange};
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
+use treekeeper_model::model::pauses::Pause;
+use treekeeper_sync::action::{Action, DrainBody, HostBody, LockBody, PauseBody};
+use treekeeper_sync::operation::Timestamp;
 
 use super::ActionResult;
 use crate::app::operate::lock::{CandidateName, break_candidate};

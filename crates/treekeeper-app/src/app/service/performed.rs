@@ -2,10 +2,10 @@
 
 use serde::Serialize;
 use serde_json::Value;
-use treekeeper_core::action::Overrides;
-use treekeeper_core::operation::{Outcome, Receipt};
-use treekeeper_core::report::Command;
 use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_sync::action::Overrides;
+use treekeeper_sync::operation::{Outcome, Receipt};
+use treekeeper_sync::remedies::Command;
 
 use crate::app::problem::Problem;
 

@@ -4,16 +4,16 @@ use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::action::{Overrides, SyncBody};
 use treekeeper_core::admission::{SyncRequest, Trigger, sync_request};
 use treekeeper_core::controller::{deploy, rollback};
-use treekeeper_core::model::{Intent, Revision, ZnodePath};
-use treekeeper_core::operation::{Failure, Mode, Outcome, Receipt};
 use treekeeper_core::promotion::CommitAction;
-use treekeeper_core::report::Command;
 use treekeeper_core::report::history::{Commits, Deployment};
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
-use treekeeper_core::report::subjects::Subjects;
+use treekeeper_model::model::subjects::Subjects;
+use treekeeper_model::model::{Intent, Revision, ZnodePath};
+use treekeeper_sync::action::{Overrides, SyncBody};
+use treekeeper_sync::operation::{Failure, Mode, Outcome, Receipt};
+use treekeeper_sync::remedies::Command;
 
 use super::answer::{Answer, StatusAnswer};
 use super::observe::Fetch;

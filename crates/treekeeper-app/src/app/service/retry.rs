@@ -1,13 +1,13 @@
 //! `retry` in a cluster without a stage: it clears a commit's failure, and lifts nothing else.
 
 use jiff::Timestamp;
-use treekeeper_core::action::CommitBody;
-use treekeeper_core::code::Code;
 use treekeeper_core::controller::Service as _;
 use treekeeper_core::controller::store::ledger;
-use treekeeper_core::model::ClusterVersion;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, interventions};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::ClusterVersion;
+use treekeeper_sync::action::CommitBody;
 
 use super::{ActionResult, ClusterService, Run};
 use crate::app::problem::Problem;

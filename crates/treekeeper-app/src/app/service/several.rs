@@ -6,15 +6,15 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::stream::{self, StreamExt};
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::action::{Action, ActionRequest};
 use treekeeper_core::controller::rollback::Target;
-use treekeeper_core::model::fleet_stop::FleetStop;
-use treekeeper_core::model::secret::masked_text;
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::promotion::{Facts, Member};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::fleet_action::{ClusterAction, FleetActionReport};
+use treekeeper_model::model::fleet_stop::FleetStop;
+use treekeeper_model::model::secret::masked_text;
+use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::operation::Timestamp;
 
 use super::{ClusterService, fleet};
 use crate::app::operate::{audit, pause};

@@ -5,9 +5,9 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use treekeeper_core::convergence::rollout::Parallel;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{ZnodePath, printable, quoted};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{ZnodePath, printable, quoted};
+use treekeeper_sync::convergence::rollout::Parallel;
 
 use super::agent_file::FileSettings;
 use super::zkdeployment;

@@ -3,9 +3,9 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use treekeeper_core::convergence::Failed;
-use treekeeper_core::convergence::rendering::{Format, Template};
-use treekeeper_core::model::{ZnodePath, printable, quoted};
+use treekeeper_model::model::{ZnodePath, printable, quoted};
+use treekeeper_sync::convergence::Failed;
+use treekeeper_sync::convergence::rendering::{Format, Template};
 
 use crate::app::config::{FileKeys, FormatKey};
 use crate::app::files::file_error::FileError;

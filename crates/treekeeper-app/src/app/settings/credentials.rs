@@ -4,8 +4,8 @@ use std::fs::File;
 use std::io::Read;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
-use treekeeper_core::code::Code;
-use treekeeper_core::model::printable;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::printable;
 
 use crate::app::config::{self, AuthKeys, KerberosKeys, TlsKeys};
 use crate::app::files::file_error::FileError;

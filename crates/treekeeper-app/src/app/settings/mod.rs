@@ -20,15 +20,15 @@ pub(super) mod zkdeployment;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use treekeeper_core::code::Code;
-use treekeeper_core::layer::{LayerLimits, Rules};
-use treekeeper_core::model::cluster::{HostsPath, LockStyle, Meaning};
-use treekeeper_core::model::remedy::Fix;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{Layers, Ownership, printable};
-use treekeeper_core::plan::JUTE_MAXBUFFER;
 use treekeeper_core::promotion::Stage;
-use treekeeper_core::treefile::ParseLimits;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{HostsPath, LockStyle, Meaning};
+use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{Layers, Ownership, printable};
+use treekeeper_sources::layer::{LayerLimits, Rules};
+use treekeeper_sources::treefile::ParseLimits;
+use treekeeper_sync::plan::JUTE_MAXBUFFER;
 
 use self::agent::{AgentSettings, HostSettings};
 use self::credentials::{credentials, tls_files};
@@ -41,10 +41,9 @@ use super::config::{
 use super::duration::duration;
 use super::problem::Problem;
 use super::repository::Repository;
-use crate::app::deploy::access;
-use crate::app::deploy::hooks;
 use crate::app::deploy::policy::{self, SyncPolicy};
 use crate::app::deploy::syncer::Syncer;
+use crate::app::deploy::{access, hooks};
 use crate::app::promotion::health_check::HealthCheck;
 use crate::app::repository::memory::GenerationRecord;
 use crate::app::repository::mirror_place::{default_mirror, mirror_in};

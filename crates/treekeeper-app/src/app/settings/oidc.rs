@@ -1,8 +1,8 @@
 //! The settings of single sign-on.
 
-use treekeeper_core::access::claims::Rule;
-use treekeeper_core::access::is_fleet_name;
-use treekeeper_core::model::printable;
+use treekeeper_model::model::printable;
+use treekeeper_sync::access::claims::Rule;
+use treekeeper_sync::access::is_fleet_name;
 
 use crate::app::config::{OidcKeys, OidcRuleKeys};
 use crate::app::problem::Problem;

@@ -4,9 +4,9 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use treekeeper_core::access::Tokens;
-use treekeeper_core::model::remedy::Remedy;
-use treekeeper_core::reconciler::Schedule;
+use treekeeper_model::model::remedy::Remedy;
+use treekeeper_sync::access::Tokens;
+use treekeeper_sync::reconciler::Schedule;
 
 use super::tokens;
 use crate::app::config::{MetricsKey, SecretPlace, ServeKeys, WebhookKeys, read_text};
@@ -179,7 +179,7 @@ fn webhook_secret(place: &SecretPlace) -> Result<String, Problem> {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_core::reconciler::Syncing;
+    use treekeeper_sync::reconciler::Syncing;
 
     use super::*;
 

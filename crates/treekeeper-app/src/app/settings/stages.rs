@@ -5,9 +5,9 @@ use std::time::Duration;
 use jiff::Timestamp;
 use jiff::civil::{Date, DateTime, Time, Weekday};
 use jiff::tz::TimeZone;
-use treekeeper_core::access::is_fleet_name;
-use treekeeper_core::model::{printable, quoted};
 use treekeeper_core::promotion::{Calendar, Freeze, Stage, Window};
+use treekeeper_model::model::{printable, quoted};
+use treekeeper_sync::access::is_fleet_name;
 
 use crate::app::config::{FreezeKeys, StageKeys, WindowKeys};
 use crate::app::duration;

@@ -2,9 +2,9 @@
 
 use std::path::Path;
 
-use treekeeper_core::access::{NewToken, TokenHolder, Tokens};
-use treekeeper_core::code::Code;
-use treekeeper_core::model::printable;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::printable;
+use treekeeper_sync::access::{NewToken, TokenHolder, Tokens};
 
 use crate::app::config::read_text;
 use crate::app::files::private_file::random_bytes;

@@ -6,19 +6,19 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::CANCEL_GRACE;
 use treekeeper_core::controller::store::records;
-use treekeeper_core::gate::{Blocker, Relation};
-use treekeeper_core::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_core::model::pauses::Pauses;
-use treekeeper_core::model::{LiveTree, NAMED_MAX, Observed, Revision, ZnodePath, listed, printable};
-use treekeeper_core::operation::{
+use treekeeper_core::report::counted;
+use treekeeper_model::model::cluster::{ClusterReading, LockStyle};
+use treekeeper_model::model::pauses::Pauses;
+use treekeeper_model::model::{LiveTree, NAMED_MAX, Observed, Revision, ZnodePath, listed, printable};
+use treekeeper_sync::gate::{Blocker, Relation};
+use treekeeper_sync::operation::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
     Failure, Fetched, FilesRequest, KnownCommits, LockAnswer, Pending, Scope, ServerCheckAnswer, Shell,
     Store, Survey, Timestamp,
 };
-use treekeeper_core::plan::acls::FoundAcl;
-use treekeeper_core::plan::{Plan, TreeDigest};
-use treekeeper_core::report::counted;
-use treekeeper_core::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
+use treekeeper_sync::plan::acls::FoundAcl;
+use treekeeper_sync::plan::{Plan, TreeDigest};
+use treekeeper_sync::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
 
 use super::Driver;
 use crate::engine::approve::approve;

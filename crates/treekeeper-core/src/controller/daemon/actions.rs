@@ -1,30 +1,30 @@
 //! Queued actions, which only the leader can run. They use the same operations as the commands.
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::{ClusterVersion, Revision};
+use treekeeper_sync::action::{Action, ActionRequest, HealBody, SyncBody};
+use treekeeper_sync::exchange::{Client, create_own};
+use treekeeper_sync::operation::{Depth, Failure, Timestamp};
+use treekeeper_sync::reconciler::HealScope;
+use treekeeper_sync::reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
+use treekeeper_sync::remedies::Command;
+
+use super::drift::HealMode;
+use super::poll::{CommitChoice, SyncOrigin};
 use super::process::{CancelOf, ConnectionOf, Process, Progress, SessionOf};
-use crate::action::{Action, ActionRequest, HealBody, SyncBody};
-use crate::code::Code;
+use super::{Daemon, Notice};
 use crate::controller::connection::{ClusterClient, Connection};
 use crate::controller::deploy::check_deployed;
 use crate::controller::rollback;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service};
 use crate::controller::store::audit;
-use crate::exchange::{Client, create_own};
-use crate::model::cluster::ClusterReading;
-use crate::model::{ClusterVersion, Revision};
-use crate::operation::{Depth, Failure, Timestamp};
 use crate::problem::Problem;
-use crate::reconciler::HealScope;
-use crate::reconciler::requests::{ABORT, Identified, REQUESTS_MAX, REQUESTS_PATH, action_name};
-use crate::report::Command;
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
 use crate::report::drift::Drift;
 use crate::report::exit::Exit;
-
-use super::drift::HealMode;
-use super::poll::{CommitChoice, SyncOrigin};
-use super::{Daemon, Notice};
 
 /// An action that waits for the leader.
 pub(super) struct QueueEntry {

@@ -3,26 +3,26 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::{OnDrift, ZnodePath};
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::gate::{Automatic, AutomaticWork};
+use treekeeper_sync::operation::{Depth, Outcome, Receipt};
+use treekeeper_sync::plan::acls::AclChange;
+use treekeeper_sync::plan::{Change, Counts, Plan, SpareReason};
+use treekeeper_sync::reconciler::{self, Ending, Event, HealScope};
+
 use super::process::{CancelOf, ConnectionOf, Process, WatchesOf};
-use crate::code::Code;
+use super::{Daemon, Notice};
 use crate::controller::connection::{ClusterClient, Connection, WatchError, WatchedChanges, Watches};
 use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
-use crate::exchange::Client;
-use crate::gate::{Automatic, AutomaticWork};
-use crate::model::cluster::ClusterReading;
-use crate::model::{OnDrift, ZnodePath};
-use crate::operation::{Depth, Outcome, Receipt};
-use crate::plan::acls::AclChange;
-use crate::plan::{Change, Counts, Plan, SpareReason};
 use crate::problem::Problem;
-use crate::reconciler::{self, Ending, Event, HealScope};
 use crate::report::drift::{Compared, Drift, UnknownDrift};
 use crate::report::ending::ended;
 use crate::report::status::HEAL_WITHHELD;
-
-use super::{Daemon, Notice};
 
 /// The most drifted znodes that are published by name.
 const DRIFTED_MAX: usize = 1_000;

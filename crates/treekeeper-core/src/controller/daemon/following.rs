@@ -2,22 +2,22 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::Revision;
+use treekeeper_sync::exchange::agent::first;
+use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::reconciler::{Event, Role};
+
 use super::process::{CancelOf, ConnectionOf, Process};
+use super::{Daemon, Notice};
 use crate::admission::Trigger;
 use crate::controller::fleet_stop;
 use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::signal::Receiver;
 use crate::controller::source::{Fetched, Source};
-use crate::exchange::agent::first;
-use crate::model::Revision;
-use crate::operation::Timestamp;
 use crate::problem::Problem;
 use crate::promotion::{ClusterDecision, SyncTarget};
-use crate::reconciler::{Event, Role};
 use crate::report::status::{GitFailure, Observations};
-
-use super::{Daemon, Notice};
 
 /// A cluster's view of its source and its stage.
 pub(super) struct FleetSubscription {

@@ -2,24 +2,24 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::printable;
+use treekeeper_sync::exchange::Replica;
+use treekeeper_sync::gate::Automatic;
+use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};
+use treekeeper_sync::plan::{Change, DriftFingerprint, Plan};
+use treekeeper_sync::reconciler::{Event, HealScope, Heals};
+
 use super::process::{CancelOf, ConnectionOf, Process, Progress, SessionOf};
-use crate::code::Code;
+use super::{Daemon, Notice};
 use crate::controller::connection::{ClusterClient, Connection};
 use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Task;
 use crate::controller::store::records;
-use crate::exchange::Replica;
-use crate::gate::Automatic;
-use crate::model::printable;
-use crate::operation::{Denial, Outcome, Receipt, Right};
-use crate::plan::{Change, DriftFingerprint, Plan};
 use crate::problem::Problem;
-use crate::reconciler::{Event, HealScope, Heals};
 use crate::report::drift::Compared;
 use crate::report::ending;
-
-use super::{Daemon, Notice};
 
 /// The most attempts at one heal. Each omits the changes for which the previous attempt was refused or denied.
 const ATTEMPTS_MAX: usize = 4;

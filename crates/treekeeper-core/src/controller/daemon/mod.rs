@@ -25,6 +25,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join3;
+use treekeeper_model::model::{Revision, ZnodePath, whole_seconds};
+use treekeeper_sync::exchange::Replica;
+use treekeeper_sync::exchange::agent::first;
+use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
 
 use self::actions::QueueEntry;
 use self::following::FleetSubscription;
@@ -39,11 +44,6 @@ use super::runtime::Runtime;
 use super::service::Service;
 use super::signal::{Receiver, Signal};
 use crate::admission::ServiceRules;
-use crate::exchange::Replica;
-use crate::exchange::agent::first;
-use crate::model::{Revision, ZnodePath, whole_seconds};
-use crate::operation::Timestamp;
-use crate::reconciler::{Event, Moment, Reconciler, ReconcilerStep, Schedule, Work};
 use crate::report::drift::Compared;
 use crate::report::status::Observations;
 

@@ -1,10 +1,11 @@
 //! The events that a daemon logs.
 
-use crate::model::Revision;
-use crate::operation::{Event, Receipt};
+use treekeeper_model::model::Revision;
+use treekeeper_sync::operation::{Event, Receipt};
+use treekeeper_sync::reconciler::Role;
+
 use crate::problem::Problem;
 use crate::promotion::{Verdict, Wait};
-use crate::reconciler::Role;
 use crate::report::audit::AuditEntry;
 use crate::report::drift::Drift;
 

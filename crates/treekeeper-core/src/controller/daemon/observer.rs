@@ -8,24 +8,23 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join3};
+use treekeeper_model::model::{utc, whole_seconds};
+use treekeeper_sync::exchange::agent::first;
+use treekeeper_sync::operation::Timestamp;
+use treekeeper_sync::reconciler::Work;
 
 use super::process::{CancelOf, ConnectionOf, Process, RuntimeOf, WatchesOf};
+use super::publisher::{PublicationId, StatusPublisher};
 use super::refresh::Refreshes;
 use crate::controller::connection::{Connection, WatchedChanges, Watches};
 use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::store::status;
-use crate::exchange::agent::first;
-use crate::model::{utc, whole_seconds};
-use crate::operation::Timestamp;
 use crate::problem::Problem;
-use crate::reconciler::Work;
 use crate::report::drift::{Drift, UnknownDrift};
 use crate::report::reading::Reading;
 use crate::report::status::{Busy, Observations};
-
-use super::publisher::{PublicationId, StatusPublisher};
 
 /// The delay between two reads, and before the first.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);

@@ -3,24 +3,25 @@
 use std::future::pending;
 use std::time::Duration;
 
+use futures_util::{FutureExt, StreamExt};
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_sync::exchange::agent::first;
+use treekeeper_sync::operation::{self, Mode, Outcome, Receipt};
+use treekeeper_sync::reconciler::{Ending, Event, Moment};
+use treekeeper_sync::remedies::Command;
+
 use super::process::{CancelOf, ConnectionOf, Process, Progress};
+use super::{Daemon, HEARTBEAT, Notice, observer};
 use crate::admission::SyncRequest;
 use crate::controller::deploy;
 use crate::controller::operate::{Backlog, operate};
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::signal::{Receiver, Signal};
-use crate::exchange::agent::first;
-use crate::model::Revision;
-use crate::model::cluster::ClusterReading;
-use crate::operation::{self, Mode, Outcome, Receipt};
 use crate::problem::Problem;
-use crate::reconciler::{Ending, Event, Moment};
+use crate::report::ending;
 use crate::report::status::{Attempt, GitFailure};
-use crate::report::{Command, ending};
-use futures_util::{FutureExt, StreamExt};
-
-use super::{Daemon, HEARTBEAT, Notice, observer};
 
 /// The delay before retrying a poll that found the lock held. No watch reports the release of the lock.
 const LOCK_RETRY: Duration = Duration::from_secs(5);

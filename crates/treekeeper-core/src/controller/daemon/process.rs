@@ -3,15 +3,16 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_model::model::{Revision, ZnodePath};
+use treekeeper_sync::operation::Receipt;
+use treekeeper_sync::reconciler::{Ending, Role, Schedule, Work};
+
 use super::notice::Notice;
 use super::refresh::Refreshes;
 use crate::controller::membership::Membership;
 use crate::controller::service::{Cancel, Service, Session};
 use crate::controller::signal::Signal;
-use crate::model::{Revision, ZnodePath};
-use crate::operation::Receipt;
 use crate::problem::Problem;
-use crate::reconciler::{Ending, Role, Schedule, Work};
 use crate::report::audit::AuditEntry;
 use crate::report::reading::Reading;
 use crate::report::status::Observations;

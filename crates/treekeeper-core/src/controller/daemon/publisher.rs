@@ -4,16 +4,16 @@
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use crate::code::Code;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{Observed, ZnodePath};
+use treekeeper_sync::reconciler::Syncing;
+
+use super::process::{Process, Settings};
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::Signal;
-use crate::model::{Observed, ZnodePath};
 use crate::promotion::{ClusterBlocker, ClusterHealth};
-use crate::reconciler::Syncing;
 use crate::report::status::Observations;
-
-use super::process::{Process, Settings};
 
 /// The codes of blockers that the fleet view shows in another way, or that clear by themselves.
 const NOT_BLOCKING: [Code; 6] = [

@@ -3,21 +3,19 @@
 use std::time::Duration;
 
 use futures_util::future::join;
-
-use super::process::{Process, Progress, SessionOf};
-use crate::controller::runtime::Runtime;
-use crate::exchange::{Client, Elected};
-use crate::model::pauses::Hold;
-use crate::model::pauses::Pause;
-use crate::model::utc;
-use crate::observation::ClusterObservation;
-use crate::operation::{Failure, Timestamp};
-use crate::problem::Problem;
-use crate::reconciler::requests::Request;
-use crate::reconciler::{Event, Holds, Moment, Role};
+use treekeeper_model::model::pauses::{Hold, Pause};
+use treekeeper_model::model::utc;
+use treekeeper_sync::exchange::{Client, Elected};
+use treekeeper_sync::operation::{Failure, Timestamp};
+use treekeeper_sync::reconciler::requests::Request;
+use treekeeper_sync::reconciler::{Event, Holds, Moment, Role};
 
 use super::actions::{QueueEntry, aborted};
+use super::process::{Process, Progress, SessionOf};
 use super::{Daemon, Notice};
+use crate::controller::runtime::Runtime;
+use crate::observation::ClusterObservation;
+use crate::problem::Problem;
 
 /// How long unreadable pauses hold the daemon. Every read renews or ends the hold, so it only has to outlast a poll.
 const UNREADABLE_HOLD: Duration = Duration::from_secs(365 * 24 * 3600);

@@ -7,22 +7,22 @@ use std::sync::Arc;
 
 use futures_util::future::join;
 use jiff::{SignedDuration, Timestamp};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::pauses::{Hold, Pause, UNTIL_RESUMED};
+use treekeeper_model::model::rewind::{REWIND_PATH, REWOUND, Rewind};
+use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::exchange::{Client, ReadNode, update_own};
+use treekeeper_sync::intervention::{Command, Ending};
+use treekeeper_sync::operation::Depth;
 
 use super::Daemon;
 use super::process::{CancelOf, ConnectionOf, Process, SessionOf};
-use crate::action::{Action, ActionRequest};
-use crate::code::Code;
 use crate::controller::connection::{ClusterClient, Connection};
 use crate::controller::last_state::LastState;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::store::{audit, pauses, records};
-use crate::exchange::{Client, ReadNode, update_own};
-use crate::intervention::{Command, Ending};
-use crate::model::pauses::{Hold, Pause, UNTIL_RESUMED};
-use crate::model::rewind::{REWIND_PATH, REWOUND, Rewind};
 use crate::observation::Records;
-use crate::operation::Depth;
 use crate::problem::Problem;
 use crate::report::conclusion::{ActionState, Conclusion};
 

@@ -3,27 +3,27 @@
 use std::future::pending;
 use std::sync::Arc;
 
+use treekeeper_sync::exchange::Replica;
+use treekeeper_sync::exchange::agent::first;
+use treekeeper_sync::operation::{Mode, Timestamp};
+use treekeeper_sync::reconciler::{Ending, Event, HealScope, Work};
+
+use super::drift::HealMode;
+use super::observer::Observer;
 use super::process::{CancelOf, ConnectionOf, Process, Progress, WatchesOf};
+use super::replicas::no_session;
+use super::{Daemon, Notice, observer};
 use crate::controller::connection::{Connection, WatchedChanges, Watches};
 use crate::controller::foresight;
 use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service};
 use crate::controller::store::records;
-use crate::exchange::Replica;
-use crate::exchange::agent::first;
 use crate::observation::ClusterObservation;
-use crate::operation::{Mode, Timestamp};
 use crate::problem::Problem;
-use crate::reconciler::{Ending, Event, HealScope, Work};
 use crate::report::drift::Compared;
 use crate::report::reading::Reading;
 use crate::report::status::ClusterStatus;
-
-use super::drift::HealMode;
-use super::observer::Observer;
-use super::replicas::no_session;
-use super::{Daemon, Notice, observer};
 
 impl<P: Process> Daemon<P> {
     /// Runs a task to completion, and then reads the cluster unless the task only checked changes in the managed tree.

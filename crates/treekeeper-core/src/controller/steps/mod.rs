@@ -9,16 +9,17 @@ mod skipped;
 
 use std::time::Duration;
 
+use treekeeper_model::model::ClusterVersion;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::follow_up::{CLAIM_PATH, FollowUpStep, FollowUps, Owed, StepResult};
+use treekeeper_model::model::history::Kind;
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
+
 use super::connection::ClusterClient;
 use super::runtime::Runtime;
 use super::service::{Cancel, Round, Service, Session};
 use super::store::{follow_ups, ledger};
-use crate::exchange::Client;
-use crate::model::ClusterVersion;
-use crate::model::cluster::ClusterReading;
-use crate::model::follow_up::{CLAIM_PATH, FollowUpStep, FollowUps, Owed, StepResult};
-use crate::model::history::Kind;
-use crate::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
 use crate::problem::Problem;
 use crate::promotion::Ledger;
 

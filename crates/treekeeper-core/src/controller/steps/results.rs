@@ -1,17 +1,19 @@
 //! The storage of step results: in the verdict, in the log of failures, and in the record of the steps that are still
 //! owed.
 
+use treekeeper_model::model::follow_up::{
+    Attempt, FailureLog, FollowUpStep, FollowUps, Owed, StepFailure, StepResult,
+};
+use treekeeper_model::model::history::Kind;
+use treekeeper_model::model::{DataVersion, Observed, Revision};
+use treekeeper_sync::operation::{FollowUpEnd, Receipt, Timestamp};
+
+use super::Steps;
 use crate::controller::connection::ClusterClient;
 use crate::controller::service::{Round, Service};
 use crate::controller::store::{follow_ups, ledger};
-use crate::model::follow_up::{Attempt, FailureLog, FollowUpStep, FollowUps, Owed, StepFailure, StepResult};
-use crate::model::history::Kind;
-use crate::model::{DataVersion, Observed, Revision};
-use crate::operation::{FollowUpEnd, Receipt, Timestamp};
 use crate::problem::Problem;
 use crate::promotion::{Ledger, OnFailure, VerdictState};
-
-use super::Steps;
 
 /// Drops every owed step, clears the failures from the status, and returns a message for the operator.
 ///

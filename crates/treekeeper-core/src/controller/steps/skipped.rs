@@ -1,14 +1,15 @@
 //! The reload of the Solr replicas that an earlier reload has skipped. It needs no claim: a second one does no harm.
 
+use treekeeper_model::model::skipped::{CatchUpFailure, SkippedReplicas};
+use treekeeper_sync::operation::{Depth, Receipt};
+use treekeeper_sync::solr::CatchUp;
+
 use super::{Steps, is_backing_off, obstacle};
 use crate::controller::connection::ClusterClient;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::store::follow_ups;
-use crate::model::skipped::{CatchUpFailure, SkippedReplicas};
-use crate::operation::{Depth, Receipt};
 use crate::problem::Problem;
-use crate::solr::CatchUp;
 
 impl<S: Service> Steps<'_, S> {
     /// Runs [`Steps::catch_up`], unless its last failure is too recent. Returns `None` if no replica is skipped.

@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use crate::code::Code;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::OWN_PATH;
+use treekeeper_model::model::printable;
+use treekeeper_sync::exchange::{append_audit, read_audit};
+use treekeeper_sync::reconciler::requests::{ABORT, REQUESTS_PATH, action_name};
+
 use crate::controller::connection::ClusterClient;
 use crate::controller::runtime::Runtime;
-use crate::exchange::{append_audit, read_audit};
-use crate::model::cluster::OWN_PATH;
-use crate::model::printable;
 use crate::problem::Problem;
-use crate::reconciler::requests::{ABORT, REQUESTS_PATH, action_name};
 use crate::report::audit::{AuditEntry, AuditReport};
 use crate::report::conclusion::ActionState;
 

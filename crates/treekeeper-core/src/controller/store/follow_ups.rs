@@ -1,12 +1,13 @@
 //! Access to the records of owed steps, the log of failed steps, and the claim to run the steps.
 
+use treekeeper_model::model::cluster::OWN_PATH;
+use treekeeper_model::model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
+use treekeeper_model::model::skipped::{SKIPPED_PATH, SkippedReplicas};
+use treekeeper_model::model::{Observed, RecordFault};
+use treekeeper_sync::exchange::{Kind, Mode, ReadNode, update_own};
+
 use super::records;
 use crate::controller::connection::ClusterClient;
-use crate::exchange::{Kind, Mode, ReadNode, update_own};
-use crate::model::cluster::OWN_PATH;
-use crate::model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
-use crate::model::skipped::{SKIPPED_PATH, SkippedReplicas};
-use crate::model::{Observed, RecordFault};
 use crate::problem::Problem;
 
 /// Reads the follow-ups of a cluster, in one request if it has none.

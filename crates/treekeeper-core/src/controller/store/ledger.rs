@@ -1,12 +1,13 @@
 //! Reads and writes of a cluster's ledger, which holds its verdicts and approvals.
 
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::history::{self, Entry, HISTORY_PATH};
+use treekeeper_sync::exchange::update_own;
+use treekeeper_sync::operation::Depth;
+
 use super::{follow_ups, records};
 use crate::controller::connection::ClusterClient;
 use crate::controller::service::Service;
-use crate::exchange::update_own;
-use crate::model::cluster::ClusterReading;
-use crate::model::history::{self, Entry, HISTORY_PATH};
-use crate::operation::Depth;
 use crate::problem::Problem;
 use crate::promotion::{FailedChange, LEDGER_PATH, Ledger, VerdictState};
 

@@ -1,9 +1,10 @@
 //! Updates of the pauses, which apply to every daemon of a cluster.
 
+use treekeeper_model::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pauses};
+use treekeeper_sync::exchange::{ReadNode, update_own};
+
 use super::records;
 use crate::controller::connection::ClusterClient;
-use crate::exchange::{ReadNode, update_own};
-use crate::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pauses};
 use crate::problem::Problem;
 
 /// Applies `change` to the stored pauses, and returns the previous pauses.

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
+use treekeeper_model::model::cluster::OWN_PATH;
+use treekeeper_model::model::pauses::PAUSES_PATH;
+use treekeeper_model::model::rewind::REWIND_PATH;
+use treekeeper_model::model::{Observed, RecordFault};
+use treekeeper_sync::exchange::{Found, ReadNode};
+use treekeeper_sync::reconciler::HEALS_PATH;
 
 use crate::controller::connection::ClusterClient;
-use crate::exchange::{Found, ReadNode};
-use crate::model::cluster::OWN_PATH;
-use crate::model::pauses::PAUSES_PATH;
-use crate::model::rewind::REWIND_PATH;
-use crate::model::{Observed, RecordFault};
 use crate::observation::Records;
 use crate::problem::Problem;
 use crate::promotion::{LEDGER_PATH, Ledger};
-use crate::reconciler::HEALS_PATH;
 
 /// Reads the records in one request.
 ///

@@ -3,17 +3,17 @@
 use std::sync::Arc;
 
 use futures_util::future::join;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{ClusterReading, FailedDeploy};
+use treekeeper_model::model::remedy::Inspect;
+use treekeeper_model::model::{Observed, ZnodePath};
+use treekeeper_sync::gate::{Blame, HostConvergence, HostRules};
+use treekeeper_sync::operation::Depth;
 
 use super::{follow_ups, ledger, records};
 use crate::admission::ServiceRules;
-use crate::code::Code;
 use crate::controller::connection::ClusterClient;
-use crate::gate::{Blame, HostConvergence, HostRules};
-use crate::model::cluster::{ClusterReading, FailedDeploy};
-use crate::model::remedy::Inspect;
-use crate::model::{Observed, ZnodePath};
 use crate::observation::{ClusterObservation, Records};
-use crate::operation::Depth;
 use crate::problem::Problem;
 use crate::report::drift::Compared;
 

@@ -8,6 +8,9 @@ mod undone;
 
 use std::time::Duration;
 
+use treekeeper_model::model::ClusterVersion;
+use treekeeper_sync::operation::{Failure, FollowUpEnd, Outcome, Receipt};
+
 use self::response::ROLLBACKS_MAX;
 use super::connection::Connection;
 use super::runtime::Runtime;
@@ -15,8 +18,6 @@ use super::service::{Cancel, Run, Service, Session, Task};
 use super::steps::Steps;
 use super::store::{follow_ups, ledger};
 use crate::admission::ServiceRules;
-use crate::model::ClusterVersion;
-use crate::operation::{Failure, FollowUpEnd, Outcome, Receipt};
 use crate::problem::Problem;
 use crate::promotion::{HostsState, Ledger, Verdict, VerdictState, WatchRules, WatchStep};
 use crate::report::drift::{Compared, Drift};

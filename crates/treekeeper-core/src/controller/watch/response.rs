@@ -2,7 +2,14 @@
 
 use std::time::Duration;
 
-use crate::action::{Action, ActionRequest};
+use treekeeper_model::model::{Intent, Revision};
+use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::intervention::{self, Ending};
+use treekeeper_sync::operation::{Outcome, Receipt};
+use treekeeper_sync::remedies::Command;
+
+use super::undone::Undone;
+use super::{Watch, WatchState};
 use crate::admission::{SyncRequest, Trigger};
 use crate::controller::admit::admit;
 use crate::controller::connection::{ClusterClient, Connection};
@@ -11,17 +18,11 @@ use crate::controller::restore;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Session, Task};
 use crate::controller::store::{audit, follow_ups};
-use crate::intervention::{self, Ending};
-use crate::model::{Intent, Revision};
-use crate::operation::{Outcome, Receipt};
 use crate::problem::Problem;
 use crate::promotion::{HEALTH_CHECK, OnFailure, Verdict};
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
-use crate::report::{Command, reasons};
-
-use super::undone::Undone;
-use super::{Watch, WatchState};
+use crate::report::reasons;
 
 /// The most attempts at a rollback that fails for a reason other than a gate. After that, the cluster is stopped.
 pub(super) const ROLLBACKS_MAX: u32 = 3;

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
+use treekeeper_model::model::backup::OriginalZnode;
+use treekeeper_model::model::{Observed, Revision};
+use treekeeper_sync::exchange::Client;
+
 use crate::controller::connection::ClusterClient;
 use crate::controller::service::{Service, Session};
-use crate::exchange::Client;
-use crate::model::backup::OriginalZnode;
-use crate::model::{Observed, Revision};
 use crate::problem::Problem;
 
 /// The syncs after the target of a rollback.

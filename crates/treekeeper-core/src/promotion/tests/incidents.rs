@@ -1,9 +1,10 @@
 //! Rejections and retries by a person, `rollback_all`, and stuck stages.
 
+use treekeeper_model::model::RecordFault;
+use treekeeper_model::model::pauses::{PAUSES_PATH, Pauses};
+
 use super::failing_closed::own;
 use super::*;
-use crate::model::RecordFault;
-use crate::model::pauses::{PAUSES_PATH, Pauses};
 
 fn rule(facts: &mut Facts, action: CommitAction, digit: char) -> Result<(), CommitActionError> {
     let request = CommitRequest {

@@ -1,9 +1,9 @@
 //! The messages about the blockers of a sync, shared by all output formats.
 
-use crate::code::Code;
-use crate::gate::{Absence, Blocker, MissingHost};
-use crate::model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
-use crate::model::{ZnodePath, printable};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
+use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_sync::gate::{Absence, Blocker, MissingHost};
 
 /// The introduction of the `[[allow]]` entries that a commit lacks.
 pub const TO_ALLOW: &str =

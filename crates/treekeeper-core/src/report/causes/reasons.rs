@@ -1,8 +1,9 @@
 //! The word, the messages and the codes of an operation's outcome.
 
-use crate::code::Code;
-use crate::gate::Blocker;
-use crate::operation::{LockHeld, Outcome, Receipt, Refusal, Stale};
+use treekeeper_model::code::Code;
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{LockHeld, Outcome, Receipt, Refusal, Stale};
+
 use crate::report::blockers::{Reason, reasons};
 use crate::report::diagnostics;
 use crate::report::reply::OutcomeWord;

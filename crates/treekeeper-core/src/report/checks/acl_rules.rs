@@ -5,11 +5,10 @@ use std::fmt::Write;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-
-use crate::model::acl::{Acl, Identity, letters};
-use crate::model::acl_rules::{ANYONE, SELF};
-use crate::model::{Subtrees, ZnodePath, printable_json};
-use crate::plan::acls::FoundAcl;
+use treekeeper_model::model::acl::{Acl, Identity, letters};
+use treekeeper_model::model::acl_rules::{ANYONE, SELF};
+use treekeeper_model::model::{Subtrees, ZnodePath, printable_json};
+use treekeeper_sync::plan::acls::FoundAcl;
 
 /// ACL rules that reproduce the current ACLs of a subtree.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]

@@ -2,9 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::model::{NAMED_REVIEW_MAX, Revision, file_path, listed, printable};
+use treekeeper_sources::capture::{Capture, DriftedZnode};
 
-use crate::capture::{Capture, DriftedZnode};
-use crate::model::{NAMED_REVIEW_MAX, Revision, file_path, listed, printable};
 use crate::report::counted;
 use crate::report::line::Line;
 

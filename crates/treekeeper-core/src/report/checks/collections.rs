@@ -4,9 +4,8 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-
-use crate::model::printable;
-use crate::solr::{Collection, DeclaredCollection};
+use treekeeper_model::model::printable;
+use treekeeper_sync::solr::{Collection, DeclaredCollection};
 
 /// A longer cell does not widen its column.
 const COLUMN_MAX: usize = 60;

@@ -2,12 +2,12 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_sources::treefile::Diagnostic;
 
-use crate::code::Code;
-use crate::model::secret::SecretNames;
 use crate::report::counted;
 use crate::report::line::Line;
-use crate::treefile::Diagnostic;
 
 /// The suffix of the message about invalid files, for commands that would otherwise have written.
 pub const NOTHING_WRITTEN: &str = "; nothing was written";

@@ -5,11 +5,11 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::IntoStaticStr;
+use treekeeper_model::model::acl::{ADMIN, Acl, CREATE, DELETE, READ, WRITE};
+use treekeeper_model::model::backup::is_part_without_data;
+use treekeeper_model::model::secret::{SecretNames, has_secrets};
+use treekeeper_model::model::{LiveTree, NodeId, SecretPaths, ZnodePath, printable};
 
-use crate::model::acl::{ADMIN, Acl, CREATE, DELETE, READ, WRITE};
-use crate::model::backup::is_part_without_data;
-use crate::model::secret::{SecretNames, has_secrets};
-use crate::model::{LiveTree, NodeId, SecretPaths, ZnodePath, printable};
 use crate::report::counted;
 
 /// The znodes that the server refuses to delete, regardless of their ACLs.

@@ -3,8 +3,8 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::IntoStaticStr;
+use treekeeper_model::model::Phrase;
 
-use crate::model::Phrase;
 use crate::report::counted;
 
 /// The severity of a finding.

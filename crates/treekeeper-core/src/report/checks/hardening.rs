@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::model::acl::{ADMIN, Acl, CREATE, DELETE, Identity, READ, letters};
+use treekeeper_model::model::hardening::{Hardening, HardeningArea};
+use treekeeper_model::model::{NAMED_MAX, ZnodePath, listed, printable};
 
-use crate::model::acl::{ADMIN, Acl, CREATE, DELETE, Identity, READ, letters};
-use crate::model::hardening::{Hardening, HardeningArea};
-use crate::model::{NAMED_MAX, ZnodePath, listed, printable};
 use crate::report::counted;
 
 /// The hardening of one cluster; safe to print.

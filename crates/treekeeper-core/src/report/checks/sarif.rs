@@ -5,12 +5,13 @@
 
 use std::path::{Component, Path};
 
-use crate::explain::{self, Entry};
-use crate::model::secret::SecretNames;
-use crate::report::page::page;
-use crate::treefile::diagnostic::escape;
-use crate::treefile::{Diagnostic, Label};
 use serde_json::{Value, json};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_sources::treefile::diagnostic::escape;
+use treekeeper_sources::treefile::{Diagnostic, Label};
+
+use crate::explain::{self, Entry};
+use crate::report::page::page;
 
 const SCHEMA: &str =
     "https://docs.oasis-open.org/sarif/sarif/v2.1.0/errata01/os/schemas/sarif-schema-2.1.0.json";

@@ -3,8 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
-
-use crate::model::printable;
+use treekeeper_model::model::printable;
 
 /// The kind of an activity.
 #[derive(

@@ -1,7 +1,8 @@
 //! The messages about an operation's backup.
 
-use crate::model::phrase;
-use crate::operation::Receipt;
+use treekeeper_model::model::phrase;
+use treekeeper_sync::operation::Receipt;
+
 use crate::report::counted;
 use crate::report::line::Line;
 

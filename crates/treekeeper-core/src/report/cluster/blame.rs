@@ -3,9 +3,9 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::model::{OwnershipRule, Phrase, Revision, RuleSource, Share, phrase, printable};
+use treekeeper_sync::plan::text_view::NumberedLine;
 
-use crate::model::{OwnershipRule, Phrase, Revision, RuleSource, Share, phrase, printable};
-use crate::plan::text_view::NumberedLine;
 use crate::report::hint::Invocation;
 
 /// The result of `blame`.

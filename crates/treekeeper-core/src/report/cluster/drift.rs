@@ -4,12 +4,12 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::cluster::{ClusterReading, Meaning};
+use treekeeper_sync::operation::{Outcome, Receipt};
+use treekeeper_sync::plan::Counts;
 
-use crate::code::Code;
-use crate::model::Revision;
-use crate::model::cluster::{ClusterReading, Meaning};
-use crate::operation::{Outcome, Receipt};
-use crate::plan::Counts;
 use crate::report::and_acls;
 
 /// The measured drift of the live tree from the deployed commit.

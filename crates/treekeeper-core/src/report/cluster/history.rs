@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::model::follow_up::FailureLog;
+use treekeeper_model::model::history::{Entry, HistoryRecord, Kind};
+use treekeeper_model::model::subjects::quoted_subject;
+use treekeeper_model::model::{listed, phrase, printable};
 
-use crate::model::follow_up::FailureLog;
-use crate::model::history::{Entry, HistoryRecord, Kind};
-use crate::model::{listed, phrase, printable};
 use crate::report::hint::Invocation;
-use crate::report::subjects::quoted_subject;
 use crate::report::{and_acls, counted};
 
 /// The deployments in the history.

@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::{IntoStaticStr, VariantArray};
+use treekeeper_model::model::cluster::{ClusterReading, Fleet, HOLDING, Host, RosterEntry};
+use treekeeper_model::model::{ClusterVersion, NAMED_MAX, listed, printable, whole_seconds};
+use treekeeper_sync::convergence::rollout::{self, RolloutCondition};
 
-use crate::convergence::rollout::{self, RolloutCondition};
-use crate::model::cluster::{ClusterReading, Fleet, HOLDING, Host, RosterEntry};
-use crate::model::{ClusterVersion, NAMED_MAX, listed, printable, whole_seconds};
 use crate::report::counted;
 
 /// The hosts of a cluster.

@@ -6,10 +6,10 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::IntoStaticStr;
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::lock_queue::{CandidateOwner, Contender, Queue};
+use treekeeper_model::model::{printable, utc};
 
-use crate::model::cluster::LockStyle;
-use crate::model::lock_queue::{CandidateOwner, Contender, Queue};
-use crate::model::{printable, utc};
 use crate::report::age;
 
 /// The client address of each session, as far as the servers report it.

@@ -2,9 +2,8 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-
-use crate::model::follow_up::{FollowUps, StepFailure};
-use crate::model::{RecordFault, Revision, utc};
+use treekeeper_model::model::follow_up::{FollowUps, StepFailure};
+use treekeeper_model::model::{RecordFault, Revision, utc};
 
 /// The owed and failed steps of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
@@ -52,7 +51,7 @@ impl FollowUpReport {
     /// Returns a sentence about the owed steps, one for each failure, and those about skipped replicas; safe to print.
     pub fn sentences(&self) -> impl Iterator<Item = String> {
         let failed = self.failures.iter().map(|it| {
-            let then = if it.reason.ends_with(crate::solr::REINDEX) {
+            let then = if it.reason.ends_with(treekeeper_sync::solr::REINDEX) {
                 ", and then clear this warning with `sync --drop-reload`"
             } else {
                 ""

@@ -7,6 +7,13 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase};
+use treekeeper_model::model::lock_queue::Queue;
+use treekeeper_model::model::pauses::Pause;
+use treekeeper_model::model::rewind::REWOUND;
+use treekeeper_model::model::subjects::Subjects;
+use treekeeper_model::model::{ClusterVersion, RecordFault, Revision, Zxid, printable};
+use treekeeper_sync::gate::HostConvergence;
 
 use self::sentence::{is_behind, sentence};
 use super::drift::Drift;
@@ -14,15 +21,8 @@ use super::hosts::HostState;
 use super::hosts::{MissingReport, RolloutReport, missing, skipped_canaries, skipped_text};
 use super::lock::CandidateReport;
 use super::owed::FollowUpReport;
-use crate::gate::HostConvergence;
-use crate::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase};
-use crate::model::lock_queue::Queue;
-use crate::model::pauses::Pause;
-use crate::model::rewind::REWOUND;
-use crate::model::{ClusterVersion, RecordFault, Revision, Zxid, printable};
 use crate::observation::ClusterObservation;
 use crate::promotion::{Ledger, Verdict, VerdictState};
-use crate::report::subjects::Subjects;
 
 /// The most rows for hosts, and for denied znodes.
 const ROWS_MAX: usize = 10;

@@ -3,9 +3,8 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
-
-use crate::model::printable;
-use crate::snapshot::Snapshot;
+use treekeeper_model::model::printable;
+use treekeeper_sync::snapshot::Snapshot;
 
 /// A snapshot, as reported with a plan.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

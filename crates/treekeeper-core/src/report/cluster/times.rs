@@ -3,10 +3,10 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::model::{printable, whole_seconds};
+use treekeeper_sync::gate::ConvergenceState;
 
 use super::reading::Reading;
-use crate::gate::ConvergenceState;
-use crate::model::{printable, whole_seconds};
 
 /// The times of a commit's milestones, as far as they are known; RFC 3339.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]

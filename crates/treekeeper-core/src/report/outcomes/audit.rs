@@ -2,13 +2,13 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::secret::masked_text;
+use treekeeper_model::model::{CommandSpan, Phrase, printable, utc};
+use treekeeper_sync::action::ActionRequest;
+use treekeeper_sync::operation::Timestamp;
 
 use super::conclusion::{ActionState, Conclusion};
-use crate::action::ActionRequest;
-use crate::code::Code;
-use crate::model::secret::masked_text;
-use crate::model::{CommandSpan, Phrase, printable, utc};
-use crate::operation::Timestamp;
 use crate::report::exit::Exit;
 use crate::report::hint::Invocation;
 use crate::report::reply::{Messages, OutcomeWord, Reply};

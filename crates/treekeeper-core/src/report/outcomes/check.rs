@@ -2,11 +2,11 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_sync::operation::{CheckOutcome, Denial, Refusal};
+use treekeeper_sync::remedies::{Command, sentence};
 
-use crate::operation::{CheckOutcome, Denial, Refusal};
 use crate::report::counted;
 use crate::report::line::{Line, Word};
-use crate::report::remedies::{Command, sentence};
 
 /// The result of a server check.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -3,12 +3,13 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
+use treekeeper_model::model::Revision;
+use treekeeper_sync::intervention::Ending;
+use treekeeper_sync::operation::{Outcome, Receipt};
+use treekeeper_sync::remedies::Command;
 
-use crate::intervention::Ending;
-use crate::model::Revision;
-use crate::operation::{Outcome, Receipt};
 use crate::report::exit::Exit;
-use crate::report::{Command, Line, ending, follow_up, interventions, reasons, summary};
+use crate::report::{Line, ending, follow_up, interventions, reasons, summary};
 
 /// The state of an action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]

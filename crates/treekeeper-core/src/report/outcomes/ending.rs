@@ -2,29 +2,30 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::remedy::{Remedy, Retry};
+use treekeeper_sync::action::Step;
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{Backup, LockHeld, Outcome, Receipt, Restricted, Stale};
+use treekeeper_sync::plan::saved::StaleItem;
+use treekeeper_sync::reconciler;
 
 use super::check::ServerCheck;
 use super::follow_up;
-use crate::action::Step;
-use crate::code::Code;
-use crate::gate::Blocker;
-use crate::model::Revision;
-use crate::model::remedy::{Remedy, Retry};
-use crate::operation::{Backup, LockHeld, Outcome, Receipt, Restricted, Stale};
-use crate::plan::saved::StaleItem;
-use crate::reconciler;
 use crate::report::blockers::{Reason, reasons, reasons_with_hosts_counted};
 pub use crate::report::cluster::backup::backup;
+use treekeeper_sync::remedies::{Command, sentence};
+use treekeeper_sync::solr::{NeededReload, SchemaFinding};
+
 use crate::report::diagnostics::{self, NOTHING_WRITTEN};
 use crate::report::exit::Exit;
 use crate::report::line::{self, Line, Word};
 use crate::report::lock::CandidateReport;
 use crate::report::reasons::{codes, needs_another_commit, sentences, word};
-use crate::report::remedies::{Command, sentence};
 use crate::report::reply::{OutcomeWord, SCHEMA};
 use crate::report::snapshot::SnapshotReport;
 use crate::report::status::{Attempt, next};
-use crate::solr::{NeededReload, SchemaFinding};
 
 /// The most stale items that are listed; more would hide the first.
 const STALE_LISTED_MAX: usize = 100;

@@ -1,10 +1,11 @@
 //! The messages of plans and syncs about reloads and `[[after_sync]]` commands.
 
-use crate::model::printable;
-use crate::operation::{FollowUpEnd, Receipt};
+use treekeeper_model::model::printable;
+use treekeeper_sync::operation::{FollowUpEnd, Receipt};
+use treekeeper_sync::solr::{NeededReload, named};
+
 use crate::report::exit::follow_up_failure;
 use crate::report::line::{Line, Word};
-use crate::solr::{NeededReload, named};
 
 const OWED_HINT: &str =
     "the daemon or the next `treekeeper sync` tries again; with `--drop-reload` it gives up";

@@ -2,15 +2,16 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::model::cluster::{ClusterReading, FailedDeploy, Host, Phase};
+use treekeeper_model::model::{
+    ClusterVersion, CommandLine, NAMED_MAX, Phrase, RecordFault, Revision, listed, phrase,
+};
+use treekeeper_sync::intervention::{Ending, Refusal};
+use treekeeper_sync::operation::Failure;
+use treekeeper_sync::remedies::Command;
 
-use crate::intervention::{Ending, Refusal};
-use crate::model::cluster::FailedDeploy;
-use crate::model::cluster::{ClusterReading, Host, Phase};
-use crate::model::{ClusterVersion, CommandLine, NAMED_MAX, Phrase, RecordFault, Revision, listed, phrase};
-use crate::operation::Failure;
 use crate::report::counted;
 use crate::report::line::{self, Line, Word};
-use crate::report::remedies::Command;
 use crate::report::reply::{Messages, OutcomeWord, Reply};
 
 /// The most lagging hosts that are listed individually.

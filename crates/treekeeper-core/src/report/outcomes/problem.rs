@@ -1,21 +1,22 @@
 //! The output of a problem, and the problems whose hints name commands.
 
-use crate::code::Code;
-use crate::model::RecordFault;
-use crate::model::cluster::ROLLOUT_PATH;
-use crate::model::follow_up::{FAILURES_PATH, OWED_PREFIX};
-use crate::model::pauses::PAUSES_PATH;
-use crate::model::rewind::REWIND_PATH;
-use crate::model::skipped::SKIPPED_PATH;
-use crate::operation::Failure;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::RecordFault;
+use treekeeper_model::model::cluster::ROLLOUT_PATH;
+use treekeeper_model::model::follow_up::{FAILURES_PATH, OWED_PREFIX};
+use treekeeper_model::model::pauses::PAUSES_PATH;
+use treekeeper_model::model::rewind::REWIND_PATH;
+use treekeeper_model::model::skipped::SKIPPED_PATH;
+use treekeeper_sync::operation::Failure;
+use treekeeper_sync::reconciler::HEALS_PATH;
+use treekeeper_sync::remedies::{Command, sentences};
+
 use crate::problem::{Kind, Problem};
 use crate::promotion::LEDGER_PATH;
-use crate::reconciler::HEALS_PATH;
 use crate::report::conclusion::Conclusion;
 use crate::report::exit::Exit;
 use crate::report::hint::Invocation;
 use crate::report::line::{Word, of_failure};
-use crate::report::remedies::{Command, sentences};
 use crate::report::reply::{Messages, OutcomeWord, Reply};
 
 impl Problem {

@@ -1,12 +1,15 @@
 //! The summary that a command prints when it finishes.
 
-use crate::model::{CommandLine, NAMED_MAX, Phrase, Revision, listed, phrase, printable, short_version};
-use crate::operation::{Outcome, Receipt};
-use crate::plan::display::{conflict_texts, escaped, kept_text};
-use crate::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
+use treekeeper_model::model::subjects::quoted_subject;
+use treekeeper_model::model::{
+    CommandLine, NAMED_MAX, Phrase, Revision, listed, phrase, printable, short_version,
+};
+use treekeeper_sync::operation::{Outcome, Receipt};
+use treekeeper_sync::plan::display::{conflict_texts, escaped, kept_text};
+use treekeeper_sync::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
+use treekeeper_sync::remedies::safe_steps;
+
 use crate::report::line::Line;
-use crate::report::remedies::safe_steps;
-use crate::report::subjects::quoted_subject;
 use crate::report::{and_acls, counted, follow_up};
 
 /// The most ACLs that are reported; more would hide the result.
@@ -49,7 +52,8 @@ pub fn lines(receipt: &Receipt, verb: &str) -> Vec<Line> {
 pub fn followed_up(receipt: &Receipt) -> Vec<Line> {
     let reloaded = &receipt.follow_up.reloaded;
     let mut lines = Vec::from_iter(
-        (!reloaded.is_empty()).then(|| Line::Text(format!("Reloaded {}.", crate::solr::named(reloaded)))),
+        (!reloaded.is_empty())
+            .then(|| Line::Text(format!("Reloaded {}.", treekeeper_sync::solr::named(reloaded)))),
     );
     if let Some(rollback) = &receipt.follow_up.rollback {
         lines.extend(self::lines(rollback, "Rolled back"));

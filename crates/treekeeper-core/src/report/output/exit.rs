@@ -1,10 +1,10 @@
 //! The exit codes of all commands, and their mapping from outcomes.
 
-use crate::code::Code;
-use crate::convergence::monitor::Level;
-use crate::gate::Blocker;
-use crate::intervention::{Ending, Refusal};
-use crate::operation::{FollowUpEnd, Outcome, Receipt};
+use treekeeper_model::code::Code;
+use treekeeper_sync::convergence::monitor::Level;
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::intervention::{Ending, Refusal};
+use treekeeper_sync::operation::{FollowUpEnd, Outcome, Receipt};
 
 /// The exit codes, one table for all commands (docs/reference/exit-codes.md).
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

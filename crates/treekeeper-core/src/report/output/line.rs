@@ -1,12 +1,11 @@
 //! The messages that are printed beside a command's output. Each has a kind, and the printer chooses its style.
 
 use strum::IntoStaticStr;
-
-use crate::action::Step;
-use crate::code::Code;
-use crate::model::Phrase;
-use crate::operation::Failure;
-use crate::report::remedies::{Command, sentences};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Phrase;
+use treekeeper_sync::action::Step;
+use treekeeper_sync::operation::Failure;
+use treekeeper_sync::remedies::{Command, sentences};
 
 /// A message, without colours or a line ending.
 #[derive(Clone, Debug, PartialEq, Eq)]

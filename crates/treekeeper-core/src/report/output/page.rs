@@ -2,8 +2,8 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::code::Code;
 
-use crate::code::Code;
 use crate::explain::{Entry, ExitMeaning, Sample};
 
 /// The width of paragraphs, readable on any terminal.

@@ -4,9 +4,9 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::code::Code;
 
 use super::line::Line;
-use crate::code::Code;
 
 /// The version of the interface, raised when a field changes its meaning or is removed.
 pub const SCHEMA: u32 = 2;

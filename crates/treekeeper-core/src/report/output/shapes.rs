@@ -5,8 +5,7 @@
 
 use schemars::JsonSchema;
 use serde_json::{Map, Value};
-
-use crate::plan::json::Changes;
+use treekeeper_sync::plan::json::Changes;
 
 /// A znode with its descendants.
 #[derive(JsonSchema)]

@@ -6,21 +6,22 @@
 use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 
+use treekeeper_model::model::subjects::named_commit;
+use treekeeper_model::model::{Allowed, NAMED_MAX, Phrase, printable};
+use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{Failure, LockHeld, Outcome, Receipt, Refusal};
+use treekeeper_sync::plan::display::{escaped, summary, without_middle, write_plan};
+use treekeeper_sync::plan::{Change, DisplayOptions, Plan};
+use treekeeper_sync::remedies::{Command, ORPHANS_GO_BY, REST_SHOWN_BY, sentences};
+
 use super::plan::PlanView;
-use crate::gate::Blocker;
-use crate::model::{Allowed, NAMED_MAX, Phrase, printable};
-use crate::operation::{Failure, LockHeld, Outcome, Receipt, Refusal};
-use crate::plan::display::{escaped, summary, without_middle, write_plan};
-use crate::plan::{Change, DisplayOptions, Plan};
 use crate::report::check::accepted;
 use crate::report::hint::{Invocation, Scope};
-use crate::report::remedies::{Command, ORPHANS_GO_BY, REST_SHOWN_BY, sentences};
 use crate::report::snapshot::SnapshotReport;
 use crate::report::status::next;
-use crate::report::subjects::named_commit;
 use crate::report::summary::restricted;
 use crate::report::{blockers, counted, follow_up};
-use crate::treefile::Diagnostic;
 
 /// The bound of the fence. Code hosts cut or refuse comments at about 65,000 characters: with everything else
 /// at its bounds, a comment has at most 60,000 bytes.
@@ -121,12 +122,15 @@ fn invalid(
 /// Writes the planned commit, the state that it was planned against, and the result of any server check.
 fn about(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation, out: &mut String) {
     let subject = match (view.directory, &receipt.revision) {
-        (Some(directory), _) => format!("The files in {}", code(&crate::model::printable(directory))),
+        (Some(directory), _) => format!(
+            "The files in {}",
+            code(&treekeeper_model::model::printable(directory))
+        ),
         (None, Some(revision)) => {
             let branch = receipt
                 .branch
                 .as_ref()
-                .map(|name| format!(" of branch {}", code(&crate::model::printable(name))));
+                .map(|name| format!(" of branch {}", code(&treekeeper_model::model::printable(name))));
             format!(
                 "Commit {}{}",
                 span(&named_commit(revision.as_str(), receipt.subject.as_deref())),

@@ -3,20 +3,22 @@
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{HashKey, ZnodePath};
+use treekeeper_sync::action::Step;
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{Failure, Outcome, Receipt};
+use treekeeper_sync::plan::display::{Colour, change_lines, rest_lines, summary};
+use treekeeper_sync::plan::json::{PlanAnnotations, write_plan_with};
+use treekeeper_sync::plan::{Change, DisplayOptions, Origin, Plan, Secrets, Style};
+use treekeeper_sync::remedies::Command;
+
 use super::plan::{PlanView, write_done, write_json, write_text};
-use crate::action::Step;
-use crate::gate::Blocker;
-use crate::model::secret::SecretNames;
-use crate::model::{HashKey, ZnodePath};
-use crate::operation::{Failure, Outcome, Receipt};
-use crate::plan::display::{Colour, change_lines, rest_lines, summary};
-use crate::plan::json::{PlanAnnotations, write_plan_with};
-use crate::plan::{Change, DisplayOptions, Origin, Plan, Secrets, Style};
-use crate::report::ending::Ending;
+use crate::report::ending::{self, Ending};
 use crate::report::hint::Invocation;
+use crate::report::reasons;
 use crate::report::snapshot::SnapshotReport;
 use crate::report::status::{Attempt, next};
-use crate::report::{Command, ending, reasons};
 
 /// The kind of changes that a plan shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -4,14 +4,15 @@
 
 use std::fmt::{self, Write};
 
-use crate::model::printable_json;
-use crate::operation::Receipt;
-use crate::plan::display::write_plan;
-use crate::plan::json::{PlanAnnotations, write_plan_with};
-use crate::plan::{Batch, DisplayOptions, LastWrite, Plan, Secrets, Style};
+use treekeeper_model::model::printable_json;
+use treekeeper_sync::operation::Receipt;
+use treekeeper_sync::plan::display::write_plan;
+use treekeeper_sync::plan::json::{PlanAnnotations, write_plan_with};
+use treekeeper_sync::plan::{Batch, DisplayOptions, LastWrite, Plan, Secrets, Style};
+use treekeeper_sync::remedies::{ORPHANS_GO_BY, REST_SHOWN_BY};
+
 use crate::report::ending::Ending;
 use crate::report::follow_up::planned_reloads;
-use crate::report::remedies::{ORPHANS_GO_BY, REST_SHOWN_BY};
 use crate::report::snapshot::SnapshotReport;
 
 /// The options for rendering the plan of a receipt.

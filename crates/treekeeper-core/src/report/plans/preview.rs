@@ -1,12 +1,14 @@
 //! The messages and the exit code that accompany a plan, whether a command or a daemon has made it.
 
+use treekeeper_model::model::subjects::named_commit;
+use treekeeper_model::model::{Allowed, Revision, printable};
+use treekeeper_sync::operation::Outcome;
+use treekeeper_sync::remedies::Command;
+
 use super::masked_plan::{MaskedPlan, MessageOptions, PlanKind};
-use crate::model::{Allowed, Revision, printable};
-use crate::operation::Outcome;
 use crate::report::exit::Exit;
 use crate::report::follow_up::manual_reloads;
-use crate::report::subjects::named_commit;
-use crate::report::{Command, Line, check, ending, summary};
+use crate::report::{Line, check, ending, summary};
 
 impl MaskedPlan {
     /// Returns whether there is a plan to print as text.

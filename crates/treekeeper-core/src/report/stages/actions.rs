@@ -1,9 +1,10 @@
 //! The actions that the pipeline offers: the next steps of a stage's clusters, and those that are always available.
 
+use treekeeper_model::model::Revision;
+use treekeeper_sync::action::{Action, ActionKind, Step, StepKind};
+use treekeeper_sync::gate::Blocker;
+
 use super::progress::{CommitProgress, CommitState, StageProgress};
-use crate::action::{Action, ActionKind, Step, StepKind};
-use crate::gate::Blocker;
-use crate::model::Revision;
 use crate::promotion::{Facts, Member, StageView};
 use crate::report::status::{ClusterStatus, Kind};
 

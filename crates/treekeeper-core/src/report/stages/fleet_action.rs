@@ -2,9 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::{CommandLine, NAMED_MAX, Phrase, listed, printable};
+use treekeeper_sync::action::ActionKind;
 
-use crate::action::ActionKind;
-use crate::model::{CommandLine, NAMED_MAX, Phrase, listed, printable};
 use crate::report::audit::AuditEntry;
 use crate::report::exit::Exit;
 use crate::report::hint::Invocation;

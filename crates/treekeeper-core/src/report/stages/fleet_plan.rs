@@ -2,13 +2,12 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::model::{listed, printable};
+use treekeeper_sync::operation::Failure;
 
-use crate::model::{listed, printable};
-use crate::operation::Failure;
-use crate::report::counted;
 use crate::report::hint::Invocation;
-use crate::report::markdown;
 use crate::report::masked_plan::MaskedPlan;
+use crate::report::{counted, markdown};
 
 /// The most bytes of a pull request comment, as for a single plan.
 const COMMENT_BYTES_MAX: usize = 60_000;
@@ -152,7 +151,7 @@ impl PlanGroup {
         if is_planned {
             text.extend(plan.plan.allowed_notes().map(|note| note + "\n"));
             // Writing to a string cannot fail.
-            let _ = plan.write_text(&mut text, crate::plan::Style::Plain, false);
+            let _ = plan.write_text(&mut text, treekeeper_sync::plan::Style::Plain, false);
         }
         if text.len() > TEXT_BYTES_MAX {
             text.truncate(text.floor_char_boundary(TEXT_BYTES_MAX));

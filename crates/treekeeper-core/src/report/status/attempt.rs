@@ -1,12 +1,13 @@
 //! The facts about a sync or a rollback that was tried or planned, without its plan.
 
-use crate::code::Code;
-use crate::gate::Blocker;
-use crate::model::{NAMED_MAX, Revision, ZnodePath};
-use crate::operation::{Outcome, Receipt};
-use crate::plan::{Origin, OrphanReason};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{NAMED_MAX, Revision, ZnodePath};
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{Outcome, Receipt};
+use treekeeper_sync::plan::{Origin, OrphanReason};
+use treekeeper_sync::remedies::{Command, SyncCommand};
+
 use crate::report::reasons;
-use crate::report::remedies::{Command, SyncCommand};
 use crate::report::reply::OutcomeWord;
 
 /// A sync or a rollback that was tried or planned.

@@ -1,10 +1,10 @@
 //! The top of a screen: one short headline, the failure, and the holds with their origins.
 
+use treekeeper_model::model::{NAMED_MAX, Revision};
+
 use super::ClusterStatus;
 use super::condition::{Condition, Kind};
 use super::parts::ClusterCondition;
-use crate::model::NAMED_MAX;
-use crate::model::Revision;
 use crate::promotion::{Verdict, VerdictState, Wait};
 
 /// The conditions under which a cluster is not known to work again after a rollback.
@@ -150,7 +150,7 @@ impl ClusterStatus {
         if !verdict.left.is_empty() {
             cause += &format!(
                 "; the rollback has left {}",
-                crate::model::listed(&verdict.left, NAMED_MAX)
+                treekeeper_model::model::listed(&verdict.left, NAMED_MAX)
             );
         }
         Some((&verdict.commit, cause))
@@ -161,7 +161,7 @@ impl ClusterStatus {
         match hold {
             Condition::Stopped(_) => self.stop_origin(),
             Condition::HostsPaused => self.reading()?.reading().pause_origin(),
-            Condition::Pinned(pin) => Some(crate::model::cluster::hold_origin(
+            Condition::Pinned(pin) => Some(treekeeper_model::model::cluster::hold_origin(
                 &pin.by,
                 &pin.at,
                 pin.reason.as_deref(),

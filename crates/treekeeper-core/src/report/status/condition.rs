@@ -3,16 +3,16 @@
 use std::sync::Arc;
 
 use strum::{EnumDiscriminants, VariantArray};
+use treekeeper_model::model::cluster::{Pin, StopNote};
+use treekeeper_model::model::follow_up::StepFailure;
+use treekeeper_model::model::pauses::Pause;
+use treekeeper_model::model::rewind::REWOUND;
+use treekeeper_model::model::{NAMED_MAX, Revision, listed};
+use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
+use treekeeper_sync::plan::Counts;
 
 use super::attempt::Attempt;
 use super::observations::HeldBack;
-use crate::gate::{Blame, HostConvergence, HostFailure};
-use crate::model::cluster::{Pin, StopNote};
-use crate::model::follow_up::StepFailure;
-use crate::model::pauses::Pause;
-use crate::model::rewind::REWOUND;
-use crate::model::{NAMED_MAX, Revision, listed};
-use crate::plan::Counts;
 use crate::promotion::{FailedChange, Verdict, Wait};
 use crate::report::drift::{Drift, UnknownDrift};
 

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::pauses::Hold;
+use treekeeper_model::model::{ClusterVersion, Revision};
+use treekeeper_sync::gate::{Blame, Blocker};
+
 use super::condition::{Cause, Condition, FailedTree, NextCommit};
 use super::observations::Observations;
-use crate::code::Code;
-use crate::gate::{Blame, Blocker};
-use crate::model::cluster::ClusterReading;
-use crate::model::pauses::Hold;
-use crate::model::{ClusterVersion, Revision};
 use crate::promotion::{Verdict, VerdictState};
 use crate::report::drift::{Drift, UnknownDrift};
 use crate::report::reading::Reading;

@@ -1,12 +1,13 @@
 //! The next steps for hosts that are broken, offline, or holding their version after a restore of ZooKeeper.
 
+use treekeeper_model::model::{NAMED_MAX, Revision, listed};
+use treekeeper_sync::action::StepKind::{self, Decide};
+use treekeeper_sync::action::{Action, DrainBody, HostBody, ResumeBody, Step};
+use treekeeper_sync::gate::{Blocker, HostConvergence};
+use treekeeper_sync::remedies::Command;
+use treekeeper_sync::remedies::safe_steps::safe_steps;
+
 use super::condition::BrokenHosts;
-use crate::action::StepKind::Decide;
-use crate::action::{Action, DrainBody, HostBody, ResumeBody, Step, StepKind};
-use crate::gate::{Blocker, HostConvergence};
-use crate::model::{NAMED_MAX, Revision, listed};
-use crate::report::remedies::Command;
-use crate::report::remedies::safe_steps::safe_steps;
 
 /// Returns the steps that repair broken hosts, or take the first of them out of service.
 pub(super) fn for_broken(broken: &BrokenHosts) -> Vec<Step> {

@@ -30,11 +30,11 @@ pub use parts::{
 pub use sentence::{HEAL_WITHHELD, capitalized};
 
 use jiff::Timestamp;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Revision;
+use treekeeper_sync::action::Step;
+use treekeeper_sync::gate::HostConvergence;
 
-use crate::action::Step;
-use crate::code::Code;
-use crate::gate::HostConvergence;
-use crate::model::Revision;
 use crate::promotion::{FailedChange, Verdict};
 use crate::report::drift::{Drift, UnknownDrift};
 use crate::report::hosts::MissingReport;

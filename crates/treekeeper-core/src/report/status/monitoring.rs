@@ -3,11 +3,11 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_sync::convergence::monitor::{self, Finding, Level};
 
 use super::ClusterStatus;
 use super::condition::Kind;
 use super::parts::{Health, HealthReason, SyncState, SyncStatus};
-use crate::convergence::monitor::{self, Finding, Level};
 use crate::report::reply::{OutcomeWord, Reply};
 
 /// The JSON of `monitor`.

@@ -2,24 +2,25 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::pauses::{Hold, Pause};
+use treekeeper_model::model::remedy::LiftBlocker;
+use treekeeper_model::model::{NAMED_BRIEF_MAX, Revision, printable, shell_word};
+use treekeeper_sync::action::StepKind::{self, Act, Decide};
+use treekeeper_sync::action::{
+    Action, AfterInterruption, Deployer, Override, Overrides, PauseBody, ResumeBody, RollbackBody, Step,
+    StepAction, Subject, SyncBody,
+};
+use treekeeper_sync::gate::{Blocker, ConvergenceState};
+use treekeeper_sync::operation::{Receipt, Timestamp};
+use treekeeper_sync::remedies::safe_steps::{self, push_fix, safe_steps};
+use treekeeper_sync::remedies::{Command, SyncCommand, consequence, overrides_of};
+
 use super::attempt::Attempt;
 use super::condition::{Cause, Condition, FailedTree, Kind, NextCommit};
 use super::host_steps;
 use super::observations::HeldBack;
-use crate::action::StepKind::{Act, Decide};
-use crate::action::{
-    Action, AfterInterruption, Deployer, Override, Overrides, PauseBody, ResumeBody, RollbackBody, Step,
-    StepAction, StepKind, Subject, SyncBody,
-};
-use crate::gate::{Blocker, ConvergenceState};
-use crate::model::pauses::{Hold, Pause};
-use crate::model::remedy::LiftBlocker;
-use crate::model::{NAMED_BRIEF_MAX, Revision, printable, shell_word};
-use crate::operation::{Receipt, Timestamp};
 use crate::promotion::{Rejection, Verdict, Wait};
 use crate::report::drift::UnknownDrift;
-use crate::report::remedies::safe_steps::{self, push_fix, safe_steps};
-use crate::report::remedies::{Command, SyncCommand, consequence, overrides_of};
 
 const FALSE_ALARM: &str = "if it was a false alarm, retry";
 const FIXED_ELSEWHERE: &str = "if the fix lies elsewhere or it was a false alarm, retry";
@@ -779,7 +780,7 @@ fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
 
 /// Returns the step for a fetch that fails for this reason.
 fn for_failing_fetch(reason: &str) -> Step {
-    let step = if crate::report::remedies::is_refused_credential(reason) {
+    let step = if treekeeper_sync::remedies::is_refused_credential(reason) {
         Step::new(
             Decide,
             "renew the git credential, which the git host refuses, and fetch again",

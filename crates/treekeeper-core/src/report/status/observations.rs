@@ -4,14 +4,14 @@ use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::cluster::ClusterState;
+use treekeeper_model::model::pauses::Pause;
+use treekeeper_sync::operation::Timestamp;
 
 use super::attempt::Attempt;
-use crate::code::Code;
-use crate::model::Revision;
-use crate::model::cluster::ClusterState;
-use crate::model::pauses::Pause;
 use crate::observation::ClusterObservation;
-use crate::operation::Timestamp;
 use crate::promotion::{ClusterDecision, FailedChange, StageEvents, SyncTarget, Wait};
 use crate::report::reading::Reading;
 

@@ -1,13 +1,14 @@
 //! The state and the sentence that follow from observations.
 
+use treekeeper_model::model::cluster::{ClusterReading, HostsNode, StateNode};
+use treekeeper_model::model::{DataVersion, Observed, Revision};
+use treekeeper_sync::gate::Blocker;
+use treekeeper_sync::operation::{Failure, Outcome, Receipt, Timestamp};
+use treekeeper_sync::plan::Counts;
+use treekeeper_sync::remedies::Command;
+
 use super::*;
-use crate::gate::Blocker;
-use crate::model::cluster::{ClusterReading, HostsNode, StateNode};
-use crate::model::{DataVersion, Observed, Revision};
 use crate::observation::ClusterObservation;
-use crate::operation::{Failure, Outcome, Receipt, Timestamp};
-use crate::plan::Counts;
-use crate::report::Command;
 
 const DEPLOYED: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEWER: &str = "feed1234feed1234feed1234feed1234feed1234";
@@ -139,7 +140,7 @@ fn a_blocker_goes_with_its_cause_and_a_bad_commit_is_blocked() {
         cluster: cluster("null", drift(0)),
         ..Observations::default()
     };
-    let stopped = crate::gate::stopped(
+    let stopped = treekeeper_sync::gate::stopped(
         known.cluster.as_ref().unwrap().0.reading(),
         &Default::default(),
         None,

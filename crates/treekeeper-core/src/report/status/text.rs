@@ -1,16 +1,16 @@
 //! The text of `status`: what has happened, the next steps, and then the details.
 
 use jiff::Timestamp;
+use treekeeper_model::model::subjects::Subjects;
+use treekeeper_model::model::{Revision, listed, printable};
 
 use super::ClusterStatus;
 use super::condition::{Condition, FailedTree, Kind};
-use crate::model::{Revision, listed, printable};
 use crate::promotion::{FailedChange, VerdictState};
 use crate::report::cluster::reading::Rows;
 use crate::report::drift::Drift;
 use crate::report::hint::Invocation;
 use crate::report::status::{HealthReason, SyncReason};
-use crate::report::subjects::Subjects;
 use crate::report::{age, counted};
 
 /// The most contested znodes that the text names.

@@ -13,19 +13,19 @@ use axum::body::Body;
 use axum::http::{HeaderMap, HeaderName, HeaderValue, StatusCode};
 use axum::response::{IntoResponse, Response};
 use futures_util::StreamExt;
+use payload::PushTarget;
 use prometheus_client::encoding::EncodeLabelSet;
 use prometheus_client::metrics::counter::Counter;
 use prometheus_client::metrics::family::Family;
+use signature::Verifier;
 use strum::IntoStaticStr;
 use tokio::time::timeout;
-use treekeeper_core::operation::Timestamp;
+use treekeeper_app::progress::NOTE;
 use treekeeper_core::report::activity::ActivityKind;
+use treekeeper_sync::operation::Timestamp;
 
 use super::{RequestContext, answer};
-use crate::progress::NOTE;
 use crate::supervisor::Note;
-use payload::PushTarget;
-use signature::Verifier;
 
 pub use payload::Followed;
 pub use signature::HookSecrets;

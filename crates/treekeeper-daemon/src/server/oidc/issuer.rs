@@ -12,11 +12,10 @@ use serde::Deserialize;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use tokio::sync::{Mutex, watch};
-use treekeeper_core::access::claims::{Claims, spellings};
-use treekeeper_core::model::printable;
-
-use crate::http::{Address, Authorities, Call, Client};
-use crate::progress::NOTE;
+use treekeeper_app::http::{Address, Authorities, Call, Client};
+use treekeeper_app::progress::NOTE;
+use treekeeper_model::model::printable;
+use treekeeper_sync::access::claims::{Claims, spellings};
 
 /// How long the provider may take for one request.
 const REQUEST_MAX: Duration = Duration::from_secs(5);

@@ -11,15 +11,14 @@ use base64::Engine;
 use base64::engine::general_purpose::{STANDARD, URL_SAFE_NO_PAD};
 use hyper::Method;
 use hyper::header::{AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderValue};
-use serde::{Deserialize, Serialize};
-use sha2::{Digest, Sha256};
-use treekeeper_core::access::TokenHolder;
-use treekeeper_core::access::claims::{self, Claims};
-use treekeeper_core::model::hmac;
-
-use crate::app::settings::oidc::OidcSettings;
 use issuer::{Endpoints, Issuer, endpoint, invalid, request};
 pub(super) use issuer::{Rejection, shown};
+use serde::{Deserialize, Serialize};
+use sha2::{Digest, Sha256};
+use treekeeper_app::app::settings::oidc::OidcSettings;
+use treekeeper_model::model::hmac;
+use treekeeper_sync::access::TokenHolder;
+use treekeeper_sync::access::claims::{self, Claims};
 
 /// The configured providers, and the rules for their tokens.
 pub struct Oidc {

@@ -9,14 +9,14 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
-use treekeeper_core::model::Phrase;
+use treekeeper_app::app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::{Activity, ActivityKind};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::ActionState;
+use treekeeper_model::model::Phrase;
 
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, show};
-use crate::app::service::{Answer, Query as ClusterQuery};
 use crate::server::RequestContext;
 use crate::server::form::address;
 use crate::server::gate::Caller;

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_core::model::{ZnodePath, printable};
-use treekeeper_core::plan::Origin;
-use treekeeper_core::plan::display::Colour;
+use treekeeper_app::app::inspect::places::SourceLines;
 use treekeeper_core::report::masked_plan::{ListedChange, MaskedPlan, PlanKind};
+use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_sync::plan::Origin;
+use treekeeper_sync::plan::display::Colour;
 
 use super::{BAD, GOOD, PLAIN, ROWS_MAX, WAIT};
-use crate::app::inspect::places::SourceLines;
 use crate::server::form::address;
 
 /// The maximum number of changes that are expanded by default.

@@ -2,8 +2,8 @@
 //!
 //! The tokens of a line always add up to the line, and templates escape them, so a wrong guess costs only a color.
 
-use treekeeper_core::document::Format;
-use treekeeper_core::plan::text_view::NumberedLine;
+use treekeeper_sources::document::Format;
+use treekeeper_sync::plan::text_view::NumberedLine;
 
 /// Lines of one text on a page.
 pub(super) const LINES_MAX: usize = 5_000;

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use treekeeper_core::model::{printable, short_version};
 use treekeeper_core::report::history::{CommitReport, Commits};
+use treekeeper_model::model::{printable, short_version};
 
 use crate::server::RequestContext;
 

@@ -7,10 +7,10 @@ use axum::Extension;
 use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
-use treekeeper_core::model::Revision;
 use treekeeper_core::promotion::Facts;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::fleet::{ClusterCondition, ClusterReport, StageReport};
+use treekeeper_model::model::Revision;
 
 use super::offers::{Offer, Offers};
 use super::pipeline::Pipeline;

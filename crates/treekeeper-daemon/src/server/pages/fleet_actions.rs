@@ -1,7 +1,7 @@
 //! The actions of the fleet's pages, each with the address and the texts of its form.
 
-use treekeeper_core::action::ActionKind;
 use treekeeper_core::promotion::CommitAction;
+use treekeeper_sync::action::ActionKind;
 
 /// The form of one action.
 #[derive(Clone, Copy)]

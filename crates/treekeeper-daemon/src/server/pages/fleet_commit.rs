@@ -9,15 +9,15 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::future::join_all;
-use treekeeper_core::model::Revision;
+use treekeeper_app::app::Problem;
 use treekeeper_core::promotion::{Facts, Member};
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::{ClusterProgress, CommitState};
+use treekeeper_model::model::Revision;
 
 use super::offers::Offers;
 use super::pipeline::{Cell, Pipeline, Row, tone};
 use super::{Frame, commit, show};
-use crate::app::Problem;
 use crate::server::fleet::CommitParams;
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, answer};

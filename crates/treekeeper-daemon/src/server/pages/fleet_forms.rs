@@ -9,12 +9,15 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
-use treekeeper_core::access::Role;
-use treekeeper_core::action::ActionKind;
-use treekeeper_core::model::{CommandLine, NAMED_MAX, Revision, listed};
-use treekeeper_core::operation::Timestamp;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::promotion::grant::{UnresolvedCommitRequest, ruling, stage_named, warnings};
+use treekeeper_app::app::service::SyncPreview;
 use treekeeper_core::promotion::{ClusterBlocker, Facts, Member};
 use treekeeper_core::report::fleet_plan::FleetPlan;
+use treekeeper_model::model::{CommandLine, NAMED_MAX, Revision, listed};
+use treekeeper_sync::access::Role;
+use treekeeper_sync::action::ActionKind;
+use treekeeper_sync::operation::Timestamp;
 
 use super::commit::{self, Commit};
 use super::fleet_actions::Form;
@@ -23,9 +26,6 @@ use super::orders::body_of;
 use super::pipeline::Pipeline;
 use super::steps::warning;
 use super::{Frame, fleet_result, show};
-use crate::app::Problem;
-use crate::app::promotion::grant::{UnresolvedCommitRequest, ruling, stage_named, warnings};
-use crate::app::service::SyncPreview;
 use crate::server::actions::{self, ActionId};
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, answer};
@@ -150,7 +150,7 @@ async fn page(
             // Decide the request without storing the result, to learn whether it would be refused.
             judged = ruling(&request, &facts).map(drop);
             if judged.is_ok()
-                && let Some(why) = crate::app::promotion::grant::idle_promotion(&request, &facts)
+                && let Some(why) = treekeeper_app::app::promotion::grant::idle_promotion(&request, &facts)
             {
                 page.warnings.clear();
                 judged = Err(Problem::error(why));

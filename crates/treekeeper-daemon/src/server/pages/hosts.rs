@@ -10,11 +10,11 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use strum::VariantArray;
-use treekeeper_core::operation::Timestamp;
+use treekeeper_app::app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::hosts::{HostRow, HostState, HostsReport};
+use treekeeper_sync::operation::Timestamp;
 
 use super::{BAD, Frame, GOOD, ROWS_MAX, WAIT, show};
-use crate::app::service::{Answer, Query as ClusterQuery};
 use crate::server::form::address;
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, answer};

@@ -1,5 +1,6 @@
 //! The incident summary for a failed commit: the commit, its changes, and the cause.
 
+use treekeeper_app::app::service::{Answer, Query};
 use treekeeper_core::promotion::FailedChange;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::ClusterStatus;
@@ -7,7 +8,6 @@ use treekeeper_core::report::status::ClusterStatus;
 use super::changes::ChangeView;
 use super::commit::Commit;
 use super::review::read_optional;
-use crate::app::service::{Answer, Query};
 use crate::server::RequestContext;
 
 /// The most changes that are shown; more would push the next step off the screen.

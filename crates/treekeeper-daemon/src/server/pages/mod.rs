@@ -34,16 +34,16 @@ use std::collections::BTreeMap;
 use askama::Template;
 use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
-use treekeeper_core::access::{Role, judge};
-use treekeeper_core::action::ActionKind;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::{CommandLine, Phrase, short_version, unprintable, with_hidden};
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::{
     ClusterCondition, ClusterStatus, Health, HealthState, Kind, SyncState, SyncStatus,
 };
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{CommandLine, Phrase, short_version, unprintable, with_hidden};
+use treekeeper_sync::access::{Role, judge};
+use treekeeper_sync::action::ActionKind;
+use treekeeper_sync::operation::Timestamp;
 
 use super::gate::Caller;
 use super::{RequestContext, assets};
@@ -225,7 +225,7 @@ impl Frame {
         for (id, commit) in known.iter().filter(|(_, commit)| !commit.subject.is_empty()) {
             self.subjects.insert(
                 short_version(id),
-                treekeeper_core::report::subjects::quoted_subject(&commit.subject),
+                treekeeper_model::model::subjects::quoted_subject(&commit.subject),
             );
         }
         self

@@ -1,13 +1,13 @@
 //! The buttons of the fleet's pages: those of [`StageActions`] that the caller may request.
 
-use treekeeper_core::access::Role;
-use treekeeper_core::action::ActionKind;
-use treekeeper_core::model::Revision;
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::actions::{FirstStep, StageActions};
 use treekeeper_core::report::progress::{CommitProgress, StageProgress};
 use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_model::model::Revision;
+use treekeeper_sync::access::Role;
+use treekeeper_sync::action::ActionKind;
+use treekeeper_sync::operation::Timestamp;
 
 use super::fleet_actions::Form;
 use super::steps::Button;

@@ -9,14 +9,15 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::utc;
-use treekeeper_core::operation::Timestamp;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::hosts::{HostState, RolloutReport};
 use treekeeper_core::report::reading::HostReport;
-use treekeeper_core::report::status::{Briefing, Busy, Condition, HEAL_WITHHELD, Kind};
-use treekeeper_core::report::status::{ClusterStatus, Summary};
+use treekeeper_core::report::status::{
+    Briefing, Busy, ClusterStatus, Condition, HEAL_WITHHELD, Kind, Summary,
+};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::utc;
+use treekeeper_sync::operation::Timestamp;
 
 use super::activity::Row as Note;
 use super::commit::{self, Commit};
@@ -201,7 +202,7 @@ fn facts(snapshot: &Snapshot, cause: Option<String>) -> Vec<(&'static str, Strin
             "contested",
             format!(
                 "{} drifted again after every heal",
-                treekeeper_core::model::listed(&report.known.contested, LINES_MAX)
+                treekeeper_model::model::listed(&report.known.contested, LINES_MAX)
             ),
         ));
     }
@@ -273,7 +274,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         busy: report.known.busy.clone(),
         branch: report
             .branch()
-            .map(|branch| treekeeper_core::model::printable(branch).into_owned()),
+            .map(|branch| treekeeper_model::model::printable(branch).into_owned()),
         git_at: report.known.git_at().map(utc).unwrap_or_default(),
         rollout: report
             .reading()

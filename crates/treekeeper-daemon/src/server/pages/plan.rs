@@ -8,21 +8,21 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
-use treekeeper_core::action::Step;
-use treekeeper_core::model::{Phrase, Revision};
+use treekeeper_app::app::inspect::places::SourceLines;
+use treekeeper_app::app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::follow_up::planned_reloads;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::status::capitalized;
 use treekeeper_core::report::{blockers, counted};
+use treekeeper_model::model::{Phrase, Revision};
+use treekeeper_sync::action::Step;
 
 use super::changes::{ChangeRange, Changes};
 use super::commit::Commit;
 use super::review::Review;
 use super::steps::{Button, StepView};
 use super::{Frame, may, show};
-use crate::app::inspect::places::SourceLines;
-use crate::app::service::{Answer, Query as ClusterQuery};
 use crate::server::gate::Caller;
 use crate::server::{RequestContext, answer};
 
@@ -200,7 +200,7 @@ async fn page(
             steps: plan
                 .steps()
                 .iter()
-                .filter(|step| is_drift || matches!(step.run(), Some(treekeeper_core::action::Action::Unpin)))
+                .filter(|step| is_drift || matches!(step.run(), Some(treekeeper_sync::action::Action::Unpin)))
                 .map(|step| StepView::new(step, &Commits::default(), |role| may(context, caller, role)))
                 .collect(),
             count: counted(plan.count(), "znode"),

@@ -8,7 +8,7 @@ use axum::extract::Request;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::Response;
-use treekeeper_core::code::Code;
+use treekeeper_model::code::Code;
 
 use super::{Frame, show};
 use crate::server::RequestContext;

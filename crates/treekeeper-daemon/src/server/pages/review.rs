@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use treekeeper_core::access::Role;
-use treekeeper_core::action::{Overrides, StepKind};
-use treekeeper_core::model::{CommandLine, Revision, printable_json};
+use treekeeper_app::app::service::{Answer, Query};
 use treekeeper_core::report::masked_plan::MaskedPlan;
+use treekeeper_model::model::{CommandLine, Revision, printable_json};
+use treekeeper_sync::access::Role;
+use treekeeper_sync::action::{Overrides, StepKind};
 
 use super::steps::{Button, sync_title};
-use crate::app::service::{Answer, Query};
 use crate::server::RequestContext;
 use crate::server::form::address;
 

@@ -1,9 +1,9 @@
 //! The tree beside a znode: its ancestors are expanded, and every other znode is a link that expands it.
 
 use futures_util::future::join_all;
-use treekeeper_core::model::ZnodePath;
+use treekeeper_app::app::service::{Answer, Query};
+use treekeeper_model::model::ZnodePath;
 
-use crate::app::service::{Answer, Query};
 use crate::server::RequestContext;
 use crate::server::form::address;
 

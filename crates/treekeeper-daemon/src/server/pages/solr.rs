@@ -1,12 +1,12 @@
 //! The overview's table of Solr collections. A record that cannot be read is shown as unknown.
 
-use treekeeper_core::model::follow_up::{FollowUpStep, FollowUps, Reload};
-use treekeeper_core::model::{NAMED_MAX, ZnodePath, listed};
+use treekeeper_app::app::service::{Answer, Query};
 use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_model::model::follow_up::{FollowUpStep, FollowUps, Reload};
+use treekeeper_model::model::{NAMED_MAX, ZnodePath, listed};
 
 use super::review::read_optional;
 use super::{BAD, GOOD, ROWS_MAX, WAIT};
-use crate::app::service::{Answer, Query};
 use crate::server::RequestContext;
 use crate::server::form::address;
 

@@ -1,14 +1,14 @@
 //! A cluster's next steps as buttons beside their commands (`steps.html`), and the warnings of forms.
 
-use treekeeper_core::access::Role;
-use treekeeper_core::action::{
-    Action, ActionKind, Overrides, PauseBody, Step, StepAction, StepKind, Subject,
-};
-use treekeeper_core::model::pauses::Hold;
-use treekeeper_core::model::{CommandLine, ZnodePath, short_version};
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::{ClusterStatus, Condition, Kind, capitalized};
-use treekeeper_core::report::subjects::quoted_subject;
+use treekeeper_model::model::pauses::Hold;
+use treekeeper_model::model::subjects::quoted_subject;
+use treekeeper_model::model::{CommandLine, ZnodePath, short_version};
+use treekeeper_sync::access::Role;
+use treekeeper_sync::action::{
+    Action, ActionKind, Overrides, PauseBody, Step, StepAction, StepKind, Subject,
+};
 
 use crate::server::form::address;
 

@@ -2,11 +2,11 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_core::exchange::Client;
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::model::acl::Acl;
-use treekeeper_core::model::backup::{self, BACKUPS_PATH, DataPart, OriginalZnode, PartName};
-use treekeeper_core::operation::Restore;
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::backup::{self, BACKUPS_PATH, DataPart, OriginalZnode, PartName};
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::operation::Restore;
 
 use crate::process::Session;
 

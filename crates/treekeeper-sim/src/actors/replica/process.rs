@@ -8,17 +8,17 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join;
-use treekeeper_core::code::Code;
 use treekeeper_core::controller::Runtime;
 use treekeeper_core::controller::daemon::{self, Notice, Observer, ObserverTask, Progress};
 use treekeeper_core::controller::signal::Signal;
-use treekeeper_core::model::ZnodePath;
 use treekeeper_core::notification::{Content, Event, Sink, Subscription};
-use treekeeper_core::operation::{Outcome, Timestamp};
-use treekeeper_core::reconciler::{Role, Work};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::reading::Reading;
 use treekeeper_core::report::status::{ClusterStatus, Observations, Summary};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::ZnodePath;
+use treekeeper_sync::operation::{Outcome, Timestamp};
+use treekeeper_sync::reconciler::{Role, Work};
 
 use super::Fleet;
 use super::service::Service;

@@ -7,24 +7,25 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::{Stream, stream};
-use treekeeper_core::action::{Action, ActionRequest};
 use treekeeper_core::admission::{ServiceRules, Trigger, sync_request};
 use treekeeper_core::controller::{
     self, Connection as _, Membership, Round, Run, Runtime, Task, Written, deploy, restore, rollback,
 };
-use treekeeper_core::gate::{Admission, Recurrence};
-use treekeeper_core::intervention::{Command, Ending};
-use treekeeper_core::model::cluster::{ClusterReading, Meaning};
-use treekeeper_core::model::follow_up::{FollowUpStep, Owed, StepResult};
-use treekeeper_core::model::skipped::SkippedReplicas;
-use treekeeper_core::model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
-use treekeeper_core::operation::{Edit, Event, Failure, Mode, Outcome, Receipt, Restore};
-use treekeeper_core::plan::TreeDigest;
 use treekeeper_core::problem::Problem;
 use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member, short_digest};
+use treekeeper_core::report;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::drift::Compared;
-use treekeeper_core::{report, solr};
+use treekeeper_model::model::cluster::{ClusterReading, Meaning};
+use treekeeper_model::model::follow_up::{FollowUpStep, Owed, StepResult};
+use treekeeper_model::model::skipped::SkippedReplicas;
+use treekeeper_model::model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
+use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::gate::{Admission, Recurrence};
+use treekeeper_sync::intervention::{Command, Ending};
+use treekeeper_sync::operation::{Edit, Event, Failure, Mode, Outcome, Receipt, Restore};
+use treekeeper_sync::plan::TreeDigest;
+use treekeeper_sync::solr;
 
 use super::super::operator::act;
 use super::super::treekeeper::{Again, Ask, access, begin_edit, drive, sync};

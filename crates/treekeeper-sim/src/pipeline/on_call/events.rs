@@ -4,12 +4,12 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use memkeeper::database::Restored;
-use treekeeper_core::action::{Action, DrainBody, PauseBody, ResumeBody, RollbackBody};
 use treekeeper_core::controller::Runtime as _;
-use treekeeper_core::gate::Expected;
-use treekeeper_core::model::pauses::Hold;
 use treekeeper_core::promotion::VerdictState;
 use treekeeper_core::report::status::Kind;
+use treekeeper_model::model::pauses::Hold;
+use treekeeper_sync::action::{Action, DrainBody, PauseBody, ResumeBody, RollbackBody};
+use treekeeper_sync::gate::Expected;
 
 use super::operator::{OnCall, SETTLE};
 use crate::actors::{self, Hardware, Plain, Scene};

@@ -4,23 +4,23 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 use std::sync::Arc;
 
-use treekeeper_core::action::{
-    Action, Deployer, HealBody, Overrides, PauseBody, RollbackBody, Step, StepAction, StepKind, Subject,
-    SyncBody,
-};
 use treekeeper_core::controller::store::pauses;
 use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _, rollback};
-use treekeeper_core::exchange::remember_host;
-use treekeeper_core::gate::Blame;
-use treekeeper_core::intervention::Command;
-use treekeeper_core::model::Revision;
-use treekeeper_core::model::cluster::{Drained, RosterEntry};
-use treekeeper_core::model::pauses::{Hold, Pause};
 use treekeeper_core::promotion::{LedgerChange, VerdictState};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::report::remedies::SyncCommand;
 use treekeeper_core::report::status::{ClusterCondition, ClusterStatus, Kind};
+use treekeeper_model::model::Revision;
+use treekeeper_model::model::cluster::{Drained, RosterEntry};
+use treekeeper_model::model::pauses::{Hold, Pause};
+use treekeeper_sync::action::{
+    Action, Deployer, HealBody, Overrides, PauseBody, RollbackBody, Step, StepAction, StepKind, Subject,
+    SyncBody,
+};
+use treekeeper_sync::exchange::remember_host;
+use treekeeper_sync::gate::Blame;
+use treekeeper_sync::intervention::Command;
+use treekeeper_sync::remedies::SyncCommand;
 
 use crate::actors::{self, Fleet, Hardware, Scene, Service};
 use crate::checker::Who;

@@ -1,12 +1,13 @@
 //! The leaves of an expression: literals, names, brackets, and their suffixes.
 
+use treekeeper_model::code::Code;
+
 use super::super::error::{EvalResult, ExpressionError};
 use super::super::lexer::Kind;
 use super::super::limits::NESTING_MAX;
 use super::super::sequence::concatenate;
 use super::super::value::PyValue;
 use super::{Expr, KEYWORDS, Parser, SyntaxNode, unsupported};
-use crate::code::Code;
 use crate::expression::error::limit;
 
 impl Parser<'_> {

@@ -3,11 +3,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::layer::mounts::{DeclaredMount, MountedFile, mount, plan_warnings, strays};
-use crate::layer::{LayerLimits, Vault};
-use crate::model::{
+use treekeeper_model::model::{
     DesiredNode, DesiredTree, Layout, Mounted, NODE_DATA_FILE, NodeId, Part, Tree, ZnodePath,
 };
+
+use crate::layer::mounts::{DeclaredMount, MountedFile, mount, plan_warnings, strays};
+use crate::layer::{LayerLimits, Vault};
 use crate::treefile::GitFilterOutput;
 
 /// The files of one mount that a commit changes, excluding the files that the mount skips.

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::model::{Overlay, Part, Properties, SharedBytes, Text, Value, decode, encode, write_json};
+use treekeeper_model::model::{
+    Overlay, Part, Properties, SharedBytes, Text, Value, decode, encode, write_json,
+};
 
 /// The kind of a source: a tree file or a mount.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -1,12 +1,11 @@
 //! The law of the assembly: evaluating a commit incrementally gives the same tree as evaluating all of its files.
 
 use proptest::prelude::*;
+use treekeeper_model::model::{Layers, Overlay, TreeDigest};
 
 use super::texts::{rules, texts};
 use super::*;
 use crate::layer::evaluate;
-use crate::model::TreeDigest;
-use crate::model::{Layers, Overlay};
 
 const NAMES: [&str; 6] = [
     "base/a.zk",

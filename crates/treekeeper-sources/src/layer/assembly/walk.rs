@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::merge::{self, BASE, Origin};
-use crate::layer::{Rules, vault};
-use crate::model::{
+use treekeeper_model::model::{
     DesiredNode, NodeId, Overlay, Pair, Part, RESERVED_ROOTS, RootScope, SharedBytes, Tree, ZnodePath,
 };
+
+use super::merge::{self, BASE, Origin};
+use crate::layer::{Rules, vault};
 
 /// A tree file or a mount, before and after a commit.
 pub(super) struct Source {

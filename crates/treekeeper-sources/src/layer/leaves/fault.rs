@@ -3,7 +3,8 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::code::Code;
+use treekeeper_model::code::Code;
+
 use crate::document::graph::GraphError;
 use crate::treefile::{Diagnostic, Label, SourceFile};
 

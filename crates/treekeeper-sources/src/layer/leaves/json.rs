@@ -2,13 +2,13 @@
 //! spelling.
 
 use serde::de::IgnoredAny;
+use treekeeper_model::model::Separator;
+use treekeeper_model::model::text_file::text_start;
 
 use super::{Fault, Reading, nested};
 use crate::document::graph::{Builder, CollectionKind, Value};
 use crate::document::json_error;
 use crate::layer::LayerLimits;
-use crate::model::Separator;
-use crate::model::text_file::text_start;
 
 /// Returns the one document of a text, or none if it is blank.
 pub(super) fn read(text: &str, separator: Separator, limits: &LayerLimits) -> Result<Reading, Fault> {

@@ -6,8 +6,9 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
+use treekeeper_model::model::spring::indexes;
+
 use super::{Fault, Leaf, property_name};
-use crate::model::spring::indexes;
 
 /// The keys of the documents or layers after the current one.
 #[derive(Default)]

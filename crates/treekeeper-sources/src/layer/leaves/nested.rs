@@ -2,12 +2,13 @@
 
 use std::ops::Range;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Separator;
+
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, slash_in_key};
-use crate::code::Code;
 use crate::document::graph::{Graph, Value};
 use crate::document::yaml;
 use crate::layer::LayerLimits;
-use crate::model::Separator;
 
 /// Returns the documents of a YAML file.
 pub(super) fn of_yaml(text: &str, separator: Separator, limits: &LayerLimits) -> Result<Reading, Fault> {

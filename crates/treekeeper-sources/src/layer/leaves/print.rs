@@ -2,9 +2,10 @@
 
 use std::fmt::Write;
 
+use treekeeper_model::model::{LiveTree, NodeId, check_name};
+
 use super::profiles::activation;
 use crate::layer::LayerLimits;
-use crate::model::{LiveTree, NodeId, check_name};
 use crate::treefile::LeftOut;
 
 /// A live subtree as a `leaves` file.

@@ -2,8 +2,9 @@
 //!
 //! Only the mount selects profiles: `spring.profiles.active` in a file is an ordinary key.
 
+use treekeeper_model::code::Code;
+
 use super::{Fault, Leaf, property_name};
-use crate::code::Code;
 
 /// The maximum nesting of parentheses and negations.
 const DEPTH_MAX: usize = 32;

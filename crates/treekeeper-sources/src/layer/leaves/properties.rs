@@ -4,13 +4,14 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::ops::Range;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Separator;
+use treekeeper_model::model::text_file::text_start;
+
 use super::profiles::activation;
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, slash_in_key};
-use crate::code::Code;
 use crate::document::latin1;
 use crate::document::properties::{self, BLANKS, Entry};
-use crate::model::Separator;
-use crate::model::text_file::text_start;
 use crate::treefile::is_conflict_marker;
 
 const BACKSLASH_HELP: &str = "write a backslash as \\\\";

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::spring::{indexes, list_of};
+
 use super::fault::Fault;
 use super::{DIAGNOSTICS_MAX, Leaf, property_name};
-use crate::code::Code;
-use crate::model::ZnodePath;
-use crate::model::spring::{indexes, list_of};
 
 /// The properties that Spring needs before it reads ZooKeeper, in their uniform spelling.
 const EARLY_PROPERTIES: [&str; 8] = [

@@ -5,10 +5,10 @@ mod spring;
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
+use treekeeper_model::model::{DataVersion, LiveNode, LiveTree, Tree};
 
 use super::*;
 use crate::document::{Document, Format};
-use crate::model::{DataVersion, LiveNode, LiveTree, Tree};
 
 /// Reads a file with a mount that has these further keys.
 fn read(name: &str, bytes: &[u8], keys: &str) -> Result<Leaves, Vec<Diagnostic>> {

@@ -1,7 +1,8 @@
 //! Export of a live tree as files that mount back to the same tree.
 
+use treekeeper_model::model::{LiveTree, NODE_DATA_FILE, NodeId, SharedBytes, check_name};
+
 use crate::layer::LayerLimits;
-use crate::model::{LiveTree, NODE_DATA_FILE, NodeId, SharedBytes, check_name};
 use crate::treefile::{GitFilterOutput, LeftOut};
 
 /// The longest name of a file.

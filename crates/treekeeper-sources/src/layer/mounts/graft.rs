@@ -3,14 +3,15 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_model::model::{
+    DesiredNode, DesiredTree, KEEP_FILE, Layout, Mounted, NODE_DATA_FILE, NodeId, SOLR_DATA_FILE,
+    SharedBytes, ZnodePath, printable,
+};
+
 use super::{DIAGNOSTICS_MAX, DeclaredMount, MountedFile};
 use super::{refusal, strays};
 use crate::layer::refusal::Limit;
 use crate::layer::{LayerLimits, leaves};
-use crate::model::{
-    DesiredNode, DesiredTree, KEEP_FILE, Layout, Mounted, NODE_DATA_FILE, NodeId, SOLR_DATA_FILE,
-    SharedBytes, ZnodePath, printable,
-};
 use crate::treefile::{Diagnostic, GitFilterOutput, SourceFile};
 
 /// The maximum number of warnings per mount that plans and syncs print; `validate` prints the others too.
@@ -166,7 +167,7 @@ impl Grafter<'_> {
         let (of_spring, others): (Vec<_>, Vec<_>) = warnings
             .iter()
             .cloned()
-            .partition(|it| it.code == crate::code::Code::SPRING_KEY);
+            .partition(|it| it.code == treekeeper_model::code::Code::SPRING_KEY);
         self.desired.add_mount(Mounted {
             at: at.clone(),
             trims: declared.mount.trim,
@@ -210,8 +211,8 @@ impl Grafter<'_> {
 
         let mut warnings: Vec<_> = read.iter().flat_map(|it| it.warnings.clone()).collect();
         let mount = &layers[layers.len() - 1].0.mount;
-        let spring_at =
-            Some(&mount.at).filter(|at| mount.content_warnings && crate::model::spring::is_in_root(at));
+        let spring_at = Some(&mount.at)
+            .filter(|at| mount.content_warnings && treekeeper_model::model::spring::is_in_root(at));
         let (mut joined, of_spring) = leaves::overlaid(read, spring_at).unwrap_or_else(|found| {
             self.found.extend(found);
             (Vec::new(), Vec::new())

@@ -19,8 +19,9 @@ pub use graft::mount;
 pub(super) use graft::plan_warnings;
 pub use unmounted::unmounted_warning;
 
+use treekeeper_model::model::{Layout, Mount, SharedBytes, check_name};
+
 use super::{LayerLimits, Leaves};
-use crate::model::{Layout, Mount, SharedBytes, check_name};
 use crate::treefile::{Diagnostic, Label, SourceFile};
 
 /// The maximum number of diagnostics for one mount: more than a hundred errors do not help.

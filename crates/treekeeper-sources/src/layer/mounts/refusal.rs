@@ -2,11 +2,12 @@
 //!
 //! This module makes no decisions. `explain` describes each code in detail.
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::file_path::below;
+use treekeeper_model::model::{RESERVED_ROOTS, ZnodePath};
+
 use super::{DeclaredMount, Kind, MountEntry};
-use crate::code::Code;
 use crate::layer::refusal::Limit;
-use crate::model::file_path::below;
-use crate::model::{RESERVED_ROOTS, ZnodePath};
 use crate::treefile::{Diagnostic, GitFilterOutput, Label};
 
 fn diagnostic(code: Code, message: String, primary: Label, help: String) -> Diagnostic {

@@ -4,10 +4,10 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{KEEP_FILE, SOLR_DATA_FILE, printable};
+
 use super::{DeclaredMount, refusal};
-use crate::code::Code;
-use crate::model::printable;
-use crate::model::{KEEP_FILE, SOLR_DATA_FILE};
 use crate::treefile::Diagnostic;
 
 /// Names of files and directories of git, macOS, Windows and KDE.

@@ -3,12 +3,13 @@
 use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{Ciphertext, DesiredTree, SharedBytes, ZnodePath};
+
 use super::{Finding, content};
-use crate::code::Code;
 use crate::document::{Document, Format, entities};
-use crate::model::protect::Glob;
-use crate::model::secret::SecretNames;
-use crate::model::{Ciphertext, DesiredTree, SharedBytes, ZnodePath};
 use crate::treefile::unresolved_conflict;
 
 /// Shorter data cannot hold ciphertext or a conflict.

@@ -1,10 +1,10 @@
 //! The faults of Dubbo's rules that no schema can describe: their names, and the form of their YAML.
 
 use serde_json::Value;
+use treekeeper_model::model::dubbo::{KINDS, RuleKind, is_center, is_interface};
+use treekeeper_model::model::{DesiredTree, NodeId, ZnodePath};
 
 use crate::document::{Document, Format, yaml};
-use crate::model::dubbo::{KINDS, RuleKind, is_center, is_interface};
-use crate::model::{DesiredTree, NodeId, ZnodePath};
 
 /// The way to turn a rule off.
 pub(super) const EMPTY_ADVICE: &str =

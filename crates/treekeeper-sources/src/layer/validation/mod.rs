@@ -23,15 +23,16 @@ pub use schema::ReadSchema;
 pub use sources::Sources;
 pub use wildcards::wildcard_warning;
 
-use self::content::Inspector;
-use crate::code::Code;
-use crate::document::Format;
-use crate::model::dubbo::{RuleKind, is_center};
-use crate::model::protect::Glob;
-use crate::model::secret::SecretNames;
-use crate::model::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::dubbo::{RuleKind, is_center};
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{
     DesiredTree, Encrypted, NodeId, Ownership, SharedBytes, ZnodePath, file_path, json_fault, printable,
 };
+
+use self::content::Inspector;
+use crate::document::Format;
 use crate::treefile::{Diagnostic, Label};
 
 /// The maximum number of findings for one tree.

@@ -10,11 +10,11 @@ use jsonschema::error::ValidationErrorKind;
 use jsonschema::{ReferencingError, Retrieve, Uri, ValidationError, Validator};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::printable;
 
 use super::finding::{pointer_of, printed};
-use crate::code::Code;
 use crate::document::{Document, Format};
-use crate::model::printable;
 use crate::treefile::{Diagnostic, Label, SourceFile};
 
 /// The base URI of the repository root. It has a path, so that a reference can't climb above the root unnoticed.

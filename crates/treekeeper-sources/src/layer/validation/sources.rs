@@ -4,10 +4,11 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::secret::{MASK, has_secrets};
+use treekeeper_model::model::{Layout, Mount, file_path};
+
 use super::Finding;
 use crate::layer::{DeclaredMount, Rules, leaves, origins};
-use crate::model::secret::{MASK, has_secrets};
-use crate::model::{Layout, Mount, file_path};
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, Label, SourceFile};
 
 /// The files that a desired tree was made of.

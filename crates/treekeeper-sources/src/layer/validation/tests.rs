@@ -1,10 +1,10 @@
 //! Tests of validation rules: the documents that pass, and the diagnostics for the others.
 
 use insta::assert_snapshot;
+use treekeeper_model::model::secret::SecretNames;
 
 use super::*;
 use crate::layer::{self, DeclaredMount, MountedFile, Rules};
-use crate::model::secret::SecretNames;
 use crate::treefile::SourceFile;
 
 /// Returns what a rule says about the znode `/m/NAME`; the first of `schemas` is its schema.

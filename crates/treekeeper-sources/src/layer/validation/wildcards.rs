@@ -1,7 +1,8 @@
 //! Warnings about globs that use the wildcards of other programs, and so match only literally.
 
-use crate::code::Code;
-use crate::model::printable;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::printable;
+
 use crate::treefile::{Diagnostic, Label};
 
 /// Returns the warning about a glob that is written at `label`, if it has an unsupported wildcard.

@@ -6,8 +6,9 @@
 use std::iter;
 use std::ops::Range;
 
-use crate::model::secret::SecretNames;
-use crate::model::text_file::{readable, text_start};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::text_file::{readable, text_start};
+
 use crate::treefile::diagnostic::shown_line;
 use crate::treefile::secrets::secrets_in_file;
 

@@ -6,11 +6,12 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::secret::{MASK, SecretNames, apart, secret_in_broken_line};
+use treekeeper_model::model::text_file::text_start;
+use treekeeper_model::model::unprintable;
+
 use super::{Diagnostic, Label};
-use crate::code::Code;
-use crate::model::secret::{MASK, SecretNames, apart, secret_in_broken_line};
-use crate::model::text_file::text_start;
-use crate::model::unprintable;
 use crate::treefile::secrets::secrets_in_line;
 
 /// How many characters of a line are shown.
@@ -360,7 +361,8 @@ impl<'a> ShownLine<'a> {
 mod tests {
     use std::sync::Arc;
 
-    use crate::model::secret::SecretNames;
+    use treekeeper_model::model::secret::SecretNames;
+
     use crate::treefile::{ParseLimits, SourceFile, parse};
 
     /// Returns the regions of what is wrong with a file, as `line:first-behind`.

@@ -3,8 +3,9 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
+use treekeeper_model::model::{Value, write_json};
+
 use super::{Content, RenderError};
-use crate::model::{Value, write_json};
 
 /// Returns the subtree as Java's `Properties` read it, in ASCII.
 pub(super) fn properties(content: &Content) -> Result<Vec<u8>, RenderError> {

@@ -7,9 +7,9 @@ use std::collections::BTreeMap;
 
 use minijinja::machinery::{Instruction, get_compiled_template};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior, Value as Shown};
+use treekeeper_model::model::Value;
 
 use super::{Content, RenderError};
-use crate::model::Value;
 
 /// The maximum number of steps for one template: a loop over all znodes takes far fewer.
 const STEPS_MAX: u64 = 20_000_000;

@@ -1,9 +1,10 @@
 //! One subtree in every format, and the content that each format can't represent.
 
+use treekeeper_model::model::links::{KnownZnodes, LinkError};
+use treekeeper_model::model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath, decode};
+
 use super::*;
 use crate::convergence::content::{Subtree, linked, property_links};
-use crate::model::links::{KnownZnodes, LinkError};
-use crate::model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath, decode};
 
 /// Returns a tree of znodes, each a path and its data; those of sessions begin with `~`.
 fn tree(nodes: &[(&str, &str)]) -> LiveTree {

@@ -2,12 +2,13 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::{ClusterVersion, DataVersion, Value};
+
 use super::machine::{Machine, Note, SessionError};
 use super::state::{Agent, Halt, OrHalt, first};
 use super::turn::Turn;
 use crate::convergence::{DEPLOYING, Failed, says_deploying};
 use crate::exchange::host_node::is_asked_for;
-use crate::model::{ClusterVersion, DataVersion, Value};
 
 /// The outcome of a deploy or of one attempt.
 enum Ended {

@@ -4,12 +4,12 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use jiff::Timestamp;
+use treekeeper_model::model::{DataVersion, Value, ZnodePath};
 
 use crate::convergence::restore::SeenWrites;
 use crate::convergence::rollout::Parallel;
 use crate::convergence::{Convergence, Failed};
 use crate::exchange::Client;
-use crate::model::{DataVersion, Value, ZnodePath};
 
 /// The settings of an agent that its protocol depends on.
 #[derive(Clone, Debug)]

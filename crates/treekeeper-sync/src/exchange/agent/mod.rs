@@ -12,12 +12,13 @@ mod twin;
 
 use std::time::Duration;
 
+use state::{OrHalt, POLL_INTERVAL, any};
+use treekeeper_model::model::cluster::{HOLDING, HostsNode};
+use treekeeper_model::model::{DataVersion, Value};
+
 use super::Client;
 use super::host_node::{read_carried, watch_hosts};
 use crate::convergence::{AgentStep, Rest, WAITING};
-use crate::model::cluster::{HOLDING, HostsNode};
-use crate::model::{DataVersion, Value};
-use state::{OrHalt, POLL_INTERVAL, any};
 
 pub use machine::{Machine, Note, Rules, SessionError, WaitOutcome, Watch};
 pub use state::{Agent, Halt, first};

@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::cluster::INITIAL_VERSION;
+use treekeeper_model::model::{ClusterVersion, DataVersion, Value, printable};
+
 use super::machine::{Machine, Note};
 use super::state::{Agent, Halt, OrHalt, POLL_INTERVAL, first};
 use crate::exchange::host_node::{Claim, claim_host, watch_hosts};
 use crate::exchange::{Client, Fault};
-use crate::model::cluster::INITIAL_VERSION;
-use crate::model::{ClusterVersion, DataVersion, Value, printable};
 use crate::operation::OpFault;
 
 /// The polling interval for another session's release of the host's znode, and for the end of our session during a

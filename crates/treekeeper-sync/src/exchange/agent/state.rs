@@ -5,9 +5,10 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
+use treekeeper_model::model::{Revision, ZnodePath};
+
 use super::machine::{Machine, Note, SessionError};
 use crate::convergence::{Convergence, HostRecord};
-use crate::model::{Revision, ZnodePath};
 
 /// The interval at which a waiting agent polls, even if no watch has fired.
 pub(super) const POLL_INTERVAL: Duration = Duration::from_secs(30);

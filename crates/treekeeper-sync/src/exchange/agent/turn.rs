@@ -4,6 +4,10 @@
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use treekeeper_model::model::cluster::{Fleet, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
+use treekeeper_model::model::{
+    ClusterVersion, NAMED_MAX, Observed, RecordFault, Revision, Value, ZnodePath, listed, printable,
+};
 
 use super::machine::{Machine, SessionError, WaitOutcome, Watch};
 use super::presence::ServerClock;
@@ -15,10 +19,6 @@ use crate::exchange::Client;
 use crate::exchange::agent_locks::{self, AgentLock, Position};
 use crate::exchange::roster::entry_path;
 use crate::exchange::slots::{Slot, free_slots_of};
-use crate::model::cluster::{Fleet, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
-use crate::model::{
-    ClusterVersion, NAMED_MAX, Observed, RecordFault, Revision, Value, ZnodePath, listed, printable,
-};
 use crate::operation::Scope;
 
 /// The locks and slots held during a deploy. All hosts acquire them in this order, which prevents deadlock.

@@ -3,14 +3,15 @@
 
 use std::time::Duration;
 
+use treekeeper_model::model::cluster::{Deploying, LastDeploy, RosterEntry};
+use treekeeper_model::model::{ClusterVersion, DataVersion, Revision, utc};
+
 use super::machine::{Machine, SessionError};
 use super::state::{Agent, Halt, OrHalt};
 use crate::convergence::slot::{self, Holder};
 use crate::exchange::Client;
 use crate::exchange::agent_locks::AgentLock;
 use crate::exchange::roster::{entry_path, remember_host};
-use crate::model::cluster::{Deploying, LastDeploy, RosterEntry};
-use crate::model::{ClusterVersion, DataVersion, Revision, utc};
 
 impl<M: Machine> Agent<M> {
     /// Writes to the roster that this host is in service and deploys nothing now. A failure is only logged.

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use proptest::prelude::*;
+use treekeeper_model::model::{DataVersion, SharedBytes, Zxid};
 
 use super::*;
-use crate::model::{DataVersion, SharedBytes, Zxid};
 
 /// A server with one watcher, whose reports are on their way for a while.
 #[derive(Default)]

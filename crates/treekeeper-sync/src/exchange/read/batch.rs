@@ -1,8 +1,9 @@
 //! The reads that are sent together, with their paths spelled out, so that a lost request can be rebuilt.
 
+use treekeeper_model::model::{LiveTree, NodeId};
+
 use super::expected::ExpectedNode;
 use crate::exchange::Found;
-use crate::model::{LiveTree, NodeId};
 
 /// A read still to be done.
 #[derive(Debug)]

@@ -18,15 +18,18 @@ use std::time::Duration;
 pub use batch::{Answer, Batch, ReadKind};
 pub use expected::Expected;
 
+use smart_default::SmartDefault;
+use treekeeper_model::model::{
+    DataVersion, LiveNode, LiveTree, NodeId, Ownership, SharedBytes, ZnodePath, Zxid,
+};
+
 use self::batch::{Parent, Pending};
 use self::expected::ExpectedNode;
 use self::guesses::{GuessState, Guesses};
 use self::window::Window;
 use super::{Fault, Found, Stat};
-use crate::model::{DataVersion, LiveNode, LiveTree, NodeId, Ownership, SharedBytes, ZnodePath, Zxid};
 use crate::operation::{OpFault, Scope};
 use crate::plan::JUTE_MAXBUFFER;
-use smart_default::SmartDefault;
 
 /// How many reads a request holds.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use treekeeper_model::model::Tree;
+
 use super::*;
-use crate::model::Tree;
 
 /// A server: each znode with its czxid and pzxid.
 #[derive(Clone, Default)]
@@ -244,7 +245,7 @@ fn no_multi_read_follows_one_that_was_lost() {
 
 #[test]
 fn data_that_are_as_expected_are_kept_once_and_others_as_they_were_read() {
-    let node = |data: &str| crate::model::DesiredNode {
+    let node = |data: &str| treekeeper_model::model::DesiredNode {
         data: data.as_bytes().into(),
     };
     let mut desired = Tree::new(node(""));

@@ -7,6 +7,8 @@ mod writes;
 
 use std::sync::Arc;
 
+use treekeeper_model::model::backup::{self, BACKUPS_PATH};
+
 use super::evaluate::Subject;
 use super::lock::Lock;
 use super::planning::CheckedPlan;
@@ -16,10 +18,7 @@ use super::run::{End, Run, Setback};
 use super::transactions::Assembler;
 use super::transactions::acl_phase::probes;
 use super::{Backup, CommitAnswer, Commitment, Event, Failure, Op, Outcome, Unsaved};
-use crate::model::backup;
-use crate::model::backup::BACKUPS_PATH;
-use crate::plan;
-use crate::plan::Plan;
+use crate::plan::{self, Plan};
 
 /// Backs up the data that the plan overwrites, and returns the plan's transactions, which may include that backup.
 pub async fn save(

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::backup::{BACKUPS_PATH, Part, PartName, pending_path};
-use crate::model::cluster::ClusterReading;
-use crate::model::{SecretPaths, backup};
+use treekeeper_model::model::SecretPaths;
+use treekeeper_model::model::backup::{self, BACKUPS_PATH, Part, PartName, pending_path};
+use treekeeper_model::model::cluster::ClusterReading;
+
 use crate::operation::evaluate::Subject;
 use crate::operation::progress::Progress;
 use crate::operation::progress::store::StoreChanges;

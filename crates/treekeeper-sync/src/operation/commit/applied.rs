@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::model::acl::Acl;
-use crate::model::cluster::ClusterReading;
-use crate::model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::{NAMED_MAX, ZnodePath, listed, printable};
+
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
 use crate::operation::run::Run;

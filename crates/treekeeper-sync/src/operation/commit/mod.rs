@@ -5,15 +5,16 @@ pub mod lost_reply;
 
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{ZnodePath, printable};
+
 use super::lock::Lock;
 use super::progress::Progress;
 use super::read::Reading;
 use super::run::{End, Run, Setback};
 use super::transactions::acl_phase::is_probe;
 use super::{CommitAnswer, Commitment, Denial, Failure, OpFault, Right};
-use crate::code::Code;
 use crate::gate::Blocker;
-use crate::model::{ZnodePath, printable};
 use crate::plan::acls::AclFault;
 
 pub use applied::report_applied;

@@ -6,10 +6,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_model::model::cluster::{LeftCommits, Phase};
+use treekeeper_model::model::{DesiredTree, Intent, OnDrift, Ownership, Revision};
+
 use super::{Deployment, Evaluated};
 use crate::gate::Relation;
-use crate::model::cluster::{LeftCommits, Phase};
-use crate::model::{DesiredTree, Intent, OnDrift, Ownership, Revision};
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
 use crate::operation::{CommitChoice, FailureKind, Scope};

@@ -3,13 +3,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::{Deployment, Evaluated};
-use crate::code::Code;
-use crate::model::remedy::Fix;
-use crate::model::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::model::{
     Bump, Ciphertext, DesiredNode, DesiredTree, Ownership, OwnershipRule, RuleSource, SecretPaths, Share,
     Tree, printable,
 };
+
+use super::{Deployment, Evaluated};
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
 use crate::operation::{Failure, Mode, Receipt};

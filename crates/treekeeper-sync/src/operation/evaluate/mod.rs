@@ -6,6 +6,9 @@ mod roots;
 
 use std::sync::Arc;
 
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::{Bump, DesiredTree, Redaction};
+
 use self::earlier::EarlierCommits;
 use super::fetch::Resolved;
 use super::fetch::versions::Versions;
@@ -13,8 +16,6 @@ use super::read::Reading;
 use super::run::{End, Run};
 use super::{Context, EditOptions, Mode, Outcome, SyncOptions, ValidFiles};
 use crate::gate::{Policy, Recurrence, Target};
-use crate::model::cluster::ClusterReading;
-use crate::model::{Bump, DesiredTree, Redaction};
 use crate::plan::TreeDigest;
 
 /// The source of an operation's changes.

@@ -2,11 +2,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{ClusterState, RootNames};
+use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::model::{RUN_TIME_ROOTS, RootScope, ZnodePath, printable, run_time_root};
+
 use super::Deployment;
-use crate::code::Code;
-use crate::model::cluster::{ClusterState, RootNames};
-use crate::model::remedy::Fix;
-use crate::model::{RUN_TIME_ROOTS, RootScope, ZnodePath, printable, run_time_root};
 use crate::operation::read::unusable::reserved_for_hosts;
 use crate::operation::{Failure, Receipt};
 

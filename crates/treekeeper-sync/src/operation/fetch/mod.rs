@@ -3,15 +3,16 @@
 mod source;
 pub mod versions;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::remedy::FileRemedy;
+use treekeeper_model::model::{Intent, Revision};
+
 use self::versions::Versions;
 use super::read::Reading;
 use super::read::unusable::unusable_hosts;
 use super::run::{End, Run};
 use super::{CommitChoice, Event, Failure, Fetched, KnownCommits, Mode, Outcome, Scope, SyncOptions};
-use crate::code::Code;
 use crate::gate::{Relation, Target};
-use crate::model::remedy::FileRemedy;
-use crate::model::{Intent, Revision};
 
 /// The commit to deploy.
 pub struct Resolved {

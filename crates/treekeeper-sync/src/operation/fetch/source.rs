@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::cluster::{ClusterState, Meaning};
+use treekeeper_model::model::{Layers, Revision, history};
+
 use super::versions::Versions;
-use crate::model::cluster::{ClusterState, Meaning};
-use crate::model::{Layers, Revision, history};
 use crate::operation::{FilesRequest, Scope};
 
 impl Versions<'_> {

@@ -6,12 +6,13 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::sync::Arc;
 
+use treekeeper_model::model::acl::{ALL, Acl, Identity, READ};
+use treekeeper_model::model::acl_rules::{AclMode, SELF};
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::{DesiredTree, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
+
 use super::restored_acls::{closed_parents, keep_secrets_closed, open_parents};
 use crate::gate::{Blocker, Policy};
-use crate::model::acl::{ALL, Acl, Identity, READ};
-use crate::model::acl_rules::{AclMode, SELF};
-use crate::model::cluster::ClusterReading;
-use crate::model::{DesiredTree, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
 use crate::operation::evaluate::Deployment;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};

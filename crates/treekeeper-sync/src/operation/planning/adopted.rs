@@ -7,11 +7,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 use std::mem::take;
 
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::backup::OriginalZnode;
+use treekeeper_model::model::{DesiredTree, LiveTree, NodeId, ZnodePath};
+
 use super::restore;
 use super::undone::has_data_of;
-use crate::model::acl::Acl;
-use crate::model::backup::OriginalZnode;
-use crate::model::{DesiredTree, LiveTree, NodeId, ZnodePath};
 use crate::operation::Restore;
 use crate::operation::evaluate::Deployment;
 use crate::plan::{Change, Plan};

@@ -1,8 +1,9 @@
 //! The `[[allow]]` entries of a commit: which of them count, what they lift, and why the others do not.
 
+use treekeeper_model::model::{Allowance, Allowed, Intent, ZnodePath};
+
 use super::configsets::SolrCheck;
 use crate::gate::Relation;
-use crate::model::{Allowance, Allowed, Intent, ZnodePath};
 use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
 use crate::plan::{self, Change, OrphanReason, OverBudget, Plan};

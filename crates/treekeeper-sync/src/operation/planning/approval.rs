@@ -2,8 +2,9 @@
 
 use std::mem::take;
 
+use treekeeper_model::model::{ZnodePath, Zxid};
+
 use super::CheckedPlan;
-use crate::model::{ZnodePath, Zxid};
 use crate::operation::progress::Progress;
 use crate::operation::run::{End, Run, Setback};
 use crate::operation::{ApprovalRequest, Goal, Hook, OpFault, Operation, Outcome, Receipt};

@@ -2,12 +2,14 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::Rollout;
+use treekeeper_model::model::protect::Protection;
+use treekeeper_model::model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable};
+use treekeeper_sources::document::Format;
+
 use super::{Draft, saved};
-use crate::code::Code;
-use crate::gate::{Blocker, Recurrence, Withheld};
-use crate::model::cluster::Rollout;
-use crate::model::protect::Protection;
-use crate::model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable};
+use crate::gate::{self, Blocker, Recurrence, Withheld};
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
@@ -15,9 +17,7 @@ use crate::operation::read::unusable::reserved_for_hosts;
 use crate::operation::run::{End, Run};
 use crate::operation::types::denial;
 use crate::operation::{Event, Failure, Goal, Mode, Receipt};
-use crate::plan::{Change, OrphanReason, OverBudget, Plan, Secrets, TakeoverLosses};
-use crate::{gate, plan};
-use treekeeper_sources::document::Format;
+use crate::plan::{self, Change, OrphanReason, OverBudget, Plan, Secrets, TakeoverLosses};
 
 /// Checks the plan of a sync, and adds its warnings to the receipt.
 pub(super) fn check_sync(

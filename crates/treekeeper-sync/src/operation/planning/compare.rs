@@ -3,16 +3,18 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::model::cluster::Phase;
-use crate::model::protect::Protection;
-use crate::model::{Allowed, DesiredTree, LiveTree, OnDrift, Revision, ZnodePath};
+use treekeeper_model::model::cluster::Phase;
+use treekeeper_model::model::protect::Protection;
+use treekeeper_model::model::{Allowed, DesiredTree, LiveTree, OnDrift, Revision, ZnodePath};
+use treekeeper_sources::layer;
+
+use crate::gate;
 use crate::operation::evaluate::earlier::IntermediateCommits;
 use crate::operation::evaluate::{Deployment, Evaluated};
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
 use crate::operation::{Event, Mode, Scope};
-use crate::plan::{DiffCache, DiffOptions, Plan, Protections, TreeDigest};
-use crate::{gate, layer, plan};
+use crate::plan::{self, DiffCache, DiffOptions, Plan, Protections, TreeDigest};
 
 /// The maximum number of commits searched for a live value, newest first: each is evaluated under the lock.
 const BETWEEN_MAX: usize = 50;

@@ -3,8 +3,9 @@
 use std::collections::BTreeSet;
 use std::mem::take;
 
+use treekeeper_model::model::{Allowed, Intent, LiveTree, ZnodePath, printable};
+
 use crate::gate::Blocker;
-use crate::model::{Allowed, Intent, LiveTree, ZnodePath, printable};
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;

@@ -5,8 +5,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use treekeeper_model::model::{DesiredTree, LiveTree, Revision, ZnodePath};
+
 use crate::gate::{Blocker, Conflicts, Relation};
-use crate::model::{DesiredTree, LiveTree, Revision, ZnodePath};
 use crate::operation::evaluate::Deployment;
 use crate::plan::{Change, DriftCheck, Plan, Secrets, both_sides};
 

@@ -1,7 +1,8 @@
 //! Drift handling in a sync (`on_drift`).
 
+use treekeeper_model::model::{Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, printable};
+
 use crate::gate::Blocker;
-use crate::model::{Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, printable};
 use crate::operation::evaluate::Deployment;
 use crate::operation::{Mode, Receipt};
 use crate::plan::{DriftCheck, Origins, Plan};

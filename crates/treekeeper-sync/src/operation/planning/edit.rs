@@ -2,15 +2,15 @@
 //!
 //! Edits use the same planner, lock and fence as a sync, and never mark `/hosts`.
 
-use crate::code::Code;
-use crate::model::remedy::Fix;
-use crate::model::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::model::{
     LiveNode, LiveTree, NodeData, SharedBytes, Text, Value, ZnodePath, decode, encode, printable,
 };
+
 use crate::operation::types::denial;
 use crate::operation::{Edit, EditOptions, Failure, Scope};
-use crate::plan;
-use crate::plan::{Change, DiffOptions, Plan, nested_cluster_markers};
+use crate::plan::{self, Change, DiffOptions, Plan, nested_cluster_markers};
 
 /// Returns the plan of an edit.
 pub fn plan(options: &EditOptions, live: &LiveTree) -> Result<Plan, Failure> {
@@ -61,7 +61,7 @@ pub fn scope(options: &EditOptions) -> Scope {
 fn missing(path: &ZnodePath) -> Failure {
     Failure::new(format!(
         "there is no znode {}",
-        crate::model::printable(path.as_str())
+        treekeeper_model::model::printable(path.as_str())
     ))
     .with_code(Code::NO_NODE)
     .with_remedy(Fix::CreateZnode)
@@ -88,7 +88,7 @@ fn with_properties(path: &ZnodePath, changes: &[(Text, Value)], live: &LiveTree)
     for (key, value) in changes {
         properties.set(key.clone(), value.clone());
     }
-    let shown = crate::model::printable(path.as_str());
+    let shown = treekeeper_model::model::printable(path.as_str());
     let data = encode(&properties).map_err(|error| Failure::new(format!("cannot set {shown}: {error}")))?;
     let is_same = decode(&data) == decode(&node.data);
     Ok(with_data(path, node, data.into(), is_same))

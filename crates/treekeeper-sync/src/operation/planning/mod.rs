@@ -21,6 +21,9 @@ mod undone;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::{Intent, LiveTree, ZnodePath};
+
 use self::configsets::SolrCheck;
 use super::evaluate::Subject;
 use super::progress::Progress;
@@ -28,10 +31,7 @@ use super::read::Reading;
 use super::run::{End, Run};
 use super::{EditOptions, Event, Mode, Outcome};
 use crate::gate::Blocker;
-use crate::model::acl::Acl;
-use crate::model::{Intent, LiveTree, ZnodePath};
-use crate::plan;
-use crate::plan::{Plan, WireSizes};
+use crate::plan::{self, Plan, WireSizes};
 
 pub use approval::approve;
 

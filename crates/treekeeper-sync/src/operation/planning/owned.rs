@@ -1,7 +1,8 @@
 //! Warnings about a commit's edits of `create_only` and ignored files, which no sync applies.
 
-use crate::code::Code;
-use crate::model::{LiveTree, NAMED_REVIEW_MAX, NodeId, OwnershipRule, Share, printable};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{LiveTree, NAMED_REVIEW_MAX, NodeId, OwnershipRule, Share, printable};
+
 use crate::operation::Mode;
 use crate::operation::evaluate::Deployment;
 use crate::operation::run::Run;

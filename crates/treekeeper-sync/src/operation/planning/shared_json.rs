@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::code::Code;
-use crate::model::{
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{
     DesiredTree, Intent, KeyMerge, NAMED_MAX, OnDrift, json_bytes, json_fault, json_object, listed, printable,
 };
+
 use crate::operation::evaluate::Deployment;
 use crate::operation::{Failure, Receipt};
 use crate::plan::{Change, DriftCheck, Plan};

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::protect::Glob;
-use crate::model::spring::{is_in_root, items_of, list_of};
-use crate::model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, listed, printable};
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::spring::{is_in_root, items_of, list_of};
+use treekeeper_model::model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, listed, printable};
+
 use crate::plan::{Change, Plan};
 
 /// Returns the warnings about the changed mounts, and about changed lists with ignored members; safe to print.

@@ -2,11 +2,12 @@
 
 use std::collections::BTreeSet;
 
-use crate::gate;
-use crate::model::{
+use treekeeper_model::model::{
     DesiredTree, Intent, LiveTree, NAMED_REVIEW_MAX, NodeId, RootScope, Subtrees, ZnodePath, decode, listed,
     printable,
 };
+
+use crate::gate;
 use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
 use crate::plan::{Change, OrphanReason, Plan};

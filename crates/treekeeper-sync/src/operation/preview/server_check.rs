@@ -6,9 +6,10 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use crate::model::cluster::{ClusterReading, HostsNode, LockStyle, StateNode, StateReading};
-use crate::model::lock_queue::Queue;
-use crate::model::{DataVersion, Observed, ZnodePath, Zxid};
+use treekeeper_model::model::cluster::{ClusterReading, HostsNode, LockStyle, StateNode, StateReading};
+use treekeeper_model::model::lock_queue::Queue;
+use treekeeper_model::model::{DataVersion, Observed, ZnodePath, Zxid};
+
 use crate::operation::evaluate::Subject;
 use crate::operation::lock::Lock;
 use crate::operation::planning::CheckedPlan;
@@ -19,8 +20,7 @@ use crate::operation::transactions::Assembler;
 use crate::operation::{
     Absent, CheckOutcome, Commitment, Op, OpFault, Refusal, ServerCheckAnswer, Transaction,
 };
-use crate::plan;
-use crate::plan::Plan;
+use crate::plan::{self, Plan};
 
 /// Asks the server whether it would accept the plan.
 pub async fn check(

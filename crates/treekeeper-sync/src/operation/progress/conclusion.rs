@@ -2,11 +2,12 @@
 
 use std::mem::take;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::Intent;
+use treekeeper_model::model::remedy::{Fix, Retry};
+
 use super::Progress;
-use crate::code::Code;
 use crate::gate::TargetBranch;
-use crate::model::Intent;
-use crate::model::remedy::{Fix, Retry};
 use crate::operation::fetch::versions::Versions;
 use crate::operation::run::End;
 use crate::operation::types::denial;

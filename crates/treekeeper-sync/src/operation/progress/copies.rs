@@ -2,16 +2,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_model::model::acl::{ALL, Acl};
+use treekeeper_model::model::backup::{self, BACKUPS_PATH, OriginalZnode, Part, Replaced};
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::{LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
+
 use super::Progress;
 use crate::gate::Blocker;
-use crate::model::acl::{ALL, Acl};
-use crate::model::backup::{BACKUPS_PATH, OriginalZnode, Part, Replaced};
-use crate::model::cluster::ClusterReading;
-use crate::model::{LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid, backup};
 use crate::operation::evaluate::Deployment;
 use crate::operation::{Backup, Op, OpFault, Unsaved};
-use crate::plan;
-use crate::plan::{Change, DriftCheck, Plan};
+use crate::plan::{self, Change, DriftCheck, Plan};
 
 /// The maximum size of a backup part; parts are smaller if batches are.
 const PART_BYTES_MAX: usize = 48_000;

@@ -2,9 +2,10 @@
 
 use std::collections::BTreeSet;
 
-use crate::model::cluster::{ClusterReading, OWN_PATH};
-use crate::model::history::{EDITS_PATH, HISTORY_PATH};
-use crate::model::{ZnodePath, history};
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::cluster::{ClusterReading, OWN_PATH};
+use treekeeper_model::model::history::{self, EDITS_PATH, HISTORY_PATH};
+
 use crate::operation::Op;
 
 /// The state of an operation's history entry.

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use treekeeper_model::model::ZnodePath;
+
 use super::Progress;
-use crate::model::ZnodePath;
 use crate::operation::{Commitment, Goal, Receipt};
-use crate::plan;
-use crate::plan::{BatchLimits, Change, Counts, Plan};
+use crate::plan::{self, BatchLimits, Change, Counts, Plan};
 use crate::solr::{NeededReload, SchemaFinding};
 
 /// The applied transactions of the plans that were not completed.

@@ -1,9 +1,10 @@
 //! The reasons for which an operation plans again, and their limit.
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::remedy::Retry;
+
 use super::Progress;
-use crate::code::Code;
-use crate::model::ZnodePath;
-use crate::model::remedy::Retry;
 use crate::operation::run::End;
 use crate::operation::types::stale::conflict_words;
 use crate::operation::{Failure, FailureKind, OpFault, Outcome, REPLANS_MAX, Stale};
@@ -44,7 +45,7 @@ impl Progress<'_> {
         if self.replans.count <= REPLANS_MAX {
             return Ok(());
         }
-        let shown = crate::model::printable(place).into_owned();
+        let shown = treekeeper_model::model::printable(place).into_owned();
         Err(End::Failed(
             Failure::new(format!(
                 "other clients kept changing the tree: {REPLANS_MAX} plans hit a conflict, the \

@@ -5,9 +5,10 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::backup::{PartName, pending_path};
+
 use super::Progress;
-use crate::model::ZnodePath;
-use crate::model::backup::{PartName, pending_path};
 use crate::operation::{Op, Store};
 
 /// An operation's completed and pending changes to the store.

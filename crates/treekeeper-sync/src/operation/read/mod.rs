@@ -2,13 +2,13 @@
 
 pub mod unusable;
 
+use treekeeper_model::model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, ROOTS_PATH};
+use treekeeper_model::model::{ClusterVersion, DataVersion, Properties, Revision, Text, Value, encode, utc};
+
 use self::unusable::unusable;
 use super::run::{End, Run};
 use super::{AbsentNodes, Depth, Event, Mode, Operation, Receipt, Scope, Timestamp};
-use crate::gate;
-use crate::gate::{Blocker, Policy};
-use crate::model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, ROOTS_PATH};
-use crate::model::{ClusterVersion, DataVersion, Properties, Revision, Text, Value, encode, utc};
+use crate::gate::{self, Blocker, Policy};
 
 /// The cluster as an operation has read it last.
 #[derive(Clone)]
@@ -197,6 +197,6 @@ fn altered_by_hand(cluster: &ClusterReading) -> bool {
     };
     match cluster.version() {
         Ok(ClusterVersion::Stop | ClusterVersion::Paused) | Err(_) => false,
-        Ok(version) => !version.is(deployed) && state.phase == crate::model::cluster::Phase::Clean,
+        Ok(version) => !version.is(deployed) && state.phase == treekeeper_model::model::cluster::Phase::Clean,
     }
 }

@@ -1,10 +1,11 @@
 //! The failures for a cluster whose own znodes are unusable.
 
-use crate::code::Code;
-use crate::model::cluster::{ClusterReading, HostsFault, OWN_NODE_BYTES_MAX, StateNode};
-use crate::model::protect::Glob;
-use crate::model::remedy::Fix;
-use crate::model::{Observed, quoted};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{ClusterReading, HostsFault, OWN_NODE_BYTES_MAX, StateNode};
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::model::{Observed, quoted};
+
 use crate::operation::Failure;
 
 pub(in crate::operation) fn unusable_hosts(cluster: &ClusterReading, fault: &HostsFault) -> Failure {

@@ -3,20 +3,21 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::pauses::Pauses;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{DesiredTree, LiveTree, Observed, Revision, ZnodePath};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sources::layer::validation::ValidationSummary;
+use treekeeper_sources::treefile::{Diagnostic, SourceFile};
+
 use crate::gate::{Blocker, Relation, TargetBranch};
-use crate::layer::Rules;
-use crate::layer::validation::ValidationSummary;
-use crate::model::cluster::ClusterReading;
-use crate::model::pauses::Pauses;
-use crate::model::protect::Glob;
-use crate::model::{DesiredTree, LiveTree, Observed, Revision, ZnodePath};
 use crate::operation::{
     Absent, ApprovalRequest, CommitAnswer, Commitment, Denial, Depth, Failure, KnownCommits, LockAnswer,
     Receipt, Scope, ServerCheckAnswer, Store, Survey,
 };
 use crate::plan::Plan;
 use crate::plan::acls::FoundAcl;
-use crate::treefile::{Diagnostic, SourceFile};
 
 /// A request that the shell performs for an operation.
 #[derive(Clone, Debug)]
@@ -46,7 +47,7 @@ pub enum Request {
         hosts: Option<Absent>,
         state: Option<Vec<u8>>,
     },
-    AcquireLock(Duration, Option<crate::model::cluster::LockStyle>),
+    AcquireLock(Duration, Option<treekeeper_model::model::cluster::LockStyle>),
     Observe(Scope),
     ReadCollections(crate::solr::Reads),
     ReadIndexes(crate::solr::IndexQuery),

@@ -12,6 +12,13 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
+use treekeeper_model::model::cluster::{ClusterReading, LockStyle};
+use treekeeper_model::model::pauses::Pauses;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{LiveTree, Observed, Revision, ZnodePath};
+use treekeeper_sources::layer::validation::ValidationSummary;
+use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sources::treefile::SourceFile;
 
 use super::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,
@@ -19,17 +26,9 @@ use super::{
     Shell, Store, Survey, Timestamp, ValidFiles,
 };
 use crate::gate::{Blocker, Relation};
-use crate::layer;
-use crate::layer::Rules;
-use crate::layer::validation::ValidationSummary;
-use crate::model::cluster::{ClusterReading, LockStyle};
-use crate::model::pauses::Pauses;
-use crate::model::protect::Glob;
-use crate::model::{LiveTree, Observed, Revision, ZnodePath};
 use crate::plan::acls::FoundAcl;
 use crate::plan::{DiffCache, Plan};
 use crate::solr::{Baseline, IndexQuery, Indexes, Probe, Reads, Znodes};
-use crate::treefile::SourceFile;
 
 pub use messages::{Answer, Request};
 

@@ -1,8 +1,9 @@
 //! The gates and the requests before them: a gate that refuses leaves nothing behind.
 
+use treekeeper_model::model::Observed;
+use treekeeper_model::model::cluster::StateNode;
+
 use super::*;
-use crate::model::Observed;
-use crate::model::cluster::StateNode;
 
 fn at(version: &str) -> ClusterReading {
     cluster(&format!("{{\"version\":{version}}}"), clean())

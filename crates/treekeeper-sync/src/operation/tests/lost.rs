@@ -1,8 +1,9 @@
 //! Refused transactions and lost replies: the outcome is read, never guessed, and reported.
 
+use treekeeper_model::model::Observed;
+use treekeeper_model::model::cluster::StateNode;
+
 use super::*;
-use crate::model::Observed;
-use crate::model::cluster::StateNode;
 
 const UNKNOWN: CommitAnswer = CommitAnswer::Unknown(String::new());
 

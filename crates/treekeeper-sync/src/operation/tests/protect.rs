@@ -172,8 +172,8 @@ fn an_import_heeds_the_configuration_and_what_the_cluster_remembers() {
             name: "a.zk".to_owned(),
             bytes: b"/a\n  v = 1\n".to_vec(),
         };
-        let (tree, _) = crate::treefile::parse(Arc::new(file), &ParseLimits::default());
-        let graft = crate::layer::merge_at(
+        let (tree, _) = treekeeper_sources::treefile::parse(Arc::new(file), &ParseLimits::default());
+        let graft = treekeeper_sources::layer::merge_at(
             vec![tree],
             Overlay::Merge,
             &LayerLimits::default(),

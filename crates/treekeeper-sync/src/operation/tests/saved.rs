@@ -1,9 +1,10 @@
 //! Applying saved plans: exactly the plan, or everything that has changed.
 
+use treekeeper_model::model::HashKey;
+use treekeeper_model::model::secret::SecretNames;
+
 use super::lost::{barrier_answered, lost, rejected};
 use super::*;
-use crate::model::HashKey;
-use crate::model::secret::SecretNames;
 use crate::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};
 
 /// Returns the plan that the world makes now, as a file would bring it back.

@@ -1,8 +1,9 @@
 //! The server-side dry run: its transactions, and the meaning of its answers.
 
+use treekeeper_model::model::Observed;
+use treekeeper_model::model::cluster::StateNode;
+
 use super::*;
-use crate::model::Observed;
-use crate::model::cluster::StateNode;
 
 fn check_on_server(mut world: World, edit: impl FnOnce(&mut SyncOptions, &mut Context)) -> String {
     let (mut options, mut context) = (options(), context());

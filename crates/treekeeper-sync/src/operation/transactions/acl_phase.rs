@@ -6,9 +6,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use crate::model::ZnodePath;
-use crate::model::acl::Acl;
-use crate::model::cluster::OWN_PATH;
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::cluster::OWN_PATH;
+
 use crate::operation::Op;
 use crate::plan::Plan;
 use crate::plan::acls::SetAcl;

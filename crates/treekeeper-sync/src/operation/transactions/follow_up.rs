@@ -2,10 +2,11 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::follow_up::{FollowUpStep, OWED_PREFIX, Owed};
+use treekeeper_model::model::history::Kind;
+
 use super::Assembler;
-use crate::model::ZnodePath;
-use crate::model::follow_up::{FollowUpStep, OWED_PREFIX, Owed};
-use crate::model::history::Kind;
 use crate::operation::Op;
 use crate::plan::Plan;
 

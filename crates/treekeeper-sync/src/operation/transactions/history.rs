@@ -5,10 +5,11 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::model::cluster::{ClusterState, OWN_PATH};
+use treekeeper_model::model::history::{self, EDITS_PATH, Entry, HISTORY_PATH, HISTORY_SCHEMA, Kind};
+use treekeeper_model::model::{DataVersion, Intent, utc};
+
 use super::Assembler;
-use crate::model::cluster::{ClusterState, OWN_PATH};
-use crate::model::history::{EDITS_PATH, Entry, HISTORY_PATH, HISTORY_SCHEMA, Kind};
-use crate::model::{DataVersion, Intent, history, utc};
 use crate::operation::progress::entry::{entry_path, next_number};
 use crate::operation::{Goal, Op};
 use crate::plan::Counts;

@@ -13,6 +13,13 @@ mod store;
 use std::ops::Range;
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::{
+    ClusterReading, ClusterState, HostsNode, ROLLOUT_PATH, ROOTS_PATH, STATE_PATH,
+};
+use treekeeper_model::model::remedy::{Fix, Retry};
+use treekeeper_model::model::{DataVersion, Text, Value, ZnodePath};
+
 use self::acl_phase::{Steps, probe_ops};
 use super::evaluate::{Deployment, Subject};
 use super::lock::Lock;
@@ -21,13 +28,8 @@ use super::progress::Progress;
 use super::read::Reading;
 use super::types::commitment::fence;
 use super::{Commitment, Failure, Op, Operation, Timestamp, Transaction};
-use crate::code::Code;
 use crate::gate::Policy;
-use crate::model::cluster::{ClusterReading, ClusterState, HostsNode, ROLLOUT_PATH, ROOTS_PATH, STATE_PATH};
-use crate::model::remedy::{Fix, Retry};
-use crate::model::{DataVersion, Text, Value, ZnodePath};
-use crate::plan;
-use crate::plan::Plan;
+use crate::plan::{self, Plan};
 
 /// How many batches are in flight at once (docs/internals/protocol.md).
 const BATCHES_IN_FLIGHT_MAX: usize = 4;

@@ -4,9 +4,10 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
+use treekeeper_model::model::ZnodePath;
+
 use super::acl_phase::Steps;
 use super::{Assembler, op_bytes};
-use crate::model::ZnodePath;
 use crate::operation::lock::Lock;
 use crate::operation::progress::Progress;
 use crate::operation::types::commitment::fence;

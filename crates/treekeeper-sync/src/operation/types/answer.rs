@@ -4,15 +4,16 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::model::acl::Identity;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::remedy::{Fix, Inspect, Remedy, Retry};
+use treekeeper_model::model::{DesiredTree, LiveTree, Revision, ZnodePath};
+use treekeeper_sources::layer::validation::ValidationSummary;
+use treekeeper_sources::treefile::Diagnostic;
+
 use crate::gate::TargetBranch;
-use crate::layer::validation::ValidationSummary;
-use crate::model::acl::Identity;
-use crate::model::cluster::ClusterReading;
-use crate::model::protect::Glob;
-use crate::model::remedy::{Fix, Inspect, Remedy, Retry};
-use crate::model::{DesiredTree, LiveTree, Revision, ZnodePath};
 use crate::operation::LockHeld;
-use crate::treefile::Diagnostic;
 
 /// The commit that a fetch has resolved.
 #[derive(Clone, Debug)]
@@ -76,7 +77,7 @@ pub enum CommitAnswer {
     /// All transactions were applied.
     Applied {
         /// The zxid of the last transaction, if the server returned it.
-        zxid: Option<crate::model::Zxid>,
+        zxid: Option<treekeeper_model::model::Zxid>,
     },
     /// The server rejected a transaction. All earlier transactions were applied; this one and all later ones were not.
     Rejected {

@@ -8,8 +8,9 @@ use std::iter::repeat_n;
 use std::ops::Range;
 use std::sync::Arc;
 
-use crate::model::acl::Acl;
-use crate::model::{DataVersion, ZnodePath};
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::{DataVersion, ZnodePath};
+
 use crate::plan::acls::SetAcl;
 use crate::plan::{Change, Plan};
 use crate::solr::Rewrite;

@@ -4,10 +4,10 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::model::{ZnodePath, listed, printable};
 
-use crate::code::Code;
-use crate::model::remedy::Fix;
-use crate::model::{ZnodePath, listed, printable};
 use crate::operation::Failure;
 
 /// A permission that an ACL may deny at a znode.

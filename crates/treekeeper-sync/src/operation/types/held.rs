@@ -3,10 +3,10 @@
 use std::fmt;
 use std::time::Duration;
 
-use crate::code::Code;
-use crate::model::lock_queue::Contender;
-use crate::model::remedy::{CandidateRemedy, Remedy, Retry};
-use crate::model::{printable, quoted};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::lock_queue::Contender;
+use treekeeper_model::model::remedy::{CandidateRemedy, Remedy, Retry};
+use treekeeper_model::model::{printable, quoted};
 
 /// A treekeeper that holds the lock for longer than this may hang: most syncs take seconds.
 const OLD: Duration = Duration::from_secs(300);
@@ -96,9 +96,10 @@ impl fmt::Display for Span {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::Observed;
+    use treekeeper_model::model::lock_queue::{CandidateStat, Queue};
+
     use super::*;
-    use crate::model::Observed;
-    use crate::model::lock_queue::{CandidateStat, Queue};
 
     fn said(data: &str, session: Option<i64>, seconds: u64) -> String {
         let held = LockHeld {

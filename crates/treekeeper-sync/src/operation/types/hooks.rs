@@ -2,8 +2,9 @@
 
 use std::time::Duration;
 
-use crate::model::ZnodePath;
-use crate::model::protect::Glob;
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::protect::Glob;
+
 use crate::operation::Receipt;
 use crate::plan::Plan;
 

@@ -4,14 +4,15 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use treekeeper_model::model::acl_rules::AclPolicy;
+use treekeeper_model::model::backup::OriginalZnode;
+use treekeeper_model::model::cluster::Meaning;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{AllowKind, Bump, OnDrift, Ownership, SharedBytes, ZnodePath};
+use treekeeper_sources::layer::{Graft, Rules};
+
 use crate::gate::{Admission, HostRules, Policy};
-use crate::layer::{Graft, Rules};
-use crate::model::acl_rules::AclPolicy;
-use crate::model::backup::OriginalZnode;
-use crate::model::cluster::Meaning;
-use crate::model::protect::Glob;
-use crate::model::secret::SecretNames;
-use crate::model::{AllowKind, Bump, OnDrift, Ownership, SharedBytes, ZnodePath};
 use crate::operation::{BackupRules, FollowUpRules, Hook};
 use crate::plan::{BatchLimits, DeleteBudget, DriftFingerprint, Trim};
 
@@ -156,7 +157,7 @@ pub enum Edit {
     /// `import`: these nodes below the base, and with `Trim::ByRoot` nothing else below them.
     Tree(Graft, Trim),
     /// `set` and `ln`: these properties of the base node; the others stay.
-    Properties(Vec<(crate::model::Text, crate::model::Value)>),
+    Properties(Vec<(treekeeper_model::model::Text, treekeeper_model::model::Value)>),
     /// `set --raw`: exactly these data of the base node.
     Bytes(SharedBytes),
     Restore(Arc<Restore>),

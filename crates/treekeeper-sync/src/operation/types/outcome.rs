@@ -6,17 +6,18 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::cluster::ClusterState;
+use treekeeper_model::model::remedy::LiftBlocker;
+use treekeeper_model::model::{Allowed, ClusterVersion, Revision, RootScope, ZnodePath, Zxid, printable};
+use treekeeper_sources::treefile::Diagnostic;
+
 use crate::action::{Step, SyncBody};
-use crate::code::Code;
 use crate::gate::{Blocker, TargetBranch};
-use crate::model::cluster::ClusterState;
-use crate::model::remedy::LiftBlocker;
-use crate::model::{Allowed, ClusterVersion, Revision, RootScope, ZnodePath, Zxid, printable};
 use crate::operation::{Backup, CheckOutcome, Failure, LockHeld, Op, Restricted, Stale};
 use crate::plan::saved::PlanBase;
 use crate::plan::{Batch, LastWrite, Origins, Plan};
 use crate::solr::{NeededReload, SchemaFinding};
-use crate::treefile::Diagnostic;
 
 /// A log line, exactly as zc.zkdeployment wrote it.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -131,7 +132,7 @@ pub struct Receipt {
     pub roots: Arc<BTreeMap<Box<str>, RootScope>>,
     pub outcome: Outcome,
     /// The property names that every report of the operation masks.
-    pub secrets: crate::model::secret::SecretNames,
+    pub secrets: treekeeper_model::model::secret::SecretNames,
     /// Whether the operation restored a backup.
     pub is_restore: bool,
     pub is_rollback: bool,
@@ -160,7 +161,7 @@ pub struct Receipt {
     /// The actual or expected backup of overwritten znodes that cannot be recovered from git.
     pub backup: Option<Backup>,
     /// The `on_drift` that the repository asks for, once a plan was made; flags and the machine configuration win.
-    pub repository_on_drift: crate::model::OnDrift,
+    pub repository_on_drift: treekeeper_model::model::OnDrift,
     /// The origins of the plan's changes, if they are known.
     pub origins: Option<Origins>,
     /// Whether a sync would make none of these changes, since it does not compare the tree at an equal version

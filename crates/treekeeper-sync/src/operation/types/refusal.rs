@@ -1,9 +1,10 @@
 //! The result of a server-side dry run of a plan.
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::remedy::Remedy;
+use treekeeper_model::model::{ZnodePath, printable};
+
 use super::denial;
-use crate::code::Code;
-use crate::model::remedy::Remedy;
-use crate::model::{ZnodePath, printable};
 use crate::operation::{Denial, OpFault};
 
 /// The result of a server-side dry run.

@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
+use treekeeper_model::model::cluster::{ClusterReading, LockStyle};
+use treekeeper_model::model::pauses::Pauses;
+use treekeeper_model::model::{LiveTree, Observed, Revision, ZnodePath};
+use treekeeper_sources::layer::Rules;
 
 use crate::gate::{Blocker, Relation};
-use crate::layer::Rules;
-use crate::model::cluster::{ClusterReading, LockStyle};
-use crate::model::pauses::Pauses;
-use crate::model::{LiveTree, Observed, Revision, ZnodePath};
 use crate::operation::{
     ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Evaluation, Event, Failure, Fetched,
     KnownCommits, LockAnswer, Scope, ServerCheckAnswer, Store, Survey, Timestamp,

@@ -1,8 +1,9 @@
 //! Why a saved plan is not applied, as data and as a sentence.
 
-use crate::code::Code;
-use crate::model::ZnodePath;
-use crate::model::remedy::{FileRemedy, Inspect, Remedy};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::ZnodePath;
+use treekeeper_model::model::remedy::{FileRemedy, Inspect, Remedy};
+
 use crate::operation::OpFault;
 use crate::plan::saved::StaleItem;
 

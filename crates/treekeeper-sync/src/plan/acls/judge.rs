@@ -3,9 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use treekeeper_model::model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, Identity, READ, WRITE};
+use treekeeper_model::model::{DesiredTree, Plaintext, SecretPaths, ZnodePath};
+
 use super::{AclChange, AclFault, AclPlan, FoundAcl, LiveAcl, Target};
-use crate::model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, Identity, READ, WRITE};
-use crate::model::{DesiredTree, Plaintext, SecretPaths, ZnodePath};
 use crate::plan::{Change, DriftFingerprint, Plan};
 
 /// The ACL differences that a plan applies, besides those of the znodes whose data it changes.

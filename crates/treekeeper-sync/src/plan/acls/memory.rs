@@ -4,11 +4,12 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::cluster::StateReading;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{DataVersion, DesiredTree, LiveTree, ZnodePath};
+
 use super::{AclMatcher, FoundAcl, LiveAcl, Target};
-use crate::model::acl::Acl;
-use crate::model::cluster::StateReading;
-use crate::model::protect::Glob;
-use crate::model::{DataVersion, DesiredTree, LiveTree, ZnodePath};
 
 /// The number of ACLs outside the managed roots that the cache always has room for.
 const OUTSIDE_MAX: usize = 100_000;

@@ -16,9 +16,10 @@ pub use judge::{AclCheck, AclSelection};
 pub use memory::AclMemory;
 pub use reach::{AclMatcher, Target};
 
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::{ZnodePath, Zxid};
+
 use super::DriftFingerprint;
-use crate::model::acl::Acl;
-use crate::model::{ZnodePath, Zxid};
 
 /// The ACL part of a plan.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

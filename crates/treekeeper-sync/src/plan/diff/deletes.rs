@@ -1,7 +1,8 @@
 //! Deletion of the znodes that the files do not define, and the lists of spared znodes and orphans.
 
+use treekeeper_model::model::{NodeId, Subtrees, ZnodePath};
+
 use super::{Differ, spell};
-use crate::model::{NodeId, Subtrees, ZnodePath};
 use crate::plan::{Change, Orphan, OrphanReason, SpareReason, Spared};
 
 impl Differ<'_> {

@@ -1,7 +1,8 @@
 //! The rules for sparing live znodes that no file defines.
 
+use treekeeper_model::model::{KEEP_FILE, NodeId, Share, ZnodePath};
+
 use super::{Differ, spell};
-use crate::model::{KEEP_FILE, NodeId, Share, ZnodePath};
 use crate::plan::SpareReason;
 
 /// The owner of a protected znode.

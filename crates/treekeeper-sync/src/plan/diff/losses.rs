@@ -1,7 +1,8 @@
 //! Counting of each managed root's losses during the diff.
 
+use treekeeper_model::model::{NodeId, decode};
+
 use super::{DiffStep, Differ};
-use crate::model::{NodeId, decode};
 use crate::plan::{Loss, ROOT_LOSSES_FREE};
 
 impl Differ<'_> {

@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use treekeeper_model::model::{DesiredTree, NodeId, RootScope};
+
 use super::{Differ, Trim};
-use crate::model::{DesiredTree, NodeId, RootScope};
 use crate::plan::reach::ManagedAs;
 
 /// The mount points of a desired tree.

@@ -1,7 +1,8 @@
 //! The diff's use of the cache: subtrees that an earlier plan found equal are skipped.
 
+use treekeeper_model::model::{DesiredTree, NodeId};
+
 use super::{DiffOptions, DiffStep, Differ, Trim};
-use crate::model::{DesiredTree, NodeId};
 use crate::plan::Spared;
 use crate::plan::memory::{DiffCache, EqualSubtree};
 use crate::plan::reach::ManagedAs;

@@ -13,15 +13,16 @@ pub use types::Changes;
 pub use value::write_data;
 pub(super) use value::{string, text, write_value};
 
+use format::{LazyList, RawJson};
+use treekeeper_model::model::protect::ProtectedBy;
+use treekeeper_model::model::secret::MASK;
+use treekeeper_model::model::{Value, decode};
+
 use super::acls::AclChange;
 use super::property::{PropertyChange, property_changes};
 use super::{
     Batch, Change, LastWrite, Obstacle, Origins, Orphan, Plan, Protected, Secrets, SpareReason, Spared,
 };
-use crate::model::protect::ProtectedBy;
-use crate::model::secret::MASK;
-use crate::model::{Value, decode};
-use format::{LazyList, RawJson};
 
 /// Writes `plan`, to be applied as `batches`, to `out` as one JSON object and a newline.
 ///

@@ -4,7 +4,8 @@
 
 use std::fmt::{self, Write};
 
-use crate::model::{Text, Value, ZnodePath, decode};
+use treekeeper_model::model::{Text, Value, ZnodePath, decode};
+
 use crate::plan::Secrets;
 
 /// Writes the properties of one znode as an object of values.
@@ -84,7 +85,7 @@ pub(in crate::plan) fn string(out: &mut impl Write, text: &str) -> fmt::Result {
 
 /// Writes the inside of a JSON string as plain ASCII.
 pub(super) fn escaped(out: &mut impl Write, text: &str) -> fmt::Result {
-    if crate::model::json::is_plain(text.as_bytes()) {
+    if treekeeper_model::model::json::is_plain(text.as_bytes()) {
         return out.write_str(text);
     }
     for character in text.chars() {

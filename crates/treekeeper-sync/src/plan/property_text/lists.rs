@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::Range;
 
 use similar::DiffOp;
+use treekeeper_model::model::Value;
 
 use super::PAIR_MAX;
-use crate::model::Value;
 use crate::plan::alignment::align;
 use crate::plan::secrets::value_bytes;
 
@@ -201,8 +201,9 @@ fn likeness(old: &Value, new: &Value) -> usize {
 
 #[cfg(test)]
 mod tests {
+    use treekeeper_model::model::json_value;
+
     use super::*;
-    use crate::model::json_value;
 
     fn changes(old: &str, new: &str) -> String {
         let items = |text: &str| match json_value(text.as_bytes()) {

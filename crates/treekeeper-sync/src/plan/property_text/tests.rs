@@ -1,8 +1,9 @@
 //! How values and their changes read.
 
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{HashKey, decode};
+
 use super::*;
-use crate::model::secret::SecretNames;
-use crate::model::{HashKey, decode};
 
 /// Returns the change from one znode's data to another, as plans sign its lines.
 fn change(old: &str, new: &str) -> String {

@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
+use treekeeper_model::model::cluster::{ClusterReading, INITIAL_VERSION, Phase, STATE_PATH};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{LiveNode, LiveTree, ZnodePath, Zxid, printable};
+
 use super::write::{saved_acls, write_properties, write_properties_as_first_release};
 use super::{HostsBase, SavedOperation, SavedPlan, StateBase, hosts_base, state_base};
-use crate::model::cluster::{ClusterReading, INITIAL_VERSION, Phase, STATE_PATH};
-use crate::model::secret::SecretNames;
-use crate::model::{LiveNode, LiveTree, ZnodePath, Zxid, printable};
 use crate::plan::{Change, Plan, Secrets};
 
 /// A precondition of a saved plan that no longer holds; safe to print.

@@ -1,9 +1,9 @@
 //! Verification of the properties in a plan saved by an earlier release, which may have masked different parts of them.
 
 use serde_json::{Value as Json, json};
+use treekeeper_model::model::secret::{MASK, SecretNames};
+use treekeeper_model::model::{HashKey, Text, Value, decode};
 
-use crate::model::secret::{MASK, SecretNames};
-use crate::model::{HashKey, Text, Value, decode};
 use crate::plan::Secrets;
 use crate::plan::json::write_value;
 use crate::plan::secrets::{DIGITS, value_bytes};

@@ -15,9 +15,11 @@ use sha2::{Digest, Sha256};
 pub use compare::{Remaining, StaleItem};
 pub use write::{SavedPlanMetadata, write};
 
-use crate::model::cluster::{ClusterReading, StateNode};
-use crate::model::remedy::{FileRemedy, Remedy};
-use crate::model::{Bump, DataVersion, HashKey, Observed, OnDrift, Overlay, Revision, Zxid, hex, printable};
+use treekeeper_model::model::cluster::{ClusterReading, StateNode};
+use treekeeper_model::model::remedy::{FileRemedy, Remedy};
+use treekeeper_model::model::{
+    Bump, DataVersion, HashKey, Observed, OnDrift, Overlay, Revision, Zxid, hex, printable,
+};
 
 /// The schema number, raised when a field changes its meaning or is removed.
 pub const SCHEMA: u32 = 1;

@@ -3,10 +3,11 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
+use treekeeper_model::model::acl::Acl;
+use treekeeper_model::model::secret::{SecretNames, first_release};
+use treekeeper_model::model::{HashKey, OnDrift, Revision, Text, Value, ZnodePath, Zxid, decode};
+
 use super::{Canonical, DIGEST, KIND, PlanBase, SCHEMA, SavedOptions};
-use crate::model::acl::Acl;
-use crate::model::secret::{SecretNames, first_release};
-use crate::model::{HashKey, OnDrift, Revision, Text, Value, ZnodePath, Zxid, decode};
 use crate::plan::json::{orphan, spared, string, text, write_item, write_value};
 use crate::plan::secrets::value_bytes;
 use crate::plan::{Change, Plan, Secrets};

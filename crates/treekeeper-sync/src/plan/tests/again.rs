@@ -1,10 +1,10 @@
 //! The law of the cache: a plan that skips cached subtrees equals the full plan, after any edits between two plans.
 
 use proptest::prelude::*;
+use treekeeper_model::model::Mounted;
+use treekeeper_model::model::protect::{Glob, ProtectedBy, Protection};
 
 use super::*;
-use crate::model::Mounted;
-use crate::model::protect::{Glob, ProtectedBy, Protection};
 
 const DATA: [&str; 6] = [
     "",

@@ -1,9 +1,9 @@
 //! Laws of plans, tested on random trees.
 
 use proptest::prelude::*;
+use treekeeper_model::model::decode;
 
 use super::*;
-use crate::model::decode;
 
 /// A node of a random tree: its state in the files and on the server.
 #[derive(Clone, Debug)]

@@ -1,7 +1,8 @@
 //! Mounts in plans: data are bytes, ancestors belong to others, and each mount is a managed root of its own.
 
+use treekeeper_model::model::Mounted;
+
 use super::*;
-use crate::model::Mounted;
 
 /// A desired tree in which `at` is mounted, a managed root of its own; `defined` are its other top-level names.
 fn mounted(nodes: &[(&str, &str)], at: &[&str], defined: &[&str]) -> DesiredTree {

@@ -1,9 +1,10 @@
 //! Tests of saved plans: their text, refusals, and the detection of every later change.
 
+use treekeeper_model::model::cluster::{ClusterReading, ClusterState, HostsNode, LockStyle, StateNode};
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{Bump, HashKey, Observed, Overlay, Revision};
+
 use super::*;
-use crate::model::cluster::{ClusterReading, ClusterState, HostsNode, LockStyle, StateNode};
-use crate::model::secret::SecretNames;
-use crate::model::{Bump, HashKey, Observed, Overlay, Revision};
 use crate::plan::saved::{
     PlanBase, Remaining, SavedFault, SavedOptions, SavedPlan, SavedPlanMetadata, sealed, write,
 };

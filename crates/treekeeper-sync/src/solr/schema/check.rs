@@ -3,6 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
+use treekeeper_model::model::{SecretPaths, ZnodePath, listed, printable};
+
 use super::comparison::Comparison;
 use super::finding::{
     FINDING_NAMES_MAX, FINDINGS_SHOWN_MAX, FindingKind, Holders, NOT_CHECKED, SchemaChange, SchemaFinding,
@@ -10,7 +12,6 @@ use super::finding::{
 use super::index::Indexes;
 use super::resources::Resources;
 use super::unjudged;
-use crate::model::{SecretPaths, ZnodePath, listed, printable};
 use crate::solr::cloud::OwnFiles;
 use crate::solr::config::SolrConfig;
 use crate::solr::configsets::ConfigsetUsers;

@@ -2,10 +2,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_model::model::listed;
+
 use super::definition::Schema;
 use super::field::{Family, Field};
 use super::finding::{Effect, FINDING_NAMES_MAX, SchemaChange};
-use crate::model::listed;
 
 /// The source and the destination of a `copyField`.
 type Rule = (String, String);

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::model::listed;
 
-use crate::model::listed;
 use crate::solr::xml::Element;
 
 /// The most fields and collections that a message names.

@@ -6,9 +6,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::Value;
+use treekeeper_model::model::{Revision, printable};
 
 use super::form::Form;
-use crate::model::{Revision, printable};
 use crate::solr::api::{COLLECTIONS, Nodes};
 use crate::solr::large_files::{NodeLimit, read_limits};
 use crate::solr::response::before_quotation;

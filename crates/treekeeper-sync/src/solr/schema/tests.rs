@@ -4,10 +4,10 @@ mod reading;
 mod rules;
 
 use serde_json::{Value, json};
+use treekeeper_model::model::{SecretPaths, ZnodePath};
 
 use super::index::Index;
 use super::{Indexes, SchemaCheck};
-use crate::model::{SecretPaths, ZnodePath};
 use crate::solr::xml::FileSet;
 
 const TYPES: &str = "<fieldType name='string' class='solr.StrField'/><fieldType name='own' class='com.example.Own'/>

@@ -2,16 +2,16 @@
 
 use std::collections::BTreeSet;
 
+use treekeeper_model::code::Code;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{DesiredTree, ZnodePath};
 use treekeeper_sources::document::{Document, Format};
+use treekeeper_sources::layer::validation::Finding;
 
 use super::contradictions::{missing_files, of_config, of_schema};
 use super::definition::Schema;
 use super::finding::{Contradiction, FINDINGS_SHOWN_MAX};
 use super::resources::Resources;
-use crate::code::Code;
-use crate::layer::validation::Finding;
-use crate::model::secret::SecretNames;
-use crate::model::{DesiredTree, ZnodePath};
 use crate::solr::cloud::OwnFiles;
 use crate::solr::config::SolrConfig;
 use crate::solr::documents::Documents;

@@ -1,20 +1,19 @@
 //! `acl audit` and `acl harden`: the exposure of the live tree, and the ACLs of treekeeper's own znodes.
 
 use clap::{Args, Subcommand};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::actor::actor;
+use treekeeper_app::app::inspect::Subtree;
+use treekeeper_app::app::operate::harden::{Hardener, failure};
+use treekeeper_app::app::session::{on_session, on_writing_session};
 use treekeeper_core::report::Line;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::live_path;
 
-use crate::app::Problem;
-use crate::app::actor::actor;
-use crate::app::inspect::Subtree;
-use crate::app::operate::harden::{Hardener, failure};
-use crate::app::session::{on_session, on_writing_session};
 use crate::cli::global::Global;
-use crate::cli::reply;
 use crate::cli::runtime::block_on;
-use crate::cli::say;
 use crate::cli::stdout::{print_bytes, print_folded};
+use crate::cli::{reply, say};
 
 /// Find open znodes and exposed secrets, or harden the cluster
 #[derive(Debug, Args)]

@@ -1,9 +1,9 @@
 //! `activity`: the daemon's recent events.
 
 use clap::Args;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
 
-use crate::app::Problem;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 

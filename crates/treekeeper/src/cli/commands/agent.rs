@@ -5,13 +5,14 @@ use std::time::Duration;
 use clap::Args;
 use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::mpsc;
-use treekeeper_core::model::printable;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::settings::agent::AgentSettings;
+use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::Nothing;
+use treekeeper_daemon::agent::{self, Agent, Preview};
+use treekeeper_model::model::printable;
 
-use crate::agent::{self, Agent, Preview};
-use crate::app::Problem;
-use crate::app::settings::agent::AgentSettings;
 use crate::cli::flags::LegacyAgentArgs;
 use crate::cli::foreground::{end_by, report_checked};
 use crate::cli::global::Global;
@@ -19,7 +20,6 @@ use crate::cli::interrupt::Interrupts;
 use crate::cli::runtime::{block_on, block_on_to_the_end};
 use crate::cli::stdout::print_text;
 use crate::cli::{reply, say};
-use crate::zk::SessionOptions;
 
 /// How long a running deploy, the session and the run directory may take to be released.
 const ENDING_MAX: Duration = Duration::from_secs(30);

@@ -5,12 +5,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use clap::Args;
-use treekeeper_core::action::Deployer;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::deploy::plan_file;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_sync::action::Deployer;
 
-use crate::app::Problem;
-use crate::app::deploy::plan_file;
 use crate::cli::action::Reason;
 use crate::cli::client::call;
 use crate::cli::global::Global;

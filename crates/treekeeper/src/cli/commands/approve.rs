@@ -1,10 +1,10 @@
 //! `approve`: lets a stage deploy one commit.
 
 use clap::Args;
-use treekeeper_core::action::Action;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_sync::action::Action;
 
-use crate::app::Problem;
 use crate::cli::action::Reason;
 use crate::cli::global::Global;
 use crate::cli::grant::GrantArgs;

@@ -1,10 +1,10 @@
 //! `audit`: the audit log, with each action's author, time, reason and outcome.
 
 use clap::Args;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::Query;
 use treekeeper_core::report::exit::Exit;
 
-use crate::app::Problem;
-use crate::app::service::Query;
 use crate::cli::client::show;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;

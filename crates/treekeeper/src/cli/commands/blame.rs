@@ -1,11 +1,11 @@
 //! `blame`: the file, line and commit behind a znode or property.
 
 use clap::Args;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::Query;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 
-use crate::app::Problem;
-use crate::app::service::Query;
 use crate::cli::client::show;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;

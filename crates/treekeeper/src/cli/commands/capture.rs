@@ -5,33 +5,32 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::SecretPaths;
-use treekeeper_core::model::ZnodePath;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::operation::Outcome;
-use treekeeper_core::plan::Change;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::authoring::capture::{self, Checkout, Winner, Writing};
+use treekeeper_app::app::deploy::sync;
+use treekeeper_app::app::operate::status;
+use treekeeper_app::app::service::ClusterService;
+use treekeeper_app::app::session::on_session;
+use treekeeper_app::git;
 use treekeeper_core::report::capture::CaptureReport;
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::line::Line;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
-use treekeeper_core::report::{Command, counted, diagnostics};
-use treekeeper_core::treefile::Diagnostic;
+use treekeeper_core::report::{counted, diagnostics};
 use treekeeper_core::znode_path::znode_path;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{SecretPaths, ZnodePath};
+use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_sync::operation::Outcome;
+use treekeeper_sync::plan::Change;
+use treekeeper_sync::remedies::Command;
 
-use crate::app::Problem;
-use crate::app::authoring::capture::{self, Checkout, Winner, Writing};
-use crate::app::deploy::sync;
-use crate::app::operate::status;
-use crate::app::service::ClusterService;
-use crate::app::session::on_session;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
-use crate::cli::signals;
 use crate::cli::stdout::{print_bytes, print_json};
-use crate::cli::{client, output, reply, say};
-use crate::git;
+use crate::cli::{client, output, reply, say, signals};
 
 const EXAMPLES: &str = "Examples:
   # Capture all drift

@@ -4,18 +4,18 @@ use std::io::{IsTerminal, stderr, stdin};
 use std::time::Duration;
 
 use clap::Args;
-use treekeeper_core::code::Code;
+use treekeeper_app::app::actor::actor;
+use treekeeper_app::app::inspect::inventory::{self, Inventory};
+use treekeeper_app::app::operate::create::{Creation, settled_cluster};
+use treekeeper_app::app::session::{on_session, on_writing_session};
+use treekeeper_app::app::settings::Settings;
+use treekeeper_app::app::{Problem, duration};
 use treekeeper_core::report::collections::{CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
-use treekeeper_core::solr::DeclaredCollection;
+use treekeeper_model::code::Code;
+use treekeeper_sync::solr::DeclaredCollection;
 
-use crate::app::actor::actor;
-use crate::app::inspect::inventory::{self, Inventory};
-use crate::app::operate::create::{Creation, settled_cluster};
-use crate::app::session::{on_session, on_writing_session};
-use crate::app::settings::Settings;
-use crate::app::{Problem, duration};
 use crate::cli::global::Global;
 use crate::cli::progress_line::shown;
 use crate::cli::runtime::block_on;

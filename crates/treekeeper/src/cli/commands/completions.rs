@@ -2,9 +2,9 @@
 
 use clap::Args;
 use clap_complete::Shell;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
 
-use crate::app::Problem;
 use crate::cli::global::Global;
 use crate::cli::reply::print_script;
 

@@ -6,13 +6,13 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 use toml::Value;
-use treekeeper_core::model::printable;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::config::{self, ConfigReport, Origin, ValueReport};
+use treekeeper_app::app::service::check;
+use treekeeper_app::app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_model::model::printable;
 
-use crate::app::Problem;
-use crate::app::config::{self, ConfigReport, Origin, ValueReport};
-use crate::app::service::check;
-use crate::app::settings::fleet_settings::FleetSettings;
 use crate::cli::global::{Global, flag_of};
 use crate::cli::reply::{self, print_ok, print_script};
 use crate::cli::stdout::{print_json, print_text};
@@ -98,7 +98,7 @@ fn start(fleet: &FleetSettings) -> Vec<Problem> {
         problems.extend(
             settings
                 .agent(None)
-                .and_then(|agent| crate::agent::check_without_writing(&agent))
+                .and_then(|agent| treekeeper_daemon::agent::check_without_writing(&agent))
                 .err(),
         );
     }
@@ -107,7 +107,7 @@ fn start(fleet: &FleetSettings) -> Vec<Problem> {
     if fleet.clusters.iter().all(|settings| settings.has_repository()) {
         #[cfg(feature = "serve")]
         problems.extend({
-            use crate::daemon::{Configuration, LoadedConfiguration};
+            use treekeeper_daemon::daemon::{Configuration, LoadedConfiguration};
             LoadedConfiguration::read(Configuration {
                 fleet: fleet.clone(),
                 on_drift: None,

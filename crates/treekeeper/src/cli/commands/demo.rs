@@ -6,10 +6,10 @@
 use std::time::{Duration, Instant};
 
 use clap::Args;
-use treekeeper_core::model::shell_word;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_model::model::shell_word;
 
-use crate::app::Problem;
 #[cfg(feature = "serve")]
 use crate::cli::demo::dashboard::Dashboard;
 use crate::cli::demo::fleet::Fleet;

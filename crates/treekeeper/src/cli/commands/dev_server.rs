@@ -13,18 +13,18 @@ use memkeeper::database::{
 use memkeeper::{Exposure, Server, ServerOptions};
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::model::{DesiredTree, printable, quoted};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::authoring::validate::TreeFiles;
+use treekeeper_app::app::settings::Settings;
+use treekeeper_app::git;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_model::model::{DesiredTree, printable, quoted};
 
-use crate::app::Problem;
-use crate::app::authoring::validate::TreeFiles;
-use crate::app::settings::Settings;
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::stdout::print_bytes;
 use crate::cli::{reply, say};
-use crate::git;
 
 /// Run an in-memory ZooKeeper for development and CI
 ///

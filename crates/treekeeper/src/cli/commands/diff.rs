@@ -3,11 +3,11 @@
 //! It plans that commit again, with the same function as `plan`, `status` and `sync`.
 
 use clap::Args;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::{Query, View};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 
-use crate::app::Problem;
-use crate::app::service::{Query, View};
 use crate::cli::client::show_with;
 use crate::cli::global::Global;
 use crate::cli::output::{self, PlanFormatArg};

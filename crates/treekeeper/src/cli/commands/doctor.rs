@@ -1,13 +1,13 @@
 //! `doctor`: checks the prerequisites of a sync, and suggests fixes.
 
 use clap::Args;
-use treekeeper_core::operation::{Failure, Timestamp};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::doctor::{DoctorOptions, repository, zookeeper};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::findings::{FindingsReport, Level};
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
+use treekeeper_sync::operation::{Failure, Timestamp};
 
-use crate::app::Problem;
-use crate::app::doctor::{DoctorOptions, repository, zookeeper};
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::{print_json, print_text};

@@ -3,13 +3,13 @@
 //! The texts and their layout are in the core.
 
 use clap::Args;
+use treekeeper_app::app::Problem;
 use treekeeper_core::explain;
-use treekeeper_core::model::printable;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::page::{self, Catalogue, EntryReport, ExitPage};
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
+use treekeeper_model::model::printable;
 
-use crate::app::Problem;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::stdout::{print_bytes, print_json};

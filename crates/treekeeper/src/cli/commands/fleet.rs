@@ -2,16 +2,16 @@
 
 use std::time::Duration;
 
-use crate::app::remote::parsed;
 use clap::Args;
 use tokio_util::sync::CancellationToken;
-use treekeeper_core::model::{Revision, listed, printable, quoted};
+use treekeeper_app::app::promotion::wait::for_stage;
+use treekeeper_app::app::remote::parsed;
+use treekeeper_app::app::service::fleet;
+use treekeeper_app::app::{Problem, duration};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet::FleetReport;
+use treekeeper_model::model::{Revision, listed, printable, quoted};
 
-use crate::app::promotion::wait::for_stage;
-use crate::app::service::fleet;
-use crate::app::{Problem, duration};
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;

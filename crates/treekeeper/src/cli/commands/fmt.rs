@@ -3,15 +3,15 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use treekeeper_core::model::printable;
-use treekeeper_core::model::secret::SecretNames;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::authoring::format::{self, CheckedFile, FormatResult, check_files};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{Line, counted, diagnostics};
-use treekeeper_core::treefile::{self, Diagnostic};
+use treekeeper_model::model::printable;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_sources::treefile::{self, Diagnostic};
 
-use crate::app::Problem;
-use crate::app::authoring::format::{self, CheckedFile, FormatResult, check_files};
 use crate::cli::global::Global;
 use crate::cli::say;
 use crate::cli::stdout::{print_bytes, print_json};

@@ -3,14 +3,14 @@
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::model::write_json;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::inspect::{data, properties};
+use treekeeper_app::app::session::on_session;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::absolute;
+use treekeeper_model::model::write_json;
 
-use crate::app::Problem;
-use crate::app::inspect::{data, properties};
-use crate::app::session::on_session;
 use crate::cli::global::Global;
 use crate::cli::reply;
 use crate::cli::runtime::block_on;

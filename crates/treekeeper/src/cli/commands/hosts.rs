@@ -1,11 +1,11 @@
 //! `hosts`: lists the present and the missing hosts; `drain` and `remove` take a host out of service.
 
 use clap::{Args, Subcommand};
-use treekeeper_core::action::{Action, DrainBody, HostBody};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::Query;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_sync::action::{Action, DrainBody, HostBody};
 
-use crate::app::Problem;
-use crate::app::service::Query;
 use crate::cli::action::ActionArgs;
 use crate::cli::client::show;
 use crate::cli::global::Global;

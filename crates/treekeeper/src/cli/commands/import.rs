@@ -3,13 +3,13 @@
 use std::path::PathBuf;
 
 use clap::Args;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::authoring::edit::{ImportRequest, graft, import, import_place};
+use treekeeper_app::app::files::source_file::{rules_for, source_file};
+use treekeeper_app::app::service::ClusterService;
 use treekeeper_core::report::diagnostics::{self, NOTHING_WRITTEN};
 use treekeeper_core::report::exit::Exit;
 
-use crate::app::Problem;
-use crate::app::authoring::edit::{ImportRequest, graft, import, import_place};
-use crate::app::files::source_file::{rules_for, source_file};
-use crate::app::service::ClusterService;
 use crate::cli::edit::edit;
 use crate::cli::flags::LockWait;
 use crate::cli::global::Global;

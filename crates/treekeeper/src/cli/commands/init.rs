@@ -6,25 +6,25 @@ use std::path::{Path, PathBuf};
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::authoring::init;
+use treekeeper_app::app::session::on_session;
+use treekeeper_app::app::settings::Settings;
+use treekeeper_app::git::top_of_clone;
+use treekeeper_app::progress::Progress;
 use treekeeper_core::adoption::{AdoptedSubtree, Form, Secret, Skipped, System, mount_existing, repository};
-use treekeeper_core::model::secret::is_unsearchable;
-use treekeeper_core::model::{NAMED_MAX, ZnodePath, listed, printable};
 use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
-use treekeeper_core::solr::is_essential;
+use treekeeper_model::model::secret::is_unsearchable;
+use treekeeper_model::model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_sync::solr::is_essential;
 
-use crate::app::Problem;
-use crate::app::authoring::init;
-use crate::app::session::on_session;
-use crate::app::settings::Settings;
 use crate::cli::global::Global;
 use crate::cli::progress_line::shown;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;
 use crate::cli::{reply, say};
-use crate::git::top_of_clone;
-use crate::progress::Progress;
 
 const EXAMPLES: &str = "\
 It reads the tree, skips runtime state and secrets, writes the rest as files, and stages them in git. It never writes to \
@@ -303,7 +303,7 @@ fn next_commands(global: &Global, settings: &Settings, directory: &Path) -> Vec<
 
 /// Returns the name of the configured repository for `git push`; `None` if it is the clone itself.
 fn push_target(top: &Path, url: &str) -> Option<String> {
-    if crate::git::has_remote(top, url) {
+    if treekeeper_app::git::has_remote(top, url) {
         return Some("origin".to_owned());
     }
     if Path::new(url.trim_start_matches("file://"))

@@ -1,10 +1,10 @@
 //! `ln`: sets a symbolic link.
 
 use clap::Args;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::authoring::edit::link;
 use treekeeper_core::report::exit::Exit;
 
-use crate::app::Problem;
-use crate::app::authoring::edit::link;
 use crate::cli::edit::change;
 use crate::cli::flags::LockWait;
 use crate::cli::global::Global;

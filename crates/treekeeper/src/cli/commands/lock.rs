@@ -1,11 +1,11 @@
 //! `lock show` and `lock break`: list the holder and the waiters of the cluster lock, or remove a stale candidate.
 
 use clap::{Args, Subcommand};
-use treekeeper_core::action::{Action, LockBody};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::Query;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_sync::action::{Action, LockBody};
 
-use crate::app::Problem;
-use crate::app::service::Query;
 use crate::cli::action::ActionArgs;
 use crate::cli::client::show;
 use crate::cli::global::Global;

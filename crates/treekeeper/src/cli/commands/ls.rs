@@ -3,13 +3,13 @@
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::model::printable;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::inspect::children;
+use treekeeper_app::app::session::on_session;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::live_path;
+use treekeeper_model::model::printable;
 
-use crate::app::Problem;
-use crate::app::inspect::children;
-use crate::app::session::on_session;
 use crate::cli::global::Global;
 use crate::cli::reply;
 use crate::cli::runtime::block_on;

@@ -7,11 +7,11 @@ use clap::{Args, Command};
 use clap_mangen::Man;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::model::printable;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_model::model::printable;
 
-use crate::app::Problem;
 use crate::cli::global::Global;
 use crate::cli::reply::{print_ok, print_script};
 use crate::cli::stdout::cannot_print;

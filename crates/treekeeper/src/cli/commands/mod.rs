@@ -55,9 +55,9 @@ pub mod unpin;
 pub mod validate;
 
 use clap::Subcommand;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
 
-use crate::app::Problem;
 use crate::cli::global::Global;
 
 /// The groups in which the program's help lists the commands.

@@ -4,25 +4,25 @@ use std::fs;
 use std::time::Duration;
 
 use clap::Args;
-use treekeeper_core::convergence::monitor::{self, DeployThresholds, Finding, Level, Status};
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::operation::{Depth, Timestamp};
+use treekeeper_app::app::service::{Format, Query, View};
+use treekeeper_app::app::session::on_session;
+use treekeeper_app::app::{Problem, duration};
+use treekeeper_app::zk;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::published::Published;
 use treekeeper_core::report::status::MonitorReport;
-
 #[cfg(feature = "agent")]
-use crate::agent::wrong_file;
-use crate::app::service::{Format, Query, View};
-use crate::app::session::on_session;
-use crate::app::{Problem, duration};
+use treekeeper_daemon::agent::wrong_file;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_sync::convergence::monitor::{self, DeployThresholds, Finding, Level, Status};
+use treekeeper_sync::operation::{Depth, Timestamp};
+
 use crate::cli::client::show;
 use crate::cli::flags::LegacyAgentArgs;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 use crate::cli::server::ServerArgs;
 use crate::cli::stdout::{print_json, print_text};
-use crate::zk;
 
 /// Run a Nagios-style health check of this host or the cluster
 ///
@@ -71,7 +71,7 @@ pub fn run(global: &Global, options: &MonitorArgs) -> Result<Exit, Problem> {
             },
         ) {
             // An unreachable daemon is critical, like an unreachable ZooKeeper.
-            Err(problem) if options.server.is_set() && problem.kind != crate::app::Kind::Usage => {
+            Err(problem) if options.server.is_set() && problem.kind != treekeeper_app::app::Kind::Usage => {
                 Finding::unknown(problem.message())
             }
             shown => return shown,
@@ -143,6 +143,6 @@ fn this_host(global: &Global, options: &MonitorArgs) -> Result<Finding, Problem>
 
 /// A build without the agent renders no files.
 #[cfg(not(feature = "agent"))]
-fn wrong_file(_: &crate::app::settings::agent::AgentSettings) -> Option<String> {
+fn wrong_file(_: &treekeeper_app::app::settings::agent::AgentSettings) -> Option<String> {
     None
 }

@@ -4,13 +4,13 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use clap::Args;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::files::source_file::{rules_for, source_file};
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{Nothing, Reply};
-use treekeeper_core::treefile;
+use treekeeper_sources::treefile;
 
-use crate::app::Problem;
-use crate::app::files::source_file::{rules_for, source_file};
 use crate::cli::global::Global;
 use crate::cli::stdout::print_bytes;
 use crate::cli::{reply, say};

@@ -1,14 +1,14 @@
 //! `pause`: suspends host deploys until the next sync, or automatic syncs or self-healing until a given time.
 
 use clap::Args;
-use treekeeper_core::action::{Action, PauseBody};
-use treekeeper_core::model::pauses::Hold;
-use treekeeper_core::operation::Timestamp;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::duration::until;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
+use treekeeper_model::model::pauses::Hold;
+use treekeeper_sync::action::{Action, PauseBody};
+use treekeeper_sync::operation::Timestamp;
 
-use crate::app::Problem;
-use crate::app::duration::until;
 use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;

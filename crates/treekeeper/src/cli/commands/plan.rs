@@ -3,17 +3,19 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use treekeeper_core::action::Overrides;
-use treekeeper_core::model::phrase;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::authoring::worktree::Worktree;
+use treekeeper_app::app::deploy::snapshot;
+use treekeeper_app::app::service::{
+    Answer, ClusterService, Format, Preview, Query, SyncPreview, View, fleet,
+};
 use treekeeper_core::report::Line;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_model::model::phrase;
+use treekeeper_sync::action::Overrides;
 
-use crate::app::Problem;
-use crate::app::authoring::worktree::Worktree;
-use crate::app::deploy::snapshot;
-use crate::app::service::{Answer, ClusterService, Format, Preview, Query, SyncPreview, View, fleet};
 use crate::cli::client::{call, show_with};
 use crate::cli::flags::OnDriftArgs;
 use crate::cli::global::Global;

@@ -1,10 +1,10 @@
 //! `promote`: sends a commit to a stage, bypassing the stage's gates.
 
 use clap::Args;
-use treekeeper_core::action::Action;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_sync::action::Action;
 
-use crate::app::Problem;
 use crate::cli::global::Global;
 use crate::cli::grant::GrantArgs;
 

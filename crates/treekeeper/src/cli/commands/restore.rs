@@ -1,12 +1,12 @@
 //! `restore`: restores the znodes that an operation overwrote, from its backup.
 
 use clap::Args;
-use treekeeper_core::action::{Action, RestoreBody};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::{Preview, Query};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::live_path;
+use treekeeper_sync::action::{Action, RestoreBody};
 
-use crate::app::Problem;
-use crate::app::service::{Preview, Query};
 use crate::cli::action::ActionArgs;
 use crate::cli::client::show;
 use crate::cli::flags::LockWait;

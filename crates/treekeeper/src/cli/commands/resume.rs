@@ -1,13 +1,13 @@
 //! `resume`: ends a stop or a pause.
 
 use clap::Args;
-use treekeeper_core::action::{Action, PauseBody, ResumeBody};
-use treekeeper_core::model::pauses::Hold;
-use treekeeper_core::operation::Timestamp;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
+use treekeeper_model::model::pauses::Hold;
+use treekeeper_sync::action::{Action, PauseBody, ResumeBody};
+use treekeeper_sync::operation::Timestamp;
 
-use crate::app::Problem;
 use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;

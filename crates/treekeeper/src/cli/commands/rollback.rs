@@ -1,12 +1,12 @@
 //! `rollback`: goes back to an earlier commit and pins the cluster there.
 
 use clap::Args;
-use treekeeper_core::action::{Action, Deployer, RollbackBody};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::{Preview, Query};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_sync::action::{Action, Deployer, RollbackBody};
 
-use crate::app::Problem;
-use crate::app::service::{Preview, Query};
 use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::hints;

@@ -6,11 +6,13 @@ use std::time::Duration;
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::reconciler::{Drift, Syncing};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::config::{MetricsKey, ServeKeys};
 use treekeeper_core::report::exit::Exit;
+use treekeeper_daemon::daemon::{self, Configuration, LoadedConfiguration, Log};
+use treekeeper_daemon::supervisor::Notice;
+use treekeeper_sync::reconciler::{Drift, Syncing};
 
-use crate::app::Problem;
-use crate::app::config::{MetricsKey, ServeKeys};
 use crate::cli::daemon_log::DaemonLog;
 use crate::cli::flags::{OnDriftArgs, choice};
 use crate::cli::foreground::{end_by, report_checked};
@@ -18,8 +20,6 @@ use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;
 use crate::cli::runtime::block_on_to_the_end;
 use crate::cli::{hints, reply, say};
-use crate::daemon::{self, Configuration, LoadedConfiguration, Log};
-use crate::supervisor::Notice;
 
 /// How long the daemon may take to finish the transaction in flight, release the lock and close the session.
 const ENDING_MAX: Duration = Duration::from_secs(10);

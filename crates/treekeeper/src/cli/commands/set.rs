@@ -5,14 +5,14 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::authoring::edit::{settable, setting};
+use treekeeper_app::app::files::file_error::FileError;
+use treekeeper_app::app::inspect::resolve;
+use treekeeper_app::app::session::on_session;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::absolute;
 
-use crate::app::Problem;
-use crate::app::authoring::edit::{settable, setting};
-use crate::app::files::file_error::FileError;
-use crate::app::inspect::resolve;
-use crate::app::session::on_session;
 use crate::cli::edit::{change, replace};
 use crate::cli::flags::LockWait;
 use crate::cli::global::Global;

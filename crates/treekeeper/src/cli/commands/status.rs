@@ -1,10 +1,10 @@
 //! `status`: the sync status and the health, then versions, hosts and the lock.
 
 use clap::Args;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::{Query, View};
 use treekeeper_core::report::exit::Exit;
 
-use crate::app::Problem;
-use crate::app::service::{Query, View};
 use crate::cli::client::show;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;

@@ -1,12 +1,12 @@
 //! `sync`: makes the live tree match the newest commit.
 
 use clap::Args;
-use treekeeper_core::action::{Action, Deployer, SyncBody};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::service::{Preview, Query, SyncPreview};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::Scope;
+use treekeeper_sync::action::{Action, Deployer, SyncBody};
 
-use crate::app::Problem;
-use crate::app::service::{Preview, Query, SyncPreview};
 use crate::cli::action::ActionArgs;
 use crate::cli::client::{no_secrets_from_a_daemon, show_with};
 use crate::cli::global::Global;

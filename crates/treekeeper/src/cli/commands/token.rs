@@ -1,11 +1,11 @@
 //! `token new`: creates an access token for the daemon.
 
 use clap::{Args, Subcommand};
-use treekeeper_core::access::{Role, TokenHolder};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::settings::tokens;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_sync::access::{Role, TokenHolder};
 
-use crate::app::Problem;
-use crate::app::settings::tokens;
 use crate::cli::flags::choice;
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;

@@ -3,17 +3,17 @@
 use clap::Args;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_core::code::Code;
-use treekeeper_core::model::remedy::Fix;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::inspect::Subtree;
+use treekeeper_app::app::session::on_session;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
-use treekeeper_core::treefile::PrintOptions;
 use treekeeper_core::znode_path::live_path;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::remedy::Fix;
+use treekeeper_sources::treefile::PrintOptions;
 
-use crate::app::Problem;
-use crate::app::inspect::Subtree;
-use crate::app::session::on_session;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;

@@ -1,10 +1,10 @@
 //! `unpin`: lets syncs follow the newest commit again.
 
 use clap::Args;
-use treekeeper_core::action::Action;
+use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_sync::action::Action;
 
-use crate::app::Problem;
 use crate::cli::action::ActionArgs;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;

@@ -3,14 +3,14 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::authoring::validate::TreeFiles;
+use treekeeper_app::app::authoring::worktree::nearest_tree;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{diagnostics, sarif};
-use treekeeper_core::treefile::Label;
+use treekeeper_sources::treefile::Label;
 
-use crate::app::Problem;
-use crate::app::authoring::validate::TreeFiles;
-use crate::app::authoring::worktree::nearest_tree;
 use crate::cli::global::Global;
 use crate::cli::say;
 use crate::cli::stdout::{print_bytes, print_json};

@@ -4,16 +4,16 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use treekeeper_core::exchange::remember_host;
-use treekeeper_core::model::cluster::{HOSTS_PATH, RosterEntry};
-use treekeeper_core::model::{Text, Value, ZnodePath};
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::session::on_session;
+use treekeeper_app::zk;
 use treekeeper_core::report::exit::Exit;
+use treekeeper_model::model::cluster::{HOSTS_PATH, RosterEntry};
+use treekeeper_model::model::{Text, Value, ZnodePath};
+use treekeeper_sync::exchange::remember_host;
 
 use super::stage::{COMMIT_TIME, DemoEnvironment};
-use crate::app::Problem;
-use crate::app::session::on_session;
 use crate::cli::runtime::block_on_to_the_end;
-use crate::zk;
 
 /// Commands that create a deployment, drift and a pending commit; the hosts' states are set between them.
 const SCENE: [&str; 2] = [

@@ -3,11 +3,11 @@
 use std::fs;
 use std::path::PathBuf;
 
-use treekeeper_core::exchange::{Client, Kind, Mode};
+use treekeeper_app::app::session::on_session;
+use treekeeper_app::app::{Problem, config};
+use treekeeper_sync::exchange::{Client, Kind, Mode};
 
 use super::stage::{DemoEnvironment, write};
-use crate::app::session::on_session;
-use crate::app::{Problem, config};
 use crate::cli::runtime::block_on_to_the_end;
 
 const CLUSTERS: [(&str, &str); 3] = [("dev-1", "dev"), ("prod-1", "prod"), ("prod-2", "prod")];
@@ -51,7 +51,7 @@ impl Fleet {
             environment.run(
                 &format!(
                     "treekeeper sync --zookeeper {}",
-                    treekeeper_core::model::shell_word(&connect)
+                    treekeeper_model::model::shell_word(&connect)
                 ),
                 "never",
             )?;

@@ -6,8 +6,8 @@ use std::sync::mpsc::{self, Receiver, TryRecvError};
 use std::time::{Duration, Instant};
 
 use rustix::process::{Pid, Signal, kill_process};
+use treekeeper_app::app::Problem;
 
-use crate::app::Problem;
 use crate::cli::interrupt::{Interrupted, Interrupts};
 
 /// How long the story waits for a line from the daemon.

@@ -4,14 +4,14 @@ use std::thread::{Builder, JoinHandle};
 
 use tokio_util::sync::CancellationToken;
 use tracing::subscriber::{NoSubscriber, set_default};
-use treekeeper_core::model::ClusterVersion;
-use treekeeper_core::model::cluster::ClusterReading;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::settings::agent::AgentSettings;
+use treekeeper_app::zk::SessionOptions;
+use treekeeper_daemon::agent::Agent;
+use treekeeper_model::model::ClusterVersion;
+use treekeeper_model::model::cluster::ClusterReading;
 
-use crate::agent::Agent;
-use crate::app::Problem;
-use crate::app::settings::agent::AgentSettings;
 use crate::cli::runtime::block_on_to_the_end;
-use crate::zk::SessionOptions;
 
 /// The hosts that deploy; the first one is the canary.
 pub const NAMES: [&str; 2] = ["web-1", "web-2"];

@@ -9,22 +9,22 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::{printable, shell_word};
-use treekeeper_core::operation::Depth;
+use treekeeper_app::app::Problem;
+use treekeeper_app::app::config::{self, Environment, Overrides};
+use treekeeper_app::app::session::on_session;
+use treekeeper_app::app::settings::Settings;
+use treekeeper_app::app::settings::agent::AgentSettings;
+use treekeeper_app::git::GitError;
+use treekeeper_app::zk::{self, Playground, SessionOptions};
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::{printable, shell_word};
+use treekeeper_sync::operation::Depth;
 
 use super::follower::DemoDaemon;
 use super::hosts::{self, Hosts};
 use super::story::{FILES, TREE, TREE_FILE};
-use crate::app::Problem;
-use crate::app::config::{self, Environment, Overrides};
-use crate::app::session::on_session;
-use crate::app::settings::Settings;
-use crate::app::settings::agent::AgentSettings;
 use crate::cli::global::Global;
 use crate::cli::runtime::block_on_to_the_end;
-use crate::git::GitError;
-use crate::zk::{self, Playground, SessionOptions};
 
 /// Prefixes of the user's environment variables that would change a command's behavior.
 const FOREIGN_VARIABLES: [&str; 5] = ["TREEKEEPER_", "ZC_ZK_", "GIT_", "XDG_", "LC_"];

@@ -1,12 +1,14 @@
 //! Every configuration in the documents passes `config check`; some need certificates from openssl.
 
+use std::fs;
+use std::os::unix::fs::PermissionsExt;
+
+use treekeeper_sources::treefile::SourceFile;
+
 use crate::support::documents::{blocks, documents};
 use crate::support::fixture::digest;
 use crate::support::keys::Keys;
 use crate::support::treekeeper::Treekeeper;
-use std::fs;
-use std::os::unix::fs::PermissionsExt;
-use treekeeper_core::treefile::SourceFile;
 
 #[test]
 fn every_configuration_in_the_documents_is_ok() {
@@ -59,7 +61,7 @@ fn every_configuration_in_the_documents_is_ok() {
                     name: name.to_string(),
                     bytes: block.into(),
                 };
-                treekeeper::engine::repository_settings(&file.into()).unwrap();
+                treekeeper_app::engine::repository_settings(&file.into()).unwrap();
                 continue;
             }
             let file = home.join("checked.toml");

@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper::app::repository::Repository as Source;
-use treekeeper::engine::{Decrypter, Decrypters};
-use treekeeper::git::{GitOptions, ReadLimits};
-use treekeeper::progress::Progress;
-use treekeeper_core::layer::{Destination, Rules};
-use treekeeper_core::model::protect::Glob;
-use treekeeper_core::model::{DesiredTree, Layers, Revision};
-use treekeeper_core::operation::{Evaluation, Failure, KnownCommits, ValidFiles};
-use treekeeper_core::plan::TreeDigest;
+use treekeeper_app::app::repository::Repository as Source;
+use treekeeper_app::engine::{Decrypter, Decrypters};
+use treekeeper_app::git::{GitOptions, ReadLimits};
+use treekeeper_app::progress::Progress;
+use treekeeper_model::model::protect::Glob;
+use treekeeper_model::model::{DesiredTree, Layers, Revision};
+use treekeeper_sources::layer::{Destination, Rules};
+use treekeeper_sync::operation::{Evaluation, Failure, KnownCommits, ValidFiles};
+use treekeeper_sync::plan::TreeDigest;
 use treekeeper_testkit::random::Random;
 use treekeeper_testkit::repository::Repository;
 

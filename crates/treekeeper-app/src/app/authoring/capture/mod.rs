@@ -8,16 +8,16 @@ mod write;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
-use treekeeper_core::capture::{self, DriftedZnode};
-use treekeeper_core::code::Code;
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::file_path::spelled;
-use treekeeper_core::model::{Layers, SecretPaths, SharedBytes, ZnodePath, printable};
-use treekeeper_core::operation::Scope;
-use treekeeper_core::plan::Change;
 use treekeeper_core::report::capture::CaptureReport;
 use treekeeper_core::report::drift::Compared;
-use treekeeper_core::treefile::Diagnostic;
+use treekeeper_model::code::Code;
+use treekeeper_model::model::file_path::spelled;
+use treekeeper_model::model::{Layers, SecretPaths, SharedBytes, ZnodePath, printable};
+use treekeeper_sources::capture::{self, DriftedZnode};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_sync::operation::Scope;
+use treekeeper_sync::plan::Change;
 
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;

@@ -3,12 +3,10 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use treekeeper_core::capture::WorkingCopy;
-use treekeeper_core::layer::EncryptedFiles;
-use treekeeper_core::layer::{self, DeclaredMount, Rules};
-use treekeeper_core::model::file_path;
-use treekeeper_core::model::{Layout, SecretPaths, SharedBytes};
-use treekeeper_core::treefile::{Diagnostic, FileValues, SourceFile};
+use treekeeper_model::model::{Layout, SecretPaths, SharedBytes, file_path};
+use treekeeper_sources::capture::WorkingCopy;
+use treekeeper_sources::layer::{self, DeclaredMount, EncryptedFiles, Rules};
+use treekeeper_sources::treefile::{Diagnostic, FileValues, SourceFile};
 
 use crate::app::authoring::schemas;
 use crate::app::authoring::validate::settings_diagnostic;

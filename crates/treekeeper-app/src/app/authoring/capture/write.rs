@@ -8,8 +8,8 @@ use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
-use treekeeper_core::code::Code;
-use treekeeper_core::model::{SharedBytes, printable};
+use treekeeper_model::code::Code;
+use treekeeper_model::model::{SharedBytes, printable};
 
 use crate::app::files::file_error::FileError;
 use crate::app::problem::Problem;

@@ -4,15 +4,15 @@ use std::collections::BTreeMap;
 
 use futures_util::stream::{self, StreamExt};
 use treekeeper_core::adoption::{AdoptedSubtree, Adopter, Skipped, Survey};
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::acl::Identity;
-use treekeeper_core::model::{
+use treekeeper_core::report::acl_rules::ExportedRules;
+use treekeeper_model::model::acl::Identity;
+use treekeeper_model::model::{
     LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, Subtrees, Tree,
     ZnodePath,
 };
-use treekeeper_core::operation::Scope;
-use treekeeper_core::plan::acls::FoundAcl;
-use treekeeper_core::report::acl_rules::ExportedRules;
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::operation::Scope;
+use treekeeper_sync::plan::acls::FoundAcl;
 
 use crate::app::problem::Problem;
 use crate::engine::Updates;

@@ -6,9 +6,9 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
-use treekeeper_core::access::Role;
 use treekeeper_core::notification::{Event, Until};
-use treekeeper_core::reconciler::{Drift, Schedule, Syncing};
+use treekeeper_sync::access::Role;
+use treekeeper_sync::reconciler::{Drift, Schedule, Syncing};
 
 use super::auth::SecretPlace;
 use crate::app::duration::seconds;

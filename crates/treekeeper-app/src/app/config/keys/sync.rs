@@ -5,10 +5,10 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
-use treekeeper_core::model::Layers;
-use treekeeper_core::model::backup::BACKUP_BYTES_MAX;
-use treekeeper_core::plan::{BatchLimits, DeleteBudget, JUTE_MAXBUFFER};
-use treekeeper_core::treefile::ParseLimits;
+use treekeeper_model::model::Layers;
+use treekeeper_model::model::backup::BACKUP_BYTES_MAX;
+use treekeeper_sources::treefile::ParseLimits;
+use treekeeper_sync::plan::{BatchLimits, DeleteBudget, JUTE_MAXBUFFER};
 
 use crate::app::duration::seconds;
 use crate::git::{self, ProcessLimits, ReadLimits};
@@ -139,7 +139,7 @@ pub struct LimitKeys {
     #[default(ReadLimits::default().total_bytes_max)]
     pub repository_bytes: u64,
     /// The maximum total size of the files that several `@"file"` values name, counted once for each value.
-    #[default(treekeeper_core::layer::LayerLimits::default().repeated_file_bytes)]
+    #[default(treekeeper_sources::layer::LayerLimits::default().repeated_file_bytes)]
     pub repeated_file_bytes: u64,
     /// The maximum length of a line.
     #[default(ParseLimits::default().line_bytes)]

@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use treekeeper_core::controller::steps::commit_of;
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::follow_up::StepResult;
-use treekeeper_core::model::{Revision, SecretPaths, ZnodePath, printable};
-use treekeeper_core::operation::{Hook, Receipt};
-use treekeeper_core::plan::Plan;
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::follow_up::StepResult;
+use treekeeper_model::model::{Revision, SecretPaths, ZnodePath, printable};
+use treekeeper_sync::operation::{Hook, Receipt};
+use treekeeper_sync::plan::Plan;
 
 use crate::app::deploy::syncer::Syncer;
 use crate::program::{Output, Program, ProgramError};

@@ -3,11 +3,11 @@
 mod commands;
 
 use treekeeper_core::controller::Round;
-use treekeeper_core::model::cluster::ClusterReading;
-use treekeeper_core::model::follow_up::{FollowUpStep, Owed};
-use treekeeper_core::model::skipped::SkippedReplicas;
-use treekeeper_core::operation::Receipt;
-use treekeeper_core::solr::{self, CatchUp};
+use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::model::follow_up::{FollowUpStep, Owed};
+use treekeeper_model::model::skipped::SkippedReplicas;
+use treekeeper_sync::operation::Receipt;
+use treekeeper_sync::solr::{self, CatchUp};
 
 use super::syncer::Syncer;
 use crate::engine::Updates;

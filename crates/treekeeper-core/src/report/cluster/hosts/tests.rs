@@ -1,8 +1,9 @@
 //! The table of hosts, as text.
 
+use treekeeper_model::model::cluster::{Drained, Fleet, HostsNode, Rollout};
+use treekeeper_model::model::{DataVersion, Observed, Text};
+
 use super::*;
-use crate::model::cluster::{Drained, Fleet, HostsNode, Rollout};
-use crate::model::{DataVersion, Observed, Text};
 use crate::observation::ClusterObservation;
 
 const NOW: &str = "2026-01-02T04:00:00Z";

@@ -1,8 +1,9 @@
 //! The one-sentence summary of a cluster's state.
 
-use crate::gate::{self, Blocker, HostConvergence, Policy};
-use crate::model::cluster::{ClusterReading, Host, Phase};
-use crate::model::{ClusterVersion, printable};
+use treekeeper_model::model::cluster::{ClusterReading, Host, Phase};
+use treekeeper_model::model::{ClusterVersion, printable};
+use treekeeper_sync::gate::{self, Blocker, HostConvergence, Policy};
+
 use crate::report::hosts::missing;
 
 /// Summarizes the state of a cluster in one sentence.

@@ -1,10 +1,11 @@
 //! The sentence, the rows and the JSON of a reading.
 
+use treekeeper_model::model::cluster::{HostsNode, StateNode};
+use treekeeper_model::model::{DataVersion, Observed, Text};
+use treekeeper_sync::plan::Counts;
+
 use super::*;
-use crate::model::cluster::{HostsNode, StateNode};
-use crate::model::{DataVersion, Observed, Text};
 use crate::observation::ClusterObservation;
-use crate::plan::Counts;
 use crate::report::drift::UnknownDrift;
 
 fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {

@@ -1,9 +1,9 @@
 //! A field is found wherever Solr finds it, and only certain knowledge blocks.
 
 use insta::assert_snapshot;
+use treekeeper_model::model::{SecretPaths, ZnodePath};
 
 use super::{INT, Index, Indexes, SchemaCheck, TYPES, files, include, messages, price, status};
-use crate::model::{SecretPaths, ZnodePath};
 use crate::solr::cloud::OwnFiles;
 use crate::solr::documents::Documents;
 use crate::solr::{ConfigsetUsers, FileSet};

@@ -1,9 +1,9 @@
 //! Every change is judged by a rule, known to be harmless, or named as not checked.
 
 use insta::assert_snapshot;
+use treekeeper_model::model::SecretPaths;
 
 use super::{check, files, messages};
-use crate::model::SecretPaths;
 use crate::solr::abridged;
 use crate::solr::xml::FileSet;
 

@@ -1,9 +1,8 @@
 //! `lock show` and `lock break`: who holds the cluster lock, and how an abandoned one is removed.
 
 use insta::assert_snapshot;
-
-use treekeeper::zk::{CandidateRemoval, Session, SessionOptions, break_candidate, contenders};
-use treekeeper_core::model::cluster::LockStyle;
+use treekeeper_app::zk::{CandidateRemoval, Session, SessionOptions, break_candidate, contenders};
+use treekeeper_model::model::cluster::LockStyle;
 
 use crate::support::fixture::{Fixture, Frozen};
 use crate::support::locks::{OtherClientLock, Style};

@@ -1,8 +1,8 @@
 //! `explain`: what it prints, and the failures of the adapters that it must know; no server is needed.
 
 use insta::assert_snapshot;
-use treekeeper::git::GitError;
-use treekeeper::zk::ZkError;
+use treekeeper_app::git::GitError;
+use treekeeper_app::zk::ZkError;
 use treekeeper_core::explain::find;
 
 use crate::support::treekeeper::Treekeeper;
@@ -351,7 +351,7 @@ fn failures_of_git_are_explained_in_their_own_words() {
         },
         GitError::NotAFile {
             path: "b.zk".to_owned(),
-            kind: treekeeper::git::EntryKind::Symlink,
+            kind: treekeeper_app::git::EntryKind::Symlink,
         },
         GitError::FileTooLarge {
             path: "big.zk".to_owned(),

@@ -2,9 +2,9 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use treekeeper::zk::{ExpectedChildren, ReadMethod, Session, SessionOptions, observe_more};
-use treekeeper_core::model::{LiveNode, LiveTree, Tree, ZnodePath};
-use treekeeper_core::operation::Scope;
+use treekeeper_app::zk::{ExpectedChildren, ReadMethod, Session, SessionOptions, observe_more};
+use treekeeper_model::model::{LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_sync::operation::Scope;
 
 use crate::support::other_client::OtherClient;
 use crate::support::proxy::Proxy;

@@ -13,17 +13,17 @@ mod world;
 
 use std::sync::Arc;
 
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{Bump, HashKey};
+use treekeeper_sync::operation::{Mode, Outcome, Receipt};
+use treekeeper_sync::plan::display::write_plan;
+use treekeeper_sync::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};
+use treekeeper_sync::plan::{DisplayOptions, Plan};
 use treekeeper_testkit::random::Random;
+use world::{Case, Cluster};
 
 use crate::support::repository::Repository;
 use crate::support::server::Server;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{Bump, HashKey};
-use treekeeper_core::operation::{Mode, Outcome, Receipt};
-use treekeeper_core::plan::display::write_plan;
-use treekeeper_core::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata};
-use treekeeper_core::plan::{DisplayOptions, Plan};
-use world::{Case, Cluster};
 
 /// Cases of a run of the gate.
 const CASES: u64 = 60;
@@ -58,7 +58,7 @@ fn saved(receipt: &Receipt, case: &Case) -> SavedPlan {
         key: HashKey::new([3; 16]),
         secret_names: SecretNames::built_in(),
     };
-    treekeeper_core::plan::saved::write(&mut text, receipt.plan.as_ref().unwrap(), &saving).unwrap();
+    treekeeper_sync::plan::saved::write(&mut text, receipt.plan.as_ref().unwrap(), &saving).unwrap();
     SavedPlan::read(&text).unwrap()
 }
 

@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use treekeeper_core::model::{OnDrift, Ownership, OwnershipRule, RuleSource, Share};
-use treekeeper_core::operation::{Mode, Outcome};
+use treekeeper_model::model::{OnDrift, Ownership, OwnershipRule, RuleSource, Share};
+use treekeeper_sync::operation::{Mode, Outcome};
 use treekeeper_testkit::random::Random;
 
 use super::world::{Case, Cluster, Frozen};

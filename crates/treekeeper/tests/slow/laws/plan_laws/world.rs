@@ -9,18 +9,18 @@ use std::time::Duration;
 
 use serde_json::{Map, Value, json};
 use tokio_util::sync::CancellationToken;
-use treekeeper::engine::{self, ConnectionOptions, Job, RepositorySource, updates};
-use treekeeper::git::ReadLimits;
-use treekeeper::zk::SessionOptions;
-use treekeeper_core::action::Overrides;
-use treekeeper_core::gate::{HostRules, Policy};
-use treekeeper_core::layer::Rules;
-use treekeeper_core::model::cluster::LockStyle;
-use treekeeper_core::model::secret::SecretNames;
-use treekeeper_core::model::{Intent, OnDrift, Overlay, Ownership};
-use treekeeper_core::operation::{BackupRules, CommitChoice, Context, Mode, Operation, Receipt, SyncOptions};
-use treekeeper_core::plan::saved::SavedPlan;
-use treekeeper_core::plan::{BatchLimits, DeleteBudget};
+use treekeeper_app::engine::{self, ConnectionOptions, Job, RepositorySource, updates};
+use treekeeper_app::git::ReadLimits;
+use treekeeper_app::zk::SessionOptions;
+use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::model::{Intent, OnDrift, Overlay, Ownership};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::action::Overrides;
+use treekeeper_sync::gate::{HostRules, Policy};
+use treekeeper_sync::operation::{BackupRules, CommitChoice, Context, Mode, Operation, Receipt, SyncOptions};
+use treekeeper_sync::plan::saved::SavedPlan;
+use treekeeper_sync::plan::{BatchLimits, DeleteBudget};
 use treekeeper_testkit::random::Random;
 use treekeeper_zookeeper::{Acl, Error, ErrorCode, Permissions, Stat};
 
@@ -267,7 +267,7 @@ impl<'a> Cluster<'a> {
             cluster.commit = commit(repository, earlier);
             let receipt = cluster.run(cluster.operation(case, Mode::Apply, 1_000, 100));
             assert!(
-                matches!(receipt.outcome, treekeeper_core::operation::Outcome::Applied),
+                matches!(receipt.outcome, treekeeper_sync::operation::Outcome::Applied),
                 "{receipt:?}"
             );
         }

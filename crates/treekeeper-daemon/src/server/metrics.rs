@@ -371,7 +371,7 @@ mod tests {
         include_str!("../../../../contrib/prometheus/rules_test.yaml"),
         include_str!("../../../../contrib/grafana/treekeeper.json"),
     ];
-    const PAGE: &str = include_str!("../../../../docs/deploy/notifications.md");
+    const PAGE: &str = include_str!("../../../../docs/reference/notifications.md");
 
     /// Returns the metrics of a daemon that has seen everything once.
     fn text(snapshot: &Snapshot) -> String {
@@ -496,7 +496,7 @@ mod tests {
         let on_page = named(PAGE).into_iter().map(str::to_owned).collect();
         assert_eq!(
             families, on_page,
-            "docs/deploy/notifications.md lists every metric"
+            "docs/reference/notifications.md lists every metric"
         );
     }
 }

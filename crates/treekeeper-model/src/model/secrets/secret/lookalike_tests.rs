@@ -389,10 +389,22 @@ fn a_text_in_an_archive_is_judged_like_the_plain_file() {
         ("a.json", "{\"token\": \"Zq81-xk29Lm\"}", true),
         ("a.xml", "<str name=\"password\">${PASSWORD}</str>", false),
         ("synonyms.txt", "secret => hidden", false),
+        ("users", "ada:shop:a2688e031edb4be6a3797f3882655c05", true),
+        ("a.yaml", "checksum: md5:a2688e031edb4be6a3797f3882655c05", false),
+        (
+            "pom.xml",
+            "<connection>scm:git:git@example.com:a/b.git</connection>",
+            false,
+        ),
     ] {
         let text = text.as_bytes();
         for (file, data) in [
             (name, text.to_vec()),
+            ("b.tar", [tar("b.bin", &binary), tar(name, text)].concat()),
+            (
+                "run.jar",
+                [b"#!/bin/sh\n".to_vec(), zip(8, name, &deflated(text))].concat(),
+            ),
             (&format!("{name}.gz"), gzip(text)),
             (&format!("{name}.gz"), [gzip(b"first\n"), gzip(text)].concat()),
             ("b.tgz", gzip(&[tar("b.bin", &binary), tar(name, text)].concat())),
@@ -414,4 +426,5 @@ fn a_text_in_an_archive_is_judged_like_the_plain_file() {
         }
     }
     assert!(super::is_unsearchable(&zip(12, "a.xml", b"BZh9")));
+    assert!(super::is_unsearchable(&gzip(&gzip(b"nested"))));
 }

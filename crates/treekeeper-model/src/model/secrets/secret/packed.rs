@@ -1,4 +1,4 @@
-//! The members of gzip, tar.gz and zip files, which are searched for secrets like other files.
+//! The members of gzip, tar and zip files, which are searched for secrets like other files.
 
 use memchr::memmem;
 use miniz_oxide::inflate::decompress_to_vec_with_limit;
@@ -28,15 +28,27 @@ pub(super) struct Member {
 
 /// Returns whether data are compressed in a format, or to a size, that cannot be searched for secrets.
 pub fn is_unsearchable(data: &[u8]) -> bool {
+    let has_other_format = |data: &[u8]| OTHER_FORMATS.iter().any(|magic| data.starts_with(magic));
     let unpacked = Unpacked::of(data);
-    OTHER_FORMATS.iter().any(|magic| data.starts_with(magic))
-        || unpacked.has_unreadable_member
-        || unpacked.room() == 0
+    let is_nested = unpacked
+        .members
+        .iter()
+        .any(|member| is_archive(&member.data) || has_other_format(&member.data));
+    has_other_format(data) || is_nested || unpacked.has_unreadable_member || unpacked.room() == 0
 }
 
-/// Returns whether data are a gzip or zip file.
+/// Returns whether data are a zip file, which in an executable jar follows a script.
+fn is_zip(data: &[u8]) -> bool {
+    data.starts_with(ZIP_MEMBER) || (data.starts_with(b"#!") && memmem::find(data, ZIP_MEMBER).is_some())
+}
+
+fn is_tar(data: &[u8]) -> bool {
+    data.get(257..262) == Some(b"ustar")
+}
+
+/// Returns whether data are a gzip, tar or zip file.
 pub(super) fn is_archive(data: &[u8]) -> bool {
-    data.starts_with(GZIP) || data.starts_with(ZIP_MEMBER)
+    data.starts_with(GZIP) || is_tar(data) || is_zip(data)
 }
 
 impl Unpacked {
@@ -46,9 +58,12 @@ impl Unpacked {
         if data.starts_with(GZIP) {
             // Concatenated gzip files are one valid file.
             for stream in memmem::find_iter(data, GZIP).filter_map(|start| gzip_stream(&data[start..])) {
-                unpacked.add_gzip(stream);
+                let content = unpacked.inflate(stream);
+                unpacked.add_content(&content);
             }
-        } else if data.starts_with(ZIP_MEMBER) {
+        } else if is_tar(data) {
+            unpacked.add_content(data);
+        } else if is_zip(data) {
             for start in memmem::find_iter(data, ZIP_MEMBER) {
                 match unpacked.zip_member(&data[start..]) {
                     Some(member) => unpacked.members.push(member),
@@ -72,9 +87,9 @@ impl Unpacked {
         data
     }
 
-    fn add_gzip(&mut self, stream: &[u8]) {
-        let content = self.inflate(stream);
-        let mut rest = &content[..];
+    /// Adds the members of a tar file, and any other content as one member.
+    fn add_content(&mut self, content: &[u8]) {
+        let mut rest = content;
         while let Some((member, after)) = tar_member(rest) {
             self.members.push(member);
             rest = after;
@@ -133,7 +148,7 @@ fn tar_member(data: &[u8]) -> Option<(Member, &[u8])> {
     const BLOCK_BYTES: usize = 512;
 
     let (header, rest) = data.split_at_checked(BLOCK_BYTES)?;
-    if !header[257..].starts_with(b"ustar") {
+    if !is_tar(header) {
         return None;
     }
     let octal = std::str::from_utf8(&header[124..136])

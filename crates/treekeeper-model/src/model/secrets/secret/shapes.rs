@@ -81,6 +81,31 @@ pub fn find(text: &str, found: &mut Vec<Range<usize>>) {
         user_information(text, found);
     }
     tokens(text, found);
+    digest_users(text.as_bytes(), found);
+}
+
+/// Finds the hash in `user:realm:MD5`, the line of `htdigest`, which is enough to log in.
+fn digest_users(bytes: &[u8], found: &mut Vec<Range<usize>>) {
+    const HASH_DIGITS: usize = 32;
+    const NAMES_BYTES_MAX: usize = 200;
+
+    for colon in memchr_iter(b':', bytes) {
+        let hash = colon + 1..colon + 1 + HASH_DIGITS;
+        let is_hash = bytes
+            .get(hash.clone())
+            .is_some_and(|digits| digits.iter().all(u8::is_ascii_hexdigit));
+        if !is_hash || bytes.get(hash.end).is_some_and(|byte| in_token(*byte)) {
+            continue;
+        }
+        let before = &bytes[colon.saturating_sub(NAMES_BYTES_MAX)..colon];
+        let names = before
+            .rsplit(|byte| b"\n\"',=>".contains(byte))
+            .next()
+            .unwrap_or_default();
+        if names.contains(&b':') && find_bytes(names, b"urn:").is_none() && !names.ends_with(b"md5") {
+            found.push(hash);
+        }
+    }
 }
 
 /// Finds the content of PEM blocks other than certificates and public keys, and PuTTY's keys.
@@ -233,6 +258,8 @@ fn without_scheme(text: &str, word: Range<usize>, found: &mut Vec<Range<usize>>)
     };
 
     let is_address = ["mailto", "sip", "sips", "xmpp", "acct", "cid", "urn"].contains(&name);
+    // The pom.xml in most jars names its repository like this.
+    let is_address = is_address || &user[start..] == "scm:git:git";
     // A container's image may name a registry's port or a tag, and its digest.
     let is_image = password.contains('/') || host.starts_with("sha");
     if !is_address && !is_image && !password.is_empty() && !host.is_empty() {

@@ -13,12 +13,18 @@ use treekeeper_sources::treefile::SourceFile;
 /// The longest value that counts as short.
 const SHORT_BYTES_MAX: usize = 512;
 
+const NUMBERED_KEYS: &str =
+    "# Keep numbered keys as keys: a YAML list would create name[0] instead of name/0.\n";
+
 /// Returns the subtree as a `leaves` file, if its values suit one and the file defines exactly the same znodes.
 pub(super) fn as_leaves(tree: &LiveTree, top: NodeId, rules: &Rules) -> Option<String> {
     if !has_short_values(tree, top) {
         return None;
     }
-    let text = print_leaves(tree, top, &rules.layer_limits).text;
+    let mut text = print_leaves(tree, top, &rules.layer_limits).text;
+    if tree.walk_from(top).any(|id| tree.name(id) == "0") {
+        text.insert_str(0, NUMBERED_KEYS);
+    }
     (text.len() <= rules.parse_limits.file_bytes && reproduces(&text, tree, top, rules)).then_some(text)
 }
 

@@ -12,7 +12,7 @@ use std::sync::Arc;
 
 use memkeeper::database::{Connect, Connected, Database, DatabaseOptions, SessionId};
 use memkeeper::wire::{self, Frame, Operation};
-use treekeeper_model::model::{
+use treekeeper_model::{
     DataVersion, DesiredTree, LiveNode, LiveTree, ZnodePath, Zxid, decode, encode, json_value, write_json,
 };
 use treekeeper_sources::expression::{evaluate, evaluate_property};

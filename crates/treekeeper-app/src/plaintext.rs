@@ -5,7 +5,7 @@
 
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use crate::progress::NOTE;
 

@@ -5,12 +5,12 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::follow_up::FollowUps;
-use treekeeper_model::model::lock_queue::Contender;
-use treekeeper_model::model::pauses::Pauses;
-use treekeeper_model::model::rewind::Rewind;
-use treekeeper_model::model::{Observed, RecordFault};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::follow_up::FollowUps;
+use treekeeper_model::lock_queue::Contender;
+use treekeeper_model::pauses::Pauses;
+use treekeeper_model::rewind::Rewind;
+use treekeeper_model::{Observed, RecordFault};
 use treekeeper_sync::gate::{HostConvergence, HostRules};
 use treekeeper_sync::operation::HeldDrift;
 use treekeeper_sync::reconciler::{Heals, StoredHeals};

@@ -3,9 +3,9 @@
 use std::error::Error;
 use std::fmt;
 
+use treekeeper_model::Phrase;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Phrase;
-use treekeeper_model::model::remedy::Remedy;
+use treekeeper_model::remedy::Remedy;
 use treekeeper_sync::operation::Failure;
 
 /// The kind of a problem, which determines a command's exit code or a response's status.

@@ -1,6 +1,6 @@
 //! Parses znode paths that a user typed.
 
-use treekeeper_model::model::{ZnodePath, quoted};
+use treekeeper_model::{ZnodePath, quoted};
 
 use crate::problem::Problem;
 

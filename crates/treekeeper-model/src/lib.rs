@@ -1,4 +1,63 @@
 //! The lowest crate of treekeeper's pure core: the data types, and the codes of errors and warnings.
 
 pub mod code;
-pub mod model;
+mod commit;
+mod options;
+mod records;
+pub mod remedy;
+mod secrets;
+mod strings;
+mod values;
+mod znodes;
+
+pub use commit::acl_rules;
+pub use commit::allowance::{AllowKind, Allowance, Allowed};
+pub use commit::desired::{DesiredNode, DesiredTree, Mounted, Part, RootScope};
+pub use commit::tree_digest::TreeDigest;
+pub use options::choices::{Bump, OnDrift, Overlay};
+pub use options::intent::Intent;
+pub use options::layers::Layers;
+pub use records::observed::{Observed, RecordFault};
+pub use records::{
+    audit, backup, cluster, fleet_stop, follow_up, hardening, history, lock_queue, pauses, rewind, skipped,
+};
+pub use secrets::ciphertext::Ciphertext;
+pub use secrets::keyed_hash::{HashKey, hmac};
+pub use secrets::redaction::{Redaction, is_redacted};
+pub use secrets::secret;
+pub use strings::phrase::{CommandLine, CommandSpan, Phrase};
+pub use strings::printable::{printable, printable_json, quoted, unprintable, with_hidden};
+pub use strings::spelling::{
+    NAMED_BRIEF_MAX, NAMED_DETAILED_MAX, NAMED_MAX, NAMED_REVIEW_MAX, from_hex, hex, listed, shell_word, utc,
+    whole_seconds,
+};
+pub use strings::text::Text;
+pub use strings::{file_path, subjects, text_file};
+pub use values::codec::json;
+pub use values::codec::{
+    EncodeError, JSON_DEPTH_MAX, decode, encode, encode_entries, json_value, write_json,
+};
+pub use values::data::{NodeData, Properties};
+pub use values::json_layout;
+pub use values::key_merge::{KeyConflicts, KeyMerge};
+pub use values::python;
+pub use values::shared::{Chunk, ChunkBuilder, SharedBytes, Span};
+pub use values::value::Value;
+pub use values::version::{ClusterVersion, DataVersion, Revision, Zxid, short_version};
+pub use znodes::encrypted::{Encrypted, Plaintext, SecretPaths};
+pub use znodes::live::{LiveNode, LiveTree};
+pub use znodes::mount::RUN_TIME_ROOTS;
+pub use znodes::mount::{
+    FilePattern, KEEP_FILE, Layout, Mount, NODE_DATA_FILE, SOLR_DATA_FILE, Separator, run_time_root,
+};
+pub use znodes::ownership::{Ownership, OwnershipCursor, OwnershipRule, RuleSource, Share};
+pub use znodes::path::{PathError, RESERVED_ROOTS, ZnodePath, check_name};
+pub use znodes::shared_json::{JsonRule, OwnedKeys, json_bytes, json_fault, json_object};
+pub use znodes::subtrees::Subtrees;
+pub use znodes::tree::{Children, NodeId, Pair, Stamp, Tree};
+pub use znodes::{acl, links, protect};
+pub use znodes::{dubbo, spring};
+
+// The paths of earlier releases, which `tidy` forbids in this workspace.
+#[doc(hidden)]
+pub use crate as model;

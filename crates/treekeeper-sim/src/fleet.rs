@@ -5,7 +5,7 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use memkeeper::database::CreateMode;
-use treekeeper_model::model::Bump;
+use treekeeper_model::Bump;
 use treekeeper_sync::action::Overrides;
 
 use crate::actors::{self, Ask, Plain, Scene, Setting};

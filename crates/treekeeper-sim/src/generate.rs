@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::Value;
-use treekeeper_model::model::ZnodePath;
+use treekeeper_model::ZnodePath;
 
 use crate::commit::{Commit, Desired, FileModel, Properties, STRING_VALUE, root_of};
 use crate::random::Random;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::acl::{ALL, READ};
-use treekeeper_model::model::acl_rules::AclRule;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{DesiredTree, Revision};
+use treekeeper_model::acl::{ALL, READ};
+use treekeeper_model::acl_rules::AclRule;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{DesiredTree, Revision};
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sources::treefile::SourceFile;
 use treekeeper_sync::exchange::Expected;

@@ -9,8 +9,8 @@ use std::rc::Rc;
 
 use memkeeper::database::Write;
 use treekeeper_core::promotion::LEDGER_PATH;
-use treekeeper_model::model::cluster::{HOSTS_PATH, ROSTER_PATH, SLOTS_PATH, STATE_PATH};
-use treekeeper_model::model::lock_queue::{KAZOO_LOCK, ZKTOOLS_LOCK};
+use treekeeper_model::cluster::{HOSTS_PATH, ROSTER_PATH, SLOTS_PATH, STATE_PATH};
+use treekeeper_model::lock_queue::{KAZOO_LOCK, ZKTOOLS_LOCK};
 use treekeeper_sync::exchange::{Found, Kind, Mode, Multi, NewNode, Stat, ZkReply, ZkRequest};
 use treekeeper_sync::operation::{Op, OpFault, Transaction};
 use treekeeper_sync::reconciler::HEALS_PATH;

@@ -5,9 +5,9 @@ use std::rc::Rc;
 use std::time::Duration;
 
 use treekeeper_core::admission::ServiceRules;
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{Bump, OnDrift};
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{Bump, OnDrift};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::HostRules;
 use treekeeper_sync::reconciler::{Drift, Schedule, Syncing};

@@ -9,8 +9,8 @@ use std::time::Duration;
 
 use serde_json::{Value, json};
 use treekeeper_core::controller::Runtime;
-use treekeeper_model::model::follow_up::Reload;
-use treekeeper_model::model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_model::follow_up::Reload;
+use treekeeper_model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_sync::solr::{Configsets, Evidence, Nodes, Response, SolrCloud, Unanswered};
 
 use crate::planted::{Harm, SOLR_CORES, SOLR_FILE};

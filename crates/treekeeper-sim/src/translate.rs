@@ -6,8 +6,8 @@ use memkeeper::database::{
     Acl as Entry, Check, Create, CreateMode, Delete, ErrorCode, MultiResult, Permissions, Reads, Request,
     Response, SetData, Write,
 };
-use treekeeper_model::model::acl::{Acl, AclEntry, Identity};
-use treekeeper_model::model::{ZnodePath, Zxid};
+use treekeeper_model::acl::{Acl, AclEntry, Identity};
+use treekeeper_model::{ZnodePath, Zxid};
 use treekeeper_sync::exchange::{
     Created, Found, Kind, Mode, Multi, NewNode, Read, Stat, Write as Planned, ZkReply, ZkRequest,
 };

@@ -10,7 +10,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use sha2::{Digest, Sha256};
 use strum::{IntoStaticStr, VariantArray};
-use treekeeper_model::model::{from_hex, hex, hmac};
+use treekeeper_model::{from_hex, hex, hmac};
 
 /// The prefix of every token, so that people and secret scanners recognise it.
 pub const PREFIX: &str = "tk_";

@@ -16,12 +16,12 @@ mod undone;
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{
+use treekeeper_model::cluster::{
     ClusterReading, ClusterState, FailingHost, Host, LockStyle, Meaning, StateNode, StopNote,
 };
-use treekeeper_model::model::protect::{Glob, ProtectedBy, Protection};
-use treekeeper_model::model::{ClusterVersion, DataVersion, Intent, Observed, Revision, whole_seconds};
+use treekeeper_model::code::Code;
+use treekeeper_model::protect::{Glob, ProtectedBy, Protection};
+use treekeeper_model::{ClusterVersion, DataVersion, Intent, Observed, Revision, whole_seconds};
 
 use crate::action::Overrides;
 

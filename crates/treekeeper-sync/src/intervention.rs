@@ -11,10 +11,10 @@ use std::time::Duration;
 
 use decide::Decision;
 use jiff::Timestamp;
+use treekeeper_model::cluster::{ClusterReading, FailedDeploy, Pin, StateNode};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{ClusterReading, FailedDeploy, Pin, StateNode};
-use treekeeper_model::model::remedy::{Fix, Retry};
-use treekeeper_model::model::{ClusterVersion, Observed, RecordFault, Revision, Value, ZnodePath, printable};
+use treekeeper_model::remedy::{Fix, Retry};
+use treekeeper_model::{ClusterVersion, Observed, RecordFault, Revision, Value, ZnodePath, printable};
 
 use crate::operation::{Depth, Failure, Op, OpFault};
 

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use jiff::SignedDuration;
-use treekeeper_model::model::quoted;
+use treekeeper_model::quoted;
 use treekeeper_sync::operation::Timestamp;
 
 use super::problem::Problem;

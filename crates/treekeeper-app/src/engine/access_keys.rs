@@ -6,10 +6,10 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use toml::Spanned;
-use treekeeper_model::model::acl::permissions;
-use treekeeper_model::model::acl_rules::AclRule;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{FilePattern, quoted};
+use treekeeper_model::acl::permissions;
+use treekeeper_model::acl_rules::AclRule;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{FilePattern, quoted};
 use treekeeper_sources::layer::EncryptedFiles;
 use treekeeper_sources::treefile::{Label, SourceFile};
 

@@ -1,8 +1,8 @@
 //! Requests to the servers after an operation has ended, mostly to complete its receipt. Their failures do not change
 //! the outcome.
 
-use treekeeper_model::model::backup::BACKUPS_PATH;
-use treekeeper_model::model::{SharedBytes, ZnodePath};
+use treekeeper_model::backup::BACKUPS_PATH;
+use treekeeper_model::{SharedBytes, ZnodePath};
 use treekeeper_sync::operation::{Op, Receipt, Restricted, Unsaved};
 use treekeeper_sync::plan::{Change, Plan};
 

@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt;
+use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_model::model::pauses::Pauses;
-use treekeeper_model::model::{LiveTree, Observed, Revision, ZnodePath, phrase};
+use treekeeper_model::pauses::Pauses;
+use treekeeper_model::{LiveTree, Observed, Revision, ZnodePath, phrase};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::gate::{Blocker, Relation};
 use treekeeper_sync::operation::{
@@ -193,7 +193,7 @@ fn needs_server<'a, T: 'a>(action: &str) -> Pending<'a, T> {
 }
 
 fn not_in_snapshot(lacking: &ZnodePath) -> Failure {
-    let shown = treekeeper_model::model::printable(lacking.as_str()).into_owned();
+    let shown = treekeeper_model::printable(lacking.as_str()).into_owned();
     Failure::new(format!(
         "{shown} exists and the commit defines it, but the snapshot does not contain it"
     ))

@@ -4,7 +4,7 @@ use std::ops::Range;
 
 use serde::Deserialize;
 use toml::Spanned;
-use treekeeper_model::model::{Allowance, Allowed, ZnodePath, check_name};
+use treekeeper_model::{Allowance, Allowed, ZnodePath, check_name};
 
 const ENTRIES_MAX: usize = 100;
 const TEXT_CHARACTERS_MAX: usize = 200;
@@ -67,7 +67,7 @@ impl AllowKeys {
         };
         Ok(Allowance {
             allowed,
-            shown_reason: treekeeper_model::model::secret::masked_text(&reason),
+            shown_reason: treekeeper_model::secret::masked_text(&reason),
             reason,
         })
     }

@@ -1,6 +1,6 @@
 //! Completes a receipt with facts about the files that the operation did not read.
 
-use treekeeper_model::model::{ClusterVersion, Revision};
+use treekeeper_model::{ClusterVersion, Revision};
 use treekeeper_sources::layer::unmounted_warning;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};

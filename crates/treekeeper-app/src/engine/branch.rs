@@ -3,7 +3,7 @@
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::Mirrored;
 use treekeeper_core::promotion::Branch;
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::operation::Failure;
 
 use super::RepositorySource;

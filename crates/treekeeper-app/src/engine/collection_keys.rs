@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use toml::Spanned;
-use treekeeper_model::model::DesiredTree;
+use treekeeper_model::DesiredTree;
 use treekeeper_sources::treefile::{Diagnostic, Label, SourceFile};
 use treekeeper_sync::solr::DeclaredCollection;
 

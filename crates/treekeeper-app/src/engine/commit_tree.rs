@@ -6,7 +6,7 @@
 use std::collections::HashMap;
 use std::sync::Arc;
 
-use treekeeper_model::model::{DesiredTree, Revision};
+use treekeeper_model::{DesiredTree, Revision};
 use treekeeper_sources::layer::validation::{Checks, ValidationSummary};
 use treekeeper_sources::layer::{self, Assembly, DeclaredMount, Rules, Vault};
 use treekeeper_sources::treefile::{Diagnostic, SourceFile};

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use treekeeper_model::model::{SharedBytes, printable};
+use treekeeper_model::{SharedBytes, printable};
 use treekeeper_sources::layer::{Decrypt, Destination, EncryptedFiles, Vault};
 
 use crate::program::{Output, Program, ProgramError};

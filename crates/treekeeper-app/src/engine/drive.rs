@@ -10,8 +10,8 @@ use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_model::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_model::model::{ClusterVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_model::cluster::{ClusterReading, LockStyle};
+use treekeeper_model::{ClusterVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::exchange::LastReading;
 use treekeeper_sync::operation::{

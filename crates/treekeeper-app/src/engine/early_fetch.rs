@@ -3,7 +3,7 @@
 
 use std::thread::{self, JoinHandle};
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use crate::git::{GitError, GitOptions, Halt, Mirror};
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::SharedBytes;
+use treekeeper_model::SharedBytes;
 use treekeeper_sources::layer::Rules;
 use treekeeper_sources::treefile::{FileValues, NotReadable, SourceFile, named_files};
 

@@ -1,6 +1,6 @@
 //! Converts git errors into operation failures.
 
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::operation::Failure;
 
 use crate::git::GitError;

@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use tokio::sync::{mpsc, oneshot};
-use treekeeper_model::model::{DesiredTree, LiveTree, Zxid};
+use treekeeper_model::{DesiredTree, LiveTree, Zxid};
 use treekeeper_sync::operation::Scope;
 
 use crate::zk::LiveCache;

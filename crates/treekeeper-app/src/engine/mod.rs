@@ -35,9 +35,9 @@ mod validation;
 mod wildcards;
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::remedy::{Fix, Retry};
+use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_sync::operation::{Failure, KnownCommits, Operation, Outcome, Receipt};
 
 use crate::progress::Amount;

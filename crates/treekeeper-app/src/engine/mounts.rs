@@ -2,7 +2,7 @@
 //!
 //! The core decides which files may be mounted and how they become znodes. Without mounts nothing here runs.
 
-use treekeeper_model::model::{ChunkBuilder, DesiredTree, SharedBytes, Span};
+use treekeeper_model::{ChunkBuilder, DesiredTree, SharedBytes, Span};
 use treekeeper_sources::layer::{self, DeclaredMount, Kind, MountEntry, MountedFile, Rules, Vault};
 use treekeeper_sources::treefile::Diagnostic;
 

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use tokio::task::JoinHandle;
-use treekeeper_model::model::{LiveNode, LiveTree, Tree};
+use treekeeper_model::{LiveNode, LiveTree, Tree};
 use treekeeper_sync::operation::Scope;
 
 use crate::zk::{self, ExpectedChildren, ReadMethod, Session};

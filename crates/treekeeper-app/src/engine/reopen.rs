@@ -2,7 +2,7 @@
 
 use std::time::{Duration, Instant};
 
-use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_sync::operation::{Depth, Failure};
 
 use super::connection::Connection;

@@ -1,7 +1,7 @@
 //! Finds out whether the servers drop a plan's requests, which is how they refuse those above `jute.maxbuffer`.
 
+use treekeeper_model::cluster::STATE_PATH;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::STATE_PATH;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Failure, Receipt};
 

@@ -9,10 +9,10 @@ use std::sync::Arc;
 
 use serde::Deserialize;
 use toml::Spanned;
+use treekeeper_model::acl_rules::AclRule;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::acl_rules::AclRule;
-use treekeeper_model::model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
-use treekeeper_model::model::{
+use treekeeper_model::protect::{GLOBS_MAX, Glob, LIST_BYTES_MAX};
+use treekeeper_model::{
     Allowance, JsonRule, Mount, OnDrift, Ownership, OwnershipRule, Revision, RuleSource, Share, printable,
     quoted,
 };

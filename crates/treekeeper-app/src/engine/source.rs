@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_core::controller::Mirrored;
-use treekeeper_model::model::{DesiredTree, Ownership, Revision, ZnodePath};
+use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
 use treekeeper_sources::layer::{DeclaredMount, Rules, Vault};
 use treekeeper_sources::treefile::{Diagnostic, SourceFile};
 use treekeeper_sync::gate::Relation;

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::DesiredTree;
+use treekeeper_model::DesiredTree;
 use treekeeper_sources::layer::validation::{Checks, Sources};
 use treekeeper_sources::treefile::SourceFile;
 

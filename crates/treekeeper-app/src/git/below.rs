@@ -10,7 +10,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Component, Path, PathBuf};
 use std::thread;
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::FileSink;
 use super::blob_cache::BlobCache;

@@ -2,7 +2,7 @@
 //!
 //! Like `history`, this module only reports facts; git's output is untrusted text.
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::error::GitError;
 use super::history::{LOG_ONE, Relation};

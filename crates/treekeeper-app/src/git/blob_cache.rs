@@ -11,7 +11,7 @@ use std::num::NonZero;
 use std::path::{Path, PathBuf};
 use std::thread;
 
-use treekeeper_model::model::SharedBytes;
+use treekeeper_model::SharedBytes;
 
 use super::FileSink;
 use super::listing::Entry;

@@ -6,7 +6,7 @@
 use std::path::{Path, PathBuf};
 use std::time::Instant;
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::gate::{BranchChoice, TargetBranch};
 
 use super::error::GitError;

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use strum::Display;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{listed, shell_word};
+use treekeeper_model::{listed, shell_word};
 
 use super::complaint::fetch_hint;
 use super::text::escape;

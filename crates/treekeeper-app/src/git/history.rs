@@ -4,7 +4,7 @@
 
 use std::time::SystemTime;
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 pub use treekeeper_sync::gate::Relation;
 
 use super::error::GitError;

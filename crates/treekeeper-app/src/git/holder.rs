@@ -11,7 +11,7 @@ use std::process;
 use std::sync::LazyLock;
 
 use rustix::process::{Signal, getpgid, getpid, kill_process_group};
-use treekeeper_model::model::utc;
+use treekeeper_model::utc;
 
 use crate::system::{self, Process};
 

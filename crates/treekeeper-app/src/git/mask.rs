@@ -3,7 +3,7 @@
 //! These are pure functions on text. URLs come from the user, and from git, which also prints the URLs of its own
 //! configuration.
 
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 /// The replacement for text that may be secret.
 const HIDDEN: &str = "***";

@@ -7,7 +7,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::Instant;
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::error::GitError;
 use super::listing::{Entry, checked_directories};

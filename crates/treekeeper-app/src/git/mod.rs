@@ -39,7 +39,7 @@ mod url;
 mod version;
 mod worktree;
 
-use treekeeper_model::model::SharedBytes;
+use treekeeper_model::SharedBytes;
 
 pub use below::{CommitFiles, DirectoryFiles, FileSource};
 pub use blame::BlamedCommit;

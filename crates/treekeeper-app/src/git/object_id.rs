@@ -54,9 +54,7 @@ impl ObjectId {
 
 impl Display for ObjectId {
     fn fmt(&self, formatter: &mut Formatter<'_>) -> fmt::Result {
-        formatter.write_str(&treekeeper_model::model::hex(
-            &self.hash[..usize::from(self.length)],
-        ))
+        formatter.write_str(&treekeeper_model::hex(&self.hash[..usize::from(self.length)]))
     }
 }
 

@@ -7,7 +7,7 @@
 use std::fs;
 use std::time::Instant;
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::error::GitError;
 use super::mirror::{Mirror, local};

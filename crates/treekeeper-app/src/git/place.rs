@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 use std::time::{Duration, Instant, SystemTime};
 
 use rustix::fs::OFlags;
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::blob_cache::KEPT_BLOBS;
 use super::error::GitError;

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::time::Instant;
 
-use treekeeper_model::model::file_path::spelled;
-use treekeeper_model::model::{Layers, Revision};
+use treekeeper_model::file_path::spelled;
+use treekeeper_model::{Layers, Revision};
 use treekeeper_sources::treefile::SourceFile;
 
 use super::FileSink;

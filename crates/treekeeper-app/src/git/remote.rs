@@ -6,7 +6,7 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::complaint::{is_disk_full, is_object_error, is_permanent, was_cut_off};
 use super::error::GitError;

@@ -4,7 +4,7 @@
 
 use std::fmt::Write;
 
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use super::mask::masked;
 

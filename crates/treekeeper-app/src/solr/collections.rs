@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::{LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_model::{LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_sync::exchange::ReadMethod;
 use treekeeper_sync::operation::Scope;
 use treekeeper_sync::solr::layout::CONFIG_FILE;

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use treekeeper_core::report::findings::Finding;
-use treekeeper_model::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::solr::{NodeLimit, Nodes, Probe, QUERY_DENIED, core_status};
 

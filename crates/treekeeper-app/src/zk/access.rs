@@ -8,8 +8,8 @@ use std::collections::{HashMap, HashSet};
 use std::sync::Arc;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::acl::{Acl, CREATE, DELETE, Identity, READ, WRITE};
+use treekeeper_model::ZnodePath;
+use treekeeper_model::acl::{Acl, CREATE, DELETE, Identity, READ, WRITE};
 use treekeeper_sync::operation::{Denial, Right};
 use treekeeper_sync::plan::acls::FoundAcl;
 use treekeeper_sync::plan::{self, BatchLimits, Change, Plan};

@@ -5,9 +5,9 @@
 
 use std::collections::HashMap;
 
-use treekeeper_model::model::acl::{self, Acl, AclEntry, CREATE, DELETE, Identity, READ, WRITE};
-use treekeeper_model::model::cluster::HostsPath;
-use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_model::acl::{self, Acl, AclEntry, CREATE, DELETE, Identity, READ, WRITE};
+use treekeeper_model::cluster::HostsPath;
+use treekeeper_model::{ZnodePath, printable};
 use treekeeper_sync::operation::Restricted;
 use treekeeper_sync::plan::{Change, Plan};
 use treekeeper_zookeeper as wire;

@@ -6,8 +6,8 @@ use std::time::Instant;
 
 use futures_util::future::join_all;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_model::model::acl::{Acl, AclEntry, Identity};
-use treekeeper_model::model::{LiveNode, Subtrees, Tree, ZnodePath, Zxid};
+use treekeeper_model::acl::{Acl, AclEntry, Identity};
+use treekeeper_model::{LiveNode, Subtrees, Tree, ZnodePath, Zxid};
 use treekeeper_sync::exchange::ZkReply;
 use treekeeper_sync::operation::{Scope, Survey};
 use treekeeper_sync::plan::acls::{FoundAcl, LiveAcl, SetAcl};

@@ -1,6 +1,6 @@
 //! Conversions from the client's replies to the types of the core's exchanges.
 
-use treekeeper_model::model::SharedBytes;
+use treekeeper_model::SharedBytes;
 use treekeeper_sync::exchange::{Fault, Found, Stat};
 use treekeeper_sync::operation::OpFault;
 use treekeeper_zookeeper::{Error, ErrorCode, ReadResult, Reads};

@@ -3,12 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::backup::{
-    self, BACKUPS_PATH, BackupIndexEntry, DataPart, OriginalZnode, PartName,
-};
-use treekeeper_model::model::cluster::OWN_PATH;
-use treekeeper_model::model::{SharedBytes, ZnodePath, Zxid};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::backup::{self, BACKUPS_PATH, BackupIndexEntry, DataPart, OriginalZnode, PartName};
+use treekeeper_model::cluster::OWN_PATH;
+use treekeeper_model::{SharedBytes, ZnodePath, Zxid};
 use treekeeper_sync::operation::Store;
 
 use super::session::Presence;

@@ -1,8 +1,8 @@
 //! Reads `/hosts` and treekeeper's state, and follows links.
 
-use treekeeper_model::model::cluster::{ClusterReading, STATE_PATH, StateReading};
-use treekeeper_model::model::links::{KnownZnodes, LinkError};
-use treekeeper_model::model::{DataVersion, Observed, SecretPaths, Zxid};
+use treekeeper_model::cluster::{ClusterReading, STATE_PATH, StateReading};
+use treekeeper_model::links::{KnownZnodes, LinkError};
+use treekeeper_model::{DataVersion, Observed, SecretPaths, Zxid};
 use treekeeper_sync::exchange::{FollowLinks, ReadCluster};
 use treekeeper_sync::operation::Depth;
 

@@ -4,9 +4,9 @@
 
 use std::time::Instant;
 
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::lock_queue::{Contender, Queue};
-use treekeeper_model::model::{DataVersion, printable};
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::lock_queue::{Contender, Queue};
+use treekeeper_model::{DataVersion, printable};
 use treekeeper_sync::exchange;
 use treekeeper_zookeeper::{Error, ErrorCode};
 

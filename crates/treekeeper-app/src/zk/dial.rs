@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_zookeeper::sasl::{DigestMd5, Mechanism};
 use treekeeper_zookeeper::{Client, ConnectError, DialError, End, Options, SessionKey, Tls, TlsError};
 

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use treekeeper_core::problem::{Kind, SessionError};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::printable;
-use treekeeper_model::model::remedy::{Remedy, Retry};
+use treekeeper_model::printable;
+use treekeeper_model::remedy::{Remedy, Retry};
 use treekeeper_sync::operation::{Failure, FailureKind, OpFault};
 use treekeeper_zookeeper::sasl::SaslError;
 use treekeeper_zookeeper::{End, Error, ErrorCode};

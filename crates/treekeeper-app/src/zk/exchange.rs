@@ -6,8 +6,8 @@ use std::future::Future;
 use std::time::{Duration, Instant};
 
 use futures_util::future::{join, join_all};
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::{ZnodePath, Zxid};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::{ZnodePath, Zxid};
 use treekeeper_sync::exchange::{
     Created, Delivery, Exchange, ExchangeStep, Found, Kind, Mode, Multi, Need, NewNode, Read, Write, ZkReply,
     ZkRequest,

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::net::TcpStream;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use super::options::SessionOptions;
 use super::servers::split;

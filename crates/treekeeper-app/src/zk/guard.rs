@@ -8,8 +8,8 @@ use std::collections::BTreeMap;
 use std::sync::{Mutex, PoisonError};
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_model::model::acl::{Acl, CREATE, DELETE};
-use treekeeper_model::model::{ZnodePath, Zxid};
+use treekeeper_model::acl::{Acl, CREATE, DELETE};
+use treekeeper_model::{ZnodePath, Zxid};
 use treekeeper_sync::exchange::{Multi, Write, ZkReply};
 use treekeeper_sync::operation::OpFault;
 use treekeeper_sync::plan::acls::FoundAcl;

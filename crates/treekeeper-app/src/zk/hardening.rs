@@ -4,11 +4,11 @@
 use std::time::Instant;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::acl::{Acl, CREATE};
-use treekeeper_model::model::backup::{DataPart, PartName};
-use treekeeper_model::model::cluster::OWN_PATH;
-use treekeeper_model::model::hardening::{HardeningArea, PRINCIPALS_PATH};
+use treekeeper_model::ZnodePath;
+use treekeeper_model::acl::{Acl, CREATE};
+use treekeeper_model::backup::{DataPart, PartName};
+use treekeeper_model::cluster::OWN_PATH;
+use treekeeper_model::hardening::{HardeningArea, PRINCIPALS_PATH};
 use treekeeper_zookeeper::{CreateMode, Error, ErrorCode, MultiWrite, Stat};
 
 use super::acl::wire_acl;

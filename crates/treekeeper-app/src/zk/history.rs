@@ -1,8 +1,8 @@
 //! Reads the history entries.
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_model::model::history::{EDITS_PATH, Entry, HISTORY_PATH, HistoryRecord, number};
-use treekeeper_model::model::{Observed, RecordFault};
+use treekeeper_model::history::{EDITS_PATH, Entry, HISTORY_PATH, HistoryRecord, number};
+use treekeeper_model::{Observed, RecordFault};
 use treekeeper_zookeeper::Stat;
 
 use super::session::Presence;
@@ -54,7 +54,7 @@ async fn read_ring(session: &Session, ring: &str) -> Result<Observed<Vec<History
 
 /// Reads one entry; `None` if it was dropped since it was listed.
 async fn read_entry(session: &Session, ring: &str, number: u64) -> Result<Option<HistoryRecord>, ZkError> {
-    let path = format!("{ring}/{}", treekeeper_model::model::history::name(number));
+    let path = format!("{ring}/{}", treekeeper_model::history::name(number));
     let read = || session.client.get_data(&path);
     match session.repeat("reading", &path, read).await {
         Ok((data, Stat { ctime, .. })) => Ok(Some(HistoryRecord {

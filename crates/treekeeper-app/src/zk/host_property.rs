@@ -3,7 +3,7 @@
 //! A host's znode belongs to its agent and to operators: it is written without the lock, conditionally on the data
 //! version that was read.
 
-use treekeeper_model::model::{Text, Value, ZnodePath, decode, encode};
+use treekeeper_model::{Text, Value, ZnodePath, decode, encode};
 use treekeeper_sync::exchange::Fault;
 use treekeeper_zookeeper::{Error, ErrorCode, MultiError, MultiWrite};
 

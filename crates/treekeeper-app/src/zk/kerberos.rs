@@ -4,7 +4,7 @@ use std::path::PathBuf;
 use std::sync::{Mutex, PoisonError};
 
 use treekeeper_gssapi::{Client, Error, Target, discard_tickets};
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_zookeeper::sasl::{Login, Mechanism, SaslError, SaslStep};
 
 use crate::progress::NOTE;

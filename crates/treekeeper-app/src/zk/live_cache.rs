@@ -3,7 +3,7 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::try_join_all;
-use treekeeper_model::model::{LiveNode, LiveTree, Tree, Zxid};
+use treekeeper_model::{LiveNode, LiveTree, Tree, Zxid};
 use treekeeper_sync::exchange::TreeCache;
 use treekeeper_sync::operation::Scope;
 

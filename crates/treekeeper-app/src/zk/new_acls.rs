@@ -3,9 +3,9 @@
 use std::collections::HashMap;
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::acl::{Acl, AclEntry, Identity};
-use treekeeper_model::model::backup::is_backup;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::acl::{Acl, AclEntry, Identity};
+use treekeeper_model::backup::is_backup;
 use treekeeper_sync::operation::{Commitment, Op, Restricted};
 use treekeeper_sync::plan::{Change, Plan};
 use treekeeper_zookeeper::{Error, ErrorCode};

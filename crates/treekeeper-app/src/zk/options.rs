@@ -7,9 +7,9 @@ use std::time::Duration;
 use base64::prelude::{BASE64_STANDARD, Engine};
 use sha1::{Digest, Sha1};
 use smart_default::SmartDefault;
-use treekeeper_model::model::acl::Identity;
-use treekeeper_model::model::cluster::HostsPath;
-use treekeeper_model::model::text_file::clean;
+use treekeeper_model::acl::Identity;
+use treekeeper_model::cluster::HostsPath;
+use treekeeper_model::text_file::clean;
 
 use super::acl::NewAcl;
 use super::kerberos::Kerberos;

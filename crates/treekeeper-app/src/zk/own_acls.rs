@@ -6,15 +6,15 @@ use std::collections::BTreeSet;
 use std::sync::Once;
 
 use futures_util::future::try_join_all;
-use treekeeper_model::model::acl::{ALL, Acl, CREATE, Identity};
-use treekeeper_model::model::audit::AUDIT_PATH;
-use treekeeper_model::model::backup::{BACKUPS_PATH, DataPart, part_acl};
-use treekeeper_model::model::cluster::OWN_PATH;
-use treekeeper_model::model::hardening::{
+use treekeeper_model::acl::{ALL, Acl, CREATE, Identity};
+use treekeeper_model::audit::AUDIT_PATH;
+use treekeeper_model::backup::{BACKUPS_PATH, DataPart, part_acl};
+use treekeeper_model::cluster::OWN_PATH;
+use treekeeper_model::hardening::{
     AGENT_DIRECTORIES, HardeningArea, Inheritance, PRINCIPALS_PATH, sibling_model,
 };
-use treekeeper_model::model::lock_queue::{AGENT_LOCKS, ROLE_LOCKS};
-use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_model::lock_queue::{AGENT_LOCKS, ROLE_LOCKS};
+use treekeeper_model::{ZnodePath, printable};
 use treekeeper_sync::exchange::{Client, Kind, Mode};
 use treekeeper_sync::plan::acls::FoundAcl;
 use treekeeper_zookeeper::Error;

@@ -3,8 +3,8 @@
 //! Only a playground that was created here is ever removed, and only the demo may use it: it takes no lock
 //! and has no fence.
 
-use treekeeper_model::model::cluster::HOSTS_PATH;
-use treekeeper_model::model::{Properties, Text, encode};
+use treekeeper_model::cluster::HOSTS_PATH;
+use treekeeper_model::{Properties, Text, encode};
 use treekeeper_sync::operation::Depth;
 use treekeeper_zookeeper::{Error, ErrorCode};
 

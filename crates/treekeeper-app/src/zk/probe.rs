@@ -5,8 +5,8 @@
 use std::time::{Duration, Instant};
 
 use futures_util::future::join_all;
-use treekeeper_model::model::cluster::{HOSTS_PATH, STATE_PATH};
-use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_model::cluster::{HOSTS_PATH, STATE_PATH};
+use treekeeper_model::{ZnodePath, printable};
 use treekeeper_zookeeper::{Acl, CreateMode, End, Error, ErrorCode, MultiRead, MultiWrite};
 
 use super::four_letters::{NOT_SERVING, hangs, listens, send_word};

@@ -5,7 +5,7 @@ use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Instant;
 
 use futures_util::stream::{FuturesOrdered, StreamExt};
-use treekeeper_model::model::{DesiredNode, DesiredTree, LiveNode, LiveTree, SharedBytes, Tree, ZnodePath};
+use treekeeper_model::{DesiredNode, DesiredTree, LiveNode, LiveTree, SharedBytes, Tree, ZnodePath};
 use treekeeper_sync::exchange::{
     Batch, Expected, Found, ReadAnswer, ReadKind, ReadLimits, ReadMethod, TreeReader,
 };

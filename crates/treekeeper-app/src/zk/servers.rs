@@ -2,7 +2,7 @@
 
 use std::net::{IpAddr, Ipv6Addr};
 
-use treekeeper_model::model::{ZnodePath, quoted};
+use treekeeper_model::{ZnodePath, quoted};
 
 use super::ZkError;
 

@@ -10,9 +10,9 @@ use std::time::{Duration, Instant};
 
 use serde::{Deserialize, Serialize};
 use tokio::sync::OnceCell;
-use treekeeper_model::model::acl::{Acl, Identity};
-use treekeeper_model::model::cluster::HostsPath;
-use treekeeper_model::model::{ZnodePath, from_hex, hex, printable};
+use treekeeper_model::acl::{Acl, Identity};
+use treekeeper_model::cluster::HostsPath;
+use treekeeper_model::{ZnodePath, from_hex, hex, printable};
 use treekeeper_zookeeper::{
     AddWatchMode, Client, CreateMode, Error, ErrorCode, Stat, State, Watch, WatchEvent,
 };

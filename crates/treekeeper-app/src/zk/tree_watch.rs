@@ -9,7 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use tokio::sync::Notify;
-use treekeeper_model::model::{Subtrees, ZnodePath};
+use treekeeper_model::{Subtrees, ZnodePath};
 use treekeeper_zookeeper::{Watch, WatchEvent};
 
 use super::{Session, ZkError};

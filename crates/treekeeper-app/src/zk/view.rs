@@ -1,8 +1,8 @@
 //! Reads one znode for display: its data, its ACL, and a page of its children.
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_model::model::acl::AclEntry;
-use treekeeper_model::model::{SharedBytes, ZnodePath};
+use treekeeper_model::acl::AclEntry;
+use treekeeper_model::{SharedBytes, ZnodePath};
 use treekeeper_sync::exchange::Stat;
 
 use super::answer::stat_of;

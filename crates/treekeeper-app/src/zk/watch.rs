@@ -10,8 +10,8 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use tokio::sync::Notify;
 use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::controller::{WatchedChanges, Watches, is_abort};
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::cluster::OWN_PATH;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_zookeeper::{EventKind, Watch, WatchEvent};
 
 use super::tree_watch::{Reports, TreeWatch};

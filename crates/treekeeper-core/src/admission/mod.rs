@@ -13,10 +13,10 @@ mod verdicts;
 use std::sync::Arc;
 
 use jiff::Timestamp;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::fleet_stop::FleetStop;
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::{ClusterVersion, Intent, Revision};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::fleet_stop::FleetStop;
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::{ClusterVersion, Intent, Revision};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::gate::{Admission, Automatic, AutomaticWork, Withheld};
 use treekeeper_sync::operation::{HeldDrift, Mode};

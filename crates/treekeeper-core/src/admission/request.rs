@@ -4,8 +4,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::model::backup::OriginalZnode;
-use treekeeper_model::model::{Intent, OnDrift, Revision};
+use treekeeper_model::backup::OriginalZnode;
+use treekeeper_model::{Intent, OnDrift, Revision};
 use treekeeper_sync::action::Overrides;
 use treekeeper_sync::operation::Mode;
 use treekeeper_sync::plan::saved::SavedPlan;

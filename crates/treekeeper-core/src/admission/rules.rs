@@ -1,7 +1,7 @@
 //! The settings of a cluster that admission and the controller depend on.
 
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::Revision;
+use treekeeper_model::cluster::LockStyle;
 use treekeeper_sync::gate::HostRules;
 
 use crate::promotion::{OnFailure, StageRecord, WatchRules};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::{Intent, Revision};
+use treekeeper_model::{Intent, Revision};
 use treekeeper_sync::operation::Mode;
 
 use super::Evidence;

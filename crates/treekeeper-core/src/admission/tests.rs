@@ -1,9 +1,9 @@
 //! Every trigger against every gate. The expected table is the one in the manual.
 
 use serde_json::json;
-use treekeeper_model::model::cluster::{ClusterReading, HostsNode, Meaning};
-use treekeeper_model::model::pauses::{PAUSES_PATH, Pauses};
-use treekeeper_model::model::{DataVersion, Observed, Overlay, RecordFault};
+use treekeeper_model::cluster::{ClusterReading, HostsNode, Meaning};
+use treekeeper_model::pauses::{PAUSES_PATH, Pauses};
+use treekeeper_model::{DataVersion, Observed, Overlay, RecordFault};
 use treekeeper_sync::gate::{Relation, Target};
 
 use super::*;

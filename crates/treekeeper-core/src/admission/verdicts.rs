@@ -1,7 +1,7 @@
 //! The gates that come from the cluster's own ledger: its recorded stage, and the commits that have failed in it.
 
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::{Intent, printable};
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::{Intent, printable};
 use treekeeper_sync::gate::{Admission, Withheld};
 use treekeeper_sync::operation::Mode;
 

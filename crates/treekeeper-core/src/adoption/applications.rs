@@ -5,8 +5,8 @@
 //! there.
 
 use At::{Anywhere, Below, Named, Recognized, Root, Top, WithXml};
-use treekeeper_model::model::protect::name_matches;
-use treekeeper_model::model::{LiveTree, NodeId, OwnedKeys, dubbo};
+use treekeeper_model::protect::name_matches;
+use treekeeper_model::{LiveTree, NodeId, OwnedKeys, dubbo};
 use treekeeper_sources::document::{Document, Format};
 use treekeeper_sync::solr::layout;
 

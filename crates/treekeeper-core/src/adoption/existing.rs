@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{
     NAMED_BRIEF_MAX, NODE_DATA_FILE, SOLR_DATA_FILE, SharedBytes, ZnodePath, listed, printable,
 };
 

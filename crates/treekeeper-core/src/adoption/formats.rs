@@ -1,8 +1,8 @@
 //! The `[[validate]]` rules that fit the files of a subtree.
 
-use treekeeper_model::model::dubbo::{KINDS, RuleKind};
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{LiveTree, NodeId, ZnodePath};
+use treekeeper_model::dubbo::{KINDS, RuleKind};
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{LiveTree, NodeId, ZnodePath};
 use treekeeper_sources::document::{Document, Format};
 
 use super::{Skipped, System};

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::model::{Layout, LiveTree, Mount, NodeId};
+use treekeeper_model::{Layout, LiveTree, Mount, NodeId};
 use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::{Rules, leaves, print_leaves};
 use treekeeper_sources::treefile::SourceFile;

@@ -19,7 +19,7 @@ pub use repository::{ATTRIBUTES, Repository, repository};
 pub use root::{AdoptedSubtree, Adopter, ExistingDirectory, Form, Secret};
 pub use survey::{Survey, SurveyResult};
 
-use treekeeper_model::model::ZnodePath;
+use treekeeper_model::ZnodePath;
 
 /// A subtree that stays out of the repository.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::fmt::Write;
 use std::path::Path;
 
-use treekeeper_model::model::dubbo::RuleKind;
-use treekeeper_model::model::{Layout, SharedBytes, json_object, printable};
+use treekeeper_model::dubbo::RuleKind;
+use treekeeper_model::{Layout, SharedBytes, json_object, printable};
 
 use super::System;
 use super::existing::allows_directory_files;

@@ -4,7 +4,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::model::{LiveTree, NodeId, ZnodePath, run_time_root};
+use treekeeper_model::{LiveTree, NodeId, ZnodePath, run_time_root};
 
 use super::Skipped;
 use super::applications::{Application, System, TREEKEEPER, at_home, find, is_fragment, is_listed};

@@ -1,7 +1,7 @@
 //! Heuristics for whether a subtree of no known application is runtime state.
 
-use treekeeper_model::model::text_file::is_utf16;
-use treekeeper_model::model::{LiveTree, NodeData, NodeId, decode};
+use treekeeper_model::text_file::is_utf16;
+use treekeeper_model::{LiveTree, NodeData, NodeId, decode};
 
 /// People rarely change one znode this often; a counter or a cursor does within minutes.
 const REWRITES_MIN: i32 = 50;

@@ -5,8 +5,8 @@ use std::ops::RangeInclusive;
 use std::sync::Arc;
 
 use futures_util::future::join;
-use treekeeper_model::model::history::{HistoryRecord, Kind};
-use treekeeper_model::model::{Intent, Observed, Revision};
+use treekeeper_model::history::{HistoryRecord, Kind};
+use treekeeper_model::{Intent, Observed, Revision};
 use treekeeper_sync::operation::{Depth, Failure, Mode};
 
 use super::connection::{ClusterClient, Connection};

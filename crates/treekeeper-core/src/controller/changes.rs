@@ -114,7 +114,7 @@ mod tests {
         let old = ClusterStatus::of(&Observations::default());
         let new = old.amended(|known| known.drift_at = Some(Timestamp::UNIX_EPOCH));
         assert_eq!(Topic::differing(&old, &new), []);
-        let commit = treekeeper_model::model::Revision::parse(&"feed".repeat(10)).unwrap();
+        let commit = treekeeper_model::Revision::parse(&"feed".repeat(10)).unwrap();
         let new = old.amended(|known| known.note_newest(&commit, Timestamp::UNIX_EPOCH));
         assert_eq!(Topic::differing(&old, &new), [Topic::Status, Topic::Plan]);
     }

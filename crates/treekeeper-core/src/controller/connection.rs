@@ -3,13 +3,13 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use treekeeper_model::model::audit::AUDIT_PATH;
-use treekeeper_model::model::cluster::{ClusterReading, LockStyle, ROSTER_PATH};
-use treekeeper_model::model::follow_up::FOLLOW_UP_PREFIX;
-use treekeeper_model::model::history::HistoryRecord;
-use treekeeper_model::model::lock_queue::Contender;
-use treekeeper_model::model::pauses::PAUSES_PATH;
-use treekeeper_model::model::{Observed, ZnodePath};
+use treekeeper_model::audit::AUDIT_PATH;
+use treekeeper_model::cluster::{ClusterReading, LockStyle, ROSTER_PATH};
+use treekeeper_model::follow_up::FOLLOW_UP_PREFIX;
+use treekeeper_model::history::HistoryRecord;
+use treekeeper_model::lock_queue::Contender;
+use treekeeper_model::pauses::PAUSES_PATH;
+use treekeeper_model::{Observed, ZnodePath};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Denial, Depth, Timestamp};
 use treekeeper_sync::plan::Plan;

@@ -2,7 +2,7 @@
 
 use futures_util::future::join;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{Intent, Revision, history};
+use treekeeper_model::{Intent, Revision, history};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 use treekeeper_sync::remedies::{self, Command};

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use treekeeper_model::model::fleet_stop::FleetStop;
+use treekeeper_model::fleet_stop::FleetStop;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::intervention::{Command, Ending};
 

@@ -2,9 +2,9 @@
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::cluster::{ClusterReading, OUTCOMES_MAX, Pin, StopNote};
-use treekeeper_model::model::history::HISTORY_MAX;
-use treekeeper_model::model::{ClusterVersion, Revision};
+use treekeeper_model::cluster::{ClusterReading, OUTCOMES_MAX, Pin, StopNote};
+use treekeeper_model::history::HISTORY_MAX;
+use treekeeper_model::{ClusterVersion, Revision};
 
 use crate::observation::Records;
 

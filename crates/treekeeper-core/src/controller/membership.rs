@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::connection::ClusterClient;
 use super::promoter::Promoter;

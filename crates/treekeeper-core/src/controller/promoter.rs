@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use treekeeper_model::model::{Observed, Revision};
+use treekeeper_model::{Observed, Revision};
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Moment;

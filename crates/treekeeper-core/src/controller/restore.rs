@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::pauses::{Hold, Pause, RESTORED};
-use treekeeper_model::model::{ZnodePath, utc};
+use treekeeper_model::pauses::{Hold, Pause, RESTORED};
+use treekeeper_model::{ZnodePath, utc};
 use treekeeper_sync::operation::{Outcome, Receipt, Restore};
 
 use super::connection::{ClusterClient, Connection};

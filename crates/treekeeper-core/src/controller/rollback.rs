@@ -1,10 +1,10 @@
 //! An operator's rollback, to a commit or by a number of deployments.
 
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::history::HistoryRecord;
-use treekeeper_model::model::remedy::Inspect;
-use treekeeper_model::model::{Intent, Revision, history as ring, printable};
+use treekeeper_model::history::HistoryRecord;
+use treekeeper_model::remedy::Inspect;
+use treekeeper_model::{Intent, Revision, history as ring, printable};
 use treekeeper_sync::action::RollbackBody;
 use treekeeper_sync::operation::{Depth, Receipt};
 

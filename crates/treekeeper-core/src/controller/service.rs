@@ -5,10 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::Stream;
-use treekeeper_model::model::cluster::{ClusterReading, Meaning};
-use treekeeper_model::model::follow_up::{FollowUpStep, Owed, StepResult};
-use treekeeper_model::model::skipped::{ReplicaChanges, SkippedReplicas};
-use treekeeper_model::model::{OnDrift, Revision, ZnodePath};
+use treekeeper_model::cluster::{ClusterReading, Meaning};
+use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
+use treekeeper_model::skipped::{ReplicaChanges, SkippedReplicas};
+use treekeeper_model::{OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Automatic, Recurrence};
 use treekeeper_sync::intervention;

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::model::{Revision, whole_seconds};
+use treekeeper_model::{Revision, whole_seconds};
 use treekeeper_sync::operation::{Failure, Timestamp};
 
 use super::promoter::Promoter;

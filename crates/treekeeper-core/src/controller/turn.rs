@@ -6,7 +6,7 @@
 use std::sync::Arc;
 
 use futures_util::future::join_all;
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::connection::{ClusterClient, Connection};
 use super::service::{Service, Session};

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::{
-    DesiredTree, KeyMerge, Properties, Revision, SecretPaths, ZnodePath, json_object,
-};
+use treekeeper_model::{DesiredTree, KeyMerge, Properties, Revision, SecretPaths, ZnodePath, json_object};
 use treekeeper_sync::plan::{Change, Plan, between};
 
 use super::connection::ClusterClient;

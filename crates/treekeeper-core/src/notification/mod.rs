@@ -80,7 +80,7 @@ const TEXT_MAX: usize = 500;
 
 /// Returns the text, made safe to print and truncated.
 fn shown(text: &str, characters_max: usize) -> String {
-    let text = treekeeper_model::model::printable(text);
+    let text = treekeeper_model::printable(text);
     match text.char_indices().nth(characters_max) {
         Some((end, _)) => format!("{}...", text.get(..end).unwrap_or_default()),
         None => text.into_owned(),

@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use jiff::SignedDuration;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::follow_up::StepFailure;
-use treekeeper_model::model::pauses::Pause;
-use treekeeper_model::model::rewind::REWOUND;
-use treekeeper_model::model::{CommandSpan, NAMED_MAX, Phrase, Revision, listed, short_version, utc};
+use treekeeper_model::follow_up::StepFailure;
+use treekeeper_model::pauses::Pause;
+use treekeeper_model::rewind::REWOUND;
+use treekeeper_model::{CommandSpan, NAMED_MAX, Phrase, Revision, listed, short_version, utc};
 use treekeeper_sync::gate::ConvergenceState;
 use treekeeper_sync::operation::Timestamp;
 

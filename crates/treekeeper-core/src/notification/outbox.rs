@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::utc;
+use treekeeper_model::utc;
 use treekeeper_sync::operation::Timestamp;
 
 use super::news::NotifiedState;

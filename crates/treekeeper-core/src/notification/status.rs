@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::short_version;
+use treekeeper_model::short_version;
 
 use super::shown;
 use crate::promotion::VerdictState;

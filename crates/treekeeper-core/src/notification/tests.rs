@@ -1,7 +1,7 @@
 //! Tests of which notifications are sent when, as lines of text.
 
-use treekeeper_model::model::cluster::{ClusterReading, Host, HostsNode};
-use treekeeper_model::model::{self, ClusterVersion, DataVersion, Revision};
+use treekeeper_model::cluster::{ClusterReading, Host, HostsNode};
+use treekeeper_model::{ClusterVersion, DataVersion, Revision};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 use treekeeper_sync::plan::Counts;
@@ -52,7 +52,7 @@ fn host(name: &str, commit: &str, error: Option<&str>) -> Host {
         error: error.map(str::to_owned),
         ..Host::new(
             name,
-            model::Observed::Known(Some(ClusterVersion::Text(commit.into()))),
+            treekeeper_model::Observed::Known(Some(ClusterVersion::Text(commit.into()))),
         )
     }
 }

@@ -1,6 +1,6 @@
 //! The events derived from a cluster's stored verdicts, so that no event is lost when the next commit follows at once.
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::operation::Timestamp;
 
 use super::Event;

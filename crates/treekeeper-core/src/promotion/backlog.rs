@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::decide::ApprovalState;
 use super::facts::{Facts, Member};

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 /// The recent commits of the branch.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

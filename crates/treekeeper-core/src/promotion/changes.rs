@@ -1,6 +1,6 @@
 //! Failed changes: the commits that made them, and the rule that keeps them out after a rollback.
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::gate::UndoneChange;
 
 use super::ledger::{Grant, Ledger, RefusalResponse, Verdict, VerdictState};

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::{SignedDuration, Timestamp};
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::facts::{Facts, Member, Stage};
 use super::ledger::{Approval, Grant, VERDICTS_MAX, VerdictState};

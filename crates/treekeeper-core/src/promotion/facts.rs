@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::fleet_stop::FleetStop;
-use treekeeper_model::model::pauses::Pauses;
-use treekeeper_model::model::{ClusterVersion, Observed, Revision};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::fleet_stop::FleetStop;
+use treekeeper_model::pauses::Pauses;
+use treekeeper_model::{ClusterVersion, Observed, Revision};
 use treekeeper_sync::gate::{self, HostConvergence, Recurrence, UndoneChange};
 
 use super::branch::Branch;

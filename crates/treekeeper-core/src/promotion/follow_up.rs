@@ -1,7 +1,7 @@
 //! The effect of reloads and required commands on a deployment's verdict and on the target of a rollback.
 
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::follow_up::FollowUps;
+use treekeeper_model::Revision;
+use treekeeper_model::follow_up::FollowUps;
 
 use super::ledger::{Ledger, RefusalResponse, Verdict, VerdictState};
 use super::watch::{OnFailure, shortened};

@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 use serde::Deserialize;
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::cluster::{ClusterReading, HostsNode};
+use treekeeper_model::Revision;
+use treekeeper_model::cluster::{ClusterReading, HostsNode};
 
 use super::decide::{ApprovalState, StageEvaluator};
 use super::facts::{Facts, Member};

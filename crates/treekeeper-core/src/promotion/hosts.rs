@@ -1,7 +1,7 @@
 //! The hosts' part in a verdict, and the verdict's part in the blame for a failed deploy.
 
 use jiff::Timestamp;
-use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_sync::gate::{Blame, ConvergenceState, HostConvergence, HostFailure, HostRules};
 
 use super::ledger::{Ledger, Verdict, VerdictState};

@@ -3,8 +3,8 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::cluster::{ClusterReading, HostsWrite};
-use treekeeper_model::model::{Revision, printable};
+use treekeeper_model::cluster::{ClusterReading, HostsWrite};
+use treekeeper_model::{Revision, printable};
 
 use super::checks::{CHECKED_VERDICTS_MAX, CheckRun};
 use super::records::{Rejection, Turn, short_digest};

@@ -1,8 +1,8 @@
 //! Recovery from a failed deployment: the commit to return to, and the health check after a rollback.
 
 use jiff::Timestamp;
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::cluster::FailedDeploy;
+use treekeeper_model::Revision;
+use treekeeper_model::cluster::FailedDeploy;
 
 use super::hosts::HostsState;
 use super::ledger::{Ledger, Verdict, VerdictState};

@@ -5,8 +5,8 @@ use std::fmt;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::subjects::Subjects;
-use treekeeper_model::model::{Revision, printable};
+use treekeeper_model::subjects::Subjects;
+use treekeeper_model::{Revision, printable};
 
 /// The number of digits of a tree's digest that are compared and stored.
 const DIGEST_DIGITS: usize = 32;

@@ -1,7 +1,7 @@
 //! The commits that a stage has rejected, and the copies of them that survive the outage of their cluster.
 
 use jiff::Timestamp;
-use treekeeper_model::model::{NAMED_MAX, Revision, listed, printable};
+use treekeeper_model::{NAMED_MAX, Revision, listed, printable};
 
 use super::facts::{ClusterBlocker, Facts, Member};
 use super::ledger::{Grant, Ledger, Verdict, VerdictState};

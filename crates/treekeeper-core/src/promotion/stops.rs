@@ -3,7 +3,7 @@
 //! Any cluster may be the only one that stores a stop, so a cluster that is online with unreadable pauses holds back
 //! the deployments of all others. A cluster that cannot be reached does not: one outage would halt the whole fleet.
 
-use treekeeper_model::model::fleet_stop::FleetStop;
+use treekeeper_model::fleet_stop::FleetStop;
 
 use super::facts::{Facts, Member};
 use super::wait::Wait;

@@ -7,8 +7,8 @@ use insta::assert_snapshot;
 use jiff::Timestamp;
 use jiff::civil::{Weekday, time};
 use jiff::tz::{TimeZone, offset};
-use treekeeper_model::model::cluster::{ClusterReading, ClusterState, LockStyle, Pin, StateNode};
-use treekeeper_model::model::{DataVersion, Observed, Revision};
+use treekeeper_model::cluster::{ClusterReading, ClusterState, LockStyle, Pin, StateNode};
+use treekeeper_model::{DataVersion, Observed, Revision};
 use treekeeper_sync::gate::Recurrence;
 
 use super::*;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::gate::UndoneChange;
 
 use super::decide::StageEvaluator;

@@ -3,7 +3,7 @@
 //! A cluster's own ledger shows a deployment too late for another replica, and not at all while the cluster is
 //! unreachable. A cluster therefore claims its turn beforehand in the ledgers of a few witnesses.
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::facts::{Facts, Member};
 use super::ledger::Ledger;

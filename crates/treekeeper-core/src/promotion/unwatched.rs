@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
-use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_sync::gate::HostRules;
 
 use super::hosts::HostsState;

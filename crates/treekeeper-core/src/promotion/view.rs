@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 
 use jiff::Timestamp;
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::decide::{ClusterDecision, Decision, StageEvaluator};
 use super::facts::{Facts, Member};

@@ -1,7 +1,7 @@
 //! The reasons why a stage does not deploy a commit yet.
 
 use jiff::Timestamp;
-use treekeeper_model::model::{Revision, utc};
+use treekeeper_model::{Revision, utc};
 
 use super::records::Rejection;
 

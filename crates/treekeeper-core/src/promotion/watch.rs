@@ -8,7 +8,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::{NAMED_MAX, listed, printable};
+use treekeeper_model::{NAMED_MAX, listed, printable};
 
 use super::checks;
 use super::hosts::HostsState;

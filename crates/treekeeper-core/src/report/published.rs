@@ -1,10 +1,8 @@
 //! The status of a daemon as its clients parse it. The daemon may be another release, so unknown fields are ignored.
 
 use serde::Deserialize;
-use treekeeper_model::model::cluster::{
-    ClusterReading, Deploying, Fleet, HOSTS_PATH, Host, HostsNode, RosterEntry,
-};
-use treekeeper_model::model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
+use treekeeper_model::cluster::{ClusterReading, Deploying, Fleet, HOSTS_PATH, Host, HostsNode, RosterEntry};
+use treekeeper_model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
 use treekeeper_sync::gate::{HostConvergence, HostRules};
 use treekeeper_sync::operation::Timestamp;
 

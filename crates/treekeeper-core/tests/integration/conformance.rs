@@ -15,9 +15,9 @@ use std::io::Write;
 use std::sync::Arc;
 
 use different::DIFFERENT;
-use treekeeper_model::model::links::{KnownZnodes, LinkError, property, resolve};
-use treekeeper_model::model::python::{Prefix, write_repr};
-use treekeeper_model::model::{
+use treekeeper_model::links::{KnownZnodes, LinkError, property, resolve};
+use treekeeper_model::python::{Prefix, write_repr};
+use treekeeper_model::{
     DataVersion, LiveNode, LiveTree, NodeData, NodeId, Properties, Text, Value, ZnodePath, Zxid, decode,
     encode, json_value,
 };

@@ -12,12 +12,12 @@ use std::path::Path;
 use std::sync::Arc;
 
 use treekeeper_core::explain::{EXITS, Entry, SampleKind, entries, exit, find, similar_to};
+use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning, Pin};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{HostsPath, LockStyle, Meaning, Pin};
-use treekeeper_model::model::protect::{Glob, ProtectedBy, Protection};
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{
+use treekeeper_model::protect::{Glob, ProtectedBy, Protection};
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{
     ClusterVersion, Overlay, Ownership, OwnershipRule, Revision, RuleSource, Share, Text, Value, ZnodePath,
 };
 use treekeeper_sources::document::Format;
@@ -526,7 +526,7 @@ fn codes_and_names_are_found_as_people_type_them() {
 }
 
 fn withheld(why: &str, has_failed: bool) -> Blocker {
-    let commit = treekeeper_model::model::Revision::parse(&"a".repeat(40)).expect("a commit");
+    let commit = treekeeper_model::Revision::parse(&"a".repeat(40)).expect("a commit");
     Blocker::Withheld(treekeeper_sync::gate::Withheld {
         commit,
         why: why.to_owned(),

@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
-use treekeeper_model::model::{DataVersion, DesiredTree, LiveNode, LiveTree, ZnodePath, Zxid};
+use treekeeper_model::{DataVersion, DesiredTree, LiveNode, LiveTree, ZnodePath, Zxid};
 use treekeeper_sources::layer::{self, DeclaredMount, LayerLimits, MountedFile, Rules, export_files};
 use treekeeper_sync::plan::{Change, DiffOptions, Plan, diff};
 

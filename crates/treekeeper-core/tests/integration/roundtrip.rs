@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use proptest::collection::{btree_map, vec};
 use proptest::prelude::*;
-use treekeeper_model::model::{
+use treekeeper_model::{
     DataVersion, LiveNode, LiveTree, NodeId, Properties, Text, Value, Zxid, decode, encode, json_value,
     write_json,
 };

@@ -7,7 +7,7 @@ use std::path::{Path, PathBuf};
 
 use treekeeper_app::app::files::private_file::replace;
 use treekeeper_app::app::settings::agent_file::FileSettings;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::convergence::Failed;
 use treekeeper_sync::convergence::content::Subtree;
 use treekeeper_sync::convergence::rendering::render;

@@ -10,7 +10,7 @@ use treekeeper_app::progress::NOTE;
 use treekeeper_app::zk::{Session, ZkError};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_model::model::{ClusterVersion, DataVersion, Value};
+use treekeeper_model::{ClusterVersion, DataVersion, Value};
 use treekeeper_sync::convergence::restore::SeenWrites;
 use treekeeper_sync::convergence::{Convergence, Failed};
 use treekeeper_sync::exchange::agent::{Machine, Note, Rules, WaitOutcome, Watch};

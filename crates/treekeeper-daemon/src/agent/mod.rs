@@ -30,7 +30,7 @@ use treekeeper_app::app::Problem;
 use treekeeper_app::app::settings::agent::{AgentSettings, OnFailure};
 use treekeeper_app::progress::NOTE;
 use treekeeper_app::zk::SessionOptions;
-use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_model::{ZnodePath, printable};
 use treekeeper_sync::exchange::agent::{self, Halt, Rules};
 
 pub use preflight::{Preview, check, check_without_writing, preview};

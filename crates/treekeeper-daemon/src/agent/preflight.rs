@@ -11,7 +11,7 @@ use treekeeper_app::app::Problem;
 use treekeeper_app::app::settings::agent::AgentSettings;
 use treekeeper_app::program::located;
 use treekeeper_app::zk::{Session, SessionOptions};
-use treekeeper_model::model::{ClusterVersion, DataVersion, printable, quoted};
+use treekeeper_model::{ClusterVersion, DataVersion, printable, quoted};
 use treekeeper_sync::convergence::{AgentStep, Rest};
 use treekeeper_sync::exchange::{read_carried, watch_hosts};
 

@@ -4,7 +4,7 @@ use std::path::PathBuf;
 
 use serde::Serialize;
 use tokio_util::sync::CancellationToken;
-use treekeeper_model::model::{ClusterVersion, Value, write_json};
+use treekeeper_model::{ClusterVersion, Value, write_json};
 use treekeeper_sync::convergence::Failed;
 
 use super::Agent;

@@ -11,7 +11,7 @@ use treekeeper_app::app::settings::serve::ServeSettings;
 use treekeeper_app::app::{Problem, settings};
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::report::hint::{Invocation, Scope};
-use treekeeper_model::model::OnDrift;
+use treekeeper_model::OnDrift;
 use treekeeper_sync::access::Tokens;
 use treekeeper_sync::operation::Timestamp;
 

@@ -11,7 +11,7 @@ use treekeeper_app::app::config::ForgeKey;
 use treekeeper_app::app::settings::notify::Forge;
 use treekeeper_app::http::Call;
 use treekeeper_core::notification::{CommitStatus, DeliveryOutcome, Progress};
-use treekeeper_model::model::hex;
+use treekeeper_model::hex;
 
 /// The longest key that Bitbucket accepts.
 const KEY_MAX: usize = 40;

@@ -6,7 +6,7 @@ use serde::Serialize;
 use treekeeper_app::app::{Kind, Problem};
 use treekeeper_core::report::audit::{ActionReport, AuditEntry};
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
-use treekeeper_model::model::printable_json;
+use treekeeper_model::printable_json;
 
 /// The reasons and hints of a refusal, attached to the JSON response so that it can be rendered as a page.
 #[derive(Clone, Debug)]

@@ -7,7 +7,7 @@ use axum::extract::Path;
 use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use sha2::{Digest, Sha256};
-use treekeeper_model::model::hex;
+use treekeeper_model::hex;
 
 use super::answer;
 

@@ -5,7 +5,7 @@ use std::net::SocketAddr;
 use axum::http::header::{COOKIE, HOST, ORIGIN};
 use axum::http::{HeaderMap, HeaderName, Uri};
 use sha2::{Digest, Sha256};
-use treekeeper_model::model::hex;
+use treekeeper_model::hex;
 
 /// The prefix of login cookie names. A browser accepts a `__Host-` cookie only from this exact host, and only over TLS
 /// or from localhost.

@@ -25,7 +25,7 @@ use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::reply::Reply;
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::access::{AccessDenial, Role, judge};
 use treekeeper_sync::action::{ActionKind, ActionRequest};
 use treekeeper_sync::operation::{Failure, Timestamp};

@@ -15,7 +15,7 @@ use axum::middleware::Next;
 use axum::response::{IntoResponse, Redirect, Response};
 use futures_util::FutureExt;
 use treekeeper_app::app::Problem;
-use treekeeper_model::model::remedy::Retry;
+use treekeeper_model::remedy::Retry;
 use treekeeper_sync::access::{AccessDenial, PREFIX, Role, TokenHash, TokenHolder, judge};
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::remedies::{Command, sentence};

@@ -10,7 +10,7 @@ use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use ring::aead::{Aad, CHACHA20_POLY1305, LessSafeKey, NONCE_LEN, Nonce, UnboundKey};
 use ring::rand::{SystemRandom, generate};
-use treekeeper_model::model::hex;
+use treekeeper_model::hex;
 use treekeeper_sync::access::{TokenHash, TokenHolder, Tokens};
 
 use super::oidc::Oidc;

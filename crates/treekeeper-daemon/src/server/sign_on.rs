@@ -11,7 +11,7 @@ use axum::response::{AppendHeaders, IntoResponse, Redirect, Response};
 use ring::rand::{SystemRandom, generate};
 use treekeeper_app::http::Address;
 use treekeeper_app::progress::NOTE;
-use treekeeper_model::model::hex;
+use treekeeper_model::hex;
 use treekeeper_sync::operation::Timestamp;
 
 use super::gate::{Peer, status_of};

@@ -23,8 +23,8 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
+use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Revision;
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 

@@ -7,7 +7,7 @@ use treekeeper_core::controller::changes::{Changes, Topic};
 use treekeeper_core::controller::signal::{Receiver, Signal};
 use treekeeper_core::report::activity::{Activity, ActivityKind};
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_model::model::{printable, utc};
+use treekeeper_model::{printable, utc};
 use treekeeper_sync::operation::Timestamp;
 
 /// Activities that are kept.

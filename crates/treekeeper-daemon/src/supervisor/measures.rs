@@ -12,7 +12,7 @@ use prometheus_client::registry::Registry;
 use treekeeper_app::app::service::ClusterService;
 use treekeeper_core::controller::Service;
 use treekeeper_core::report::reading::Reading;
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 
 /// Histogram buckets, from a check of an unchanged commit to a tree of a million znodes.
@@ -306,7 +306,7 @@ mod tests {
     use treekeeper_core::observation::ClusterObservation;
     use treekeeper_core::report::drift::{Drift, UnknownDrift};
     use treekeeper_core::report::reading::HostReport;
-    use treekeeper_model::model::cluster::ClusterReading;
+    use treekeeper_model::cluster::ClusterReading;
     use treekeeper_sync::operation::{Failure, Timestamp};
 
     use super::*;

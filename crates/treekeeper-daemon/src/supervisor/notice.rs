@@ -6,7 +6,7 @@ use treekeeper_core::report::drift::Drift;
 use treekeeper_core::report::reasons::needs_another_commit;
 use treekeeper_core::report::status::{Attempt, ClusterStatus, Kind};
 use treekeeper_core::report::summary;
-use treekeeper_model::model::listed;
+use treekeeper_model::listed;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::reconciler::Role;
 use treekeeper_sync::remedies::Command;

@@ -19,9 +19,9 @@ use treekeeper_app::zk::Session;
 use treekeeper_core::controller::Source;
 use treekeeper_core::controller::rollback::Target;
 use treekeeper_core::report::history::Commits;
+use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::subjects::Subjects;
+use treekeeper_model::subjects::Subjects;
 use treekeeper_sync::operation::Failure;
 
 use super::Settings;

@@ -14,7 +14,7 @@ use treekeeper_app::runtime::Tokio;
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::controller::{Membership, daemon};
 use treekeeper_core::promotion::{Facts, Member};
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::reconciler::Schedule;
 
 /// The connections to the clusters of a fleet, by name.

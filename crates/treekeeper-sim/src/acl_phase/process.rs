@@ -4,12 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use memkeeper::database::{self, ConnectionId, Delete, ErrorCode, Response};
-use treekeeper_model::model::acl::{ALL, Acl, Identity, READ};
-use treekeeper_model::model::acl_rules::{AclMode, AclPolicy, AclRule};
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_model::acl::{ALL, Acl, Identity, READ};
+use treekeeper_model::acl_rules::{AclMode, AclPolicy, AclRule};
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sources::treefile::SourceFile;
 use treekeeper_sync::exchange::{

@@ -6,7 +6,7 @@ use std::convert::Infallible;
 use std::rc::Rc;
 use std::time::Duration;
 
-use treekeeper_model::model::{DataVersion, Value, ZnodePath, write_json};
+use treekeeper_model::{DataVersion, Value, ZnodePath, write_json};
 use treekeeper_sync::convergence::restore::SeenWrites;
 use treekeeper_sync::convergence::rollout::Parallel;
 use treekeeper_sync::convergence::{Convergence, Failed, WAITING, status_word};

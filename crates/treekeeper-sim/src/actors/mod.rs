@@ -20,9 +20,9 @@ use std::cell::Cell;
 use std::rc::Rc;
 
 use memkeeper::database::{Create, CreateMode, Delete, ErrorCode, Request, Response, SetData, Stat};
-use treekeeper_model::model::Bump;
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::protect::Glob;
+use treekeeper_model::Bump;
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::protect::Glob;
 use treekeeper_sync::gate::HostRules;
 
 pub use agent::agent;

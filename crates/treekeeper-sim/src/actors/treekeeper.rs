@@ -6,8 +6,8 @@ use std::rc::Rc;
 use std::sync::Arc;
 
 use treekeeper_core::report::drift::Compared;
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::{
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::{
     Bump, Intent, OnDrift, Overlay, Ownership, OwnershipRule, RootScope, RuleSource, Share, Text, Value,
     ZnodePath,
 };

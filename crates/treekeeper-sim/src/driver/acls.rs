@@ -1,7 +1,7 @@
 //! Reads and sets ACLs on a session.
 
 use memkeeper::database::Request;
-use treekeeper_model::model::ZnodePath;
+use treekeeper_model::ZnodePath;
 use treekeeper_sync::exchange::ZkReply;
 use treekeeper_sync::plan::acls::{FoundAcl, SetAcl};
 

@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use treekeeper_core::controller::{ClusterClient, Runtime};
-use treekeeper_model::model::cluster::{ClusterReading, Host, LockStyle};
-use treekeeper_model::model::history::{self, Entry, HISTORY_PATH, HistoryRecord};
-use treekeeper_model::model::lock_queue::{Contender, Queue};
-use treekeeper_model::model::{ClusterVersion, LiveTree, Observed};
+use treekeeper_model::cluster::{ClusterReading, Host, LockStyle};
+use treekeeper_model::history::{self, Entry, HISTORY_PATH, HistoryRecord};
+use treekeeper_model::lock_queue::{Contender, Queue};
+use treekeeper_model::{ClusterVersion, LiveTree, Observed};
 use treekeeper_sync::exchange::{Client, Delivery, Fault, Found, ZkReply, ZkRequest, contender};
 use treekeeper_sync::operation::{Denial, Depth, Scope};
 use treekeeper_sync::plan::Plan;

@@ -4,7 +4,7 @@ use std::cell::RefCell;
 use std::rc::Rc;
 
 use memkeeper::database::CreateMode;
-use treekeeper_model::model::pauses::{PAUSES_PATH, Pauses};
+use treekeeper_model::pauses::{PAUSES_PATH, Pauses};
 use treekeeper_sync::intervention::Command;
 
 use super::{author, operator};

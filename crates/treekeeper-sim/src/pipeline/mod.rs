@@ -14,7 +14,7 @@ use std::time::Duration;
 use memkeeper::database::{Request, Response};
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::promotion::{OnFailure, Stage, StageRecord, WatchRules};
-use treekeeper_model::model::OnDrift;
+use treekeeper_model::OnDrift;
 use treekeeper_sync::gate::Expected;
 use treekeeper_sync::reconciler::{Drift, Schedule, Syncing};
 

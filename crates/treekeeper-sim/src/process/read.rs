@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use memkeeper::database::{Reads, Request, Response};
-use treekeeper_model::model::{LiveNode, LiveTree, Tree};
+use treekeeper_model::{LiveNode, LiveTree, Tree};
 use treekeeper_sync::exchange::{
     Batch, Expected, Found, ReadAnswer, ReadKind, ReadLimits, ReadMethod, TreeReader,
 };

@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::model::{LiveTree, ZnodePath};
+use treekeeper_model::{LiveTree, ZnodePath};
 use treekeeper_sync::exchange::{Expected, TreeCache};
 use treekeeper_sync::operation::stepper::Stepper;
 use treekeeper_sync::operation::{Operation, Scope};

@@ -5,7 +5,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 
-use treekeeper_model::model::{
+use treekeeper_model::{
     DataVersion, DesiredTree, Layout, LiveNode, LiveTree, NodeId, SharedBytes, ZnodePath, decode,
 };
 

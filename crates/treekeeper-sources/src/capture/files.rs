@@ -1,6 +1,6 @@
 //! Writes the live data of znodes back into mounts with layout `files`, which map each file to one znode.
 
-use treekeeper_model::model::{KEEP_FILE, Mount, NODE_DATA_FILE, SharedBytes, ZnodePath, file_path};
+use treekeeper_model::{KEEP_FILE, Mount, NODE_DATA_FILE, SharedBytes, ZnodePath, file_path};
 
 use super::editor::{Editor, ReadDeployed, Reason, alone};
 use super::working_copy::below;

@@ -5,7 +5,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::{Layout, Mount, SharedBytes, ZnodePath};
+use treekeeper_model::{Layout, Mount, SharedBytes, ZnodePath};
 
 use super::batch::{Batch, Splice};
 use super::editor::{DriftedZnode, Editor, ReadDeployed, Reason};

@@ -24,7 +24,7 @@ pub use editor::{DriftedZnode, Reason};
 pub use secrets::{files_with_secrets, is_secret_file};
 pub use working_copy::WorkingCopy;
 
-use treekeeper_model::model::{DesiredTree, SharedBytes, ZnodePath};
+use treekeeper_model::{DesiredTree, SharedBytes, ZnodePath};
 
 use self::editor::Editor;
 use crate::treefile::Diagnostic;

@@ -1,6 +1,6 @@
 //! Keeps an application's keys and formatting out of the captured files of `[ownership.json]`.
 
-use treekeeper_model::model::{DesiredTree, Ownership, SharedBytes, json_layout, json_object};
+use treekeeper_model::{DesiredTree, Ownership, SharedBytes, json_layout, json_object};
 
 use super::editor::DriftedZnode;
 

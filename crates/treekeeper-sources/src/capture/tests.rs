@@ -4,7 +4,7 @@ mod laws;
 mod spring;
 
 use insta::assert_snapshot;
-use treekeeper_model::model::{Layers, Mount};
+use treekeeper_model::{Layers, Mount};
 
 use super::working_copy::{Znodes, znodes};
 use super::*;

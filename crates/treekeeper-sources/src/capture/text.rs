@@ -4,7 +4,7 @@
 
 use std::ops::Range;
 
-use treekeeper_model::model::text_file;
+use treekeeper_model::text_file;
 
 use crate::document::latin1;
 

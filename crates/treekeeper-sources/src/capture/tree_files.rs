@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::model::{
+use treekeeper_model::{
     NodeData, Properties, SharedBytes, Text, Value, ZnodePath, decode, encode, file_path,
 };
 

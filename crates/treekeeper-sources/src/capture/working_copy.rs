@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::{DesiredTree, SharedBytes, ZnodePath};
+use treekeeper_model::{DesiredTree, SharedBytes, ZnodePath};
 
 use crate::layer::validation::Checks;
 use crate::layer::{self, DeclaredMount, Kind, MountEntry, MountedFile, Rules};
@@ -17,7 +17,7 @@ pub(super) type Znodes = BTreeMap<ZnodePath, SharedBytes>;
 #[derive(Clone, Debug, Default)]
 pub struct WorkingCopy {
     /// The znodes that are never captured, since they hold decrypted data.
-    pub secret: treekeeper_model::model::SecretPaths,
+    pub secret: treekeeper_model::SecretPaths,
     /// Tree files, the files that their values name, and mounted files.
     pub files: BTreeMap<String, SharedBytes>,
     /// The other entries below the mounts: ignored files, and entries that are not regular files.
@@ -27,7 +27,7 @@ pub struct WorkingCopy {
     /// The mounts, the lowest layer first.
     pub mounts: Vec<DeclaredMount>,
     /// The rules of the repository files.
-    pub ownership: treekeeper_model::model::Ownership,
+    pub ownership: treekeeper_model::Ownership,
     pub rules: Rules,
     pub checks: Checks,
 }

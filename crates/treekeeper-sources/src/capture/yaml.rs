@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use serde_json::Value;
-use treekeeper_model::model::{Mount, unprintable};
+use treekeeper_model::{Mount, unprintable};
 
 use super::text::{line_start, next_line, spliced};
 use crate::document::outline::{self, Collection, Entry, Kind, OutlineNode, ScalarStyle};

@@ -2,8 +2,8 @@
 
 use num_bigint::{BigInt, Sign};
 use num_traits::{FromPrimitive, ToPrimitive};
+use treekeeper_model::Text;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Text;
 
 use super::error::{EvalResult, ExpressionError, limit, type_error};
 use super::float_text::{FloatConversion, float_text, str_float};
@@ -237,7 +237,7 @@ fn conversion(
         'e' | 'E' | 'f' | 'F' | 'g' | 'G' => Part::Bytes(float_part(kind, value, &spec)?),
         'c' => character_part(value, is_unicode)?,
         other => {
-            let shown = treekeeper_model::model::printable(&other.to_string()).into_owned();
+            let shown = treekeeper_model::printable(&other.to_string()).into_owned();
             return Err(wrong(format!("%{shown} is not a valid conversion"))
                 .with_help("use %s for any value, %d for an integer and %% for a percent sign"));
         }

@@ -106,7 +106,7 @@ fn token(text: &str, at: usize) -> EvalResult<Token> {
         }),
         None => {
             let character = rest.chars().next().unwrap_or(' ');
-            let shown = treekeeper_model::model::quoted(&character.to_string());
+            let shown = treekeeper_model::quoted(&character.to_string());
             Err(
                 ExpressionError::new(Code::SYNTAX, format!("unexpected {shown} in the expression"))
                     .at(at..at + character.len_utf8()),

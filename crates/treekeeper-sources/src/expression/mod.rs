@@ -26,7 +26,7 @@ pub use strings::{expression_end as end, literal_length};
 pub use value::PyValue;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{Text, Value, write_json};
+use treekeeper_model::{Text, Value, write_json};
 
 /// Returns the value of `expression`.
 ///

@@ -181,7 +181,7 @@ impl Parser<'_> {
             }
             Kind::Operator("=") => ExpressionError::new(Code::SYNTAX, "unexpected `=` in the value"),
             _ => {
-                let shown = treekeeper_model::model::printable(&self.text[token.span.clone()]).into_owned();
+                let shown = treekeeper_model::printable(&self.text[token.span.clone()]).into_owned();
                 ExpressionError::new(Code::SYNTAX, format!("`{shown}` is not expected here"))
             }
         };
@@ -388,6 +388,6 @@ fn unsupported(what: &str, span: Range<usize>) -> ExpressionError {
 fn looks_like_text(text: &str) -> bool {
     text.len() <= 60
         && !text.contains(['\'', '"', '\\', '(', '[', '{', '='])
-        && !text.chars().any(treekeeper_model::model::unprintable)
+        && !text.chars().any(treekeeper_model::unprintable)
         && (text.chars().any(char::is_alphabetic) || text.matches('.').count() > 1)
 }

@@ -3,7 +3,7 @@
 //!
 //! Everything else is left to the evaluator; where both can read a value, they agree.
 
-use treekeeper_model::model::{Text, Value, json};
+use treekeeper_model::{Text, Value, json};
 
 use super::lexer::decimal;
 
@@ -249,7 +249,7 @@ impl<'a> Cursor<'a> {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::write_json;
+    use treekeeper_model::write_json;
 
     use super::super::evaluate;
     use super::*;

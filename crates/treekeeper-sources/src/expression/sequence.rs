@@ -2,8 +2,8 @@
 
 use num_bigint::BigInt;
 use num_traits::{Signed, ToPrimitive, Zero};
+use treekeeper_model::Text;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Text;
 
 use super::compare::equal;
 use super::error::{EvalResult, ExpressionError, limit, type_error};

@@ -2,8 +2,8 @@
 
 use std::borrow::Cow;
 
+use treekeeper_model::Text;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Text;
 
 use super::error::{EvalResult, ExpressionError};
 use super::value::PyValue;

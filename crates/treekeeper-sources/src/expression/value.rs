@@ -3,8 +3,8 @@
 use num_bigint::BigInt;
 use num_traits::{ToPrimitive, Zero};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::python::{repr_bytes, repr_float, repr_text};
-use treekeeper_model::model::{Text, Value};
+use treekeeper_model::python::{repr_bytes, repr_float, repr_text};
+use treekeeper_model::{Text, Value};
 
 use super::error::{EvalResult, ExpressionError};
 
@@ -212,7 +212,7 @@ fn object(mut entries: Vec<(PyValue, PyValue)>) -> EvalResult<Value> {
         .map(|(key, value)| Ok((key_text(key)?, value.into_value()?)))
         .collect::<EvalResult<Vec<_>>>()?;
     Ok(Value::Object(
-        treekeeper_model::model::Properties::from_entries(entries).into_entries(),
+        treekeeper_model::Properties::from_entries(entries).into_entries(),
     ))
 }
 

@@ -16,7 +16,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 pub use self::group::MountEdit;
-use treekeeper_model::model::{DesiredNode, DesiredTree, Part, RootScope, SharedBytes, Tree, ZnodePath};
+use treekeeper_model::{DesiredNode, DesiredTree, Part, RootScope, SharedBytes, Tree, ZnodePath};
 
 use self::group::MountGroup;
 use self::merge::Origin;

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{DesiredTree, FilePattern, listed, printable};
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{DesiredTree, FilePattern, listed, printable};
 
 use super::{DeclaredMount, LayerLimits, Leaf, leaves};
 use crate::treefile::{Diagnostic, Label, SourceFile};

@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::model::{
+use treekeeper_model::{
     ChunkBuilder, DesiredNode, DesiredTree, EncodeError, NodeId, RootScope, Span, Tree, ZnodePath,
     encode_entries,
 };

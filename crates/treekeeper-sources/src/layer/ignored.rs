@@ -3,7 +3,7 @@
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{DesiredTree, Ownership, OwnershipRule, ZnodePath};
+use treekeeper_model::{DesiredTree, Ownership, OwnershipRule, ZnodePath};
 
 use crate::treefile::{Diagnostic, Label, SourceFile};
 

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::model::{Layers, Overlay, RESERVED_ROOTS, ZnodePath};
+use treekeeper_model::{Layers, Overlay, RESERVED_ROOTS, ZnodePath};
 
 use super::draft::{Draft, DraftId, Drafts, Place};
 use super::refusal;

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::links::{self, KnownZnodes, LinkError};
-use treekeeper_model::model::{DesiredTree, NodeId, Properties, ZnodePath, decode};
+use treekeeper_model::links::{self, KnownZnodes, LinkError};
+use treekeeper_model::{DesiredTree, NodeId, Properties, ZnodePath, decode};
 
 use super::Rules;
 use super::origin::origins;

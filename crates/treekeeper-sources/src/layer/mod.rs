@@ -24,8 +24,8 @@ use std::sync::Arc;
 
 use smart_default::SmartDefault;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};
 
@@ -84,7 +84,7 @@ pub struct Rules {
     /// Names that look secret besides the built-in ones, for diagnostics about the data of znodes.
     pub secret_names: SecretNames,
     /// The ownership rules of the machine configuration, in addition to the repository's own rules.
-    pub ownership: treekeeper_model::model::Ownership,
+    pub ownership: treekeeper_model::Ownership,
 }
 
 impl Rules {

@@ -6,7 +6,7 @@
 use std::ops::Range;
 use std::sync::Arc;
 
-use treekeeper_model::model::{Overlay, Text, Value, ZnodePath};
+use treekeeper_model::{Overlay, Text, Value, ZnodePath};
 
 use super::Rules;
 use crate::treefile::{FileTree, SourceFile};

@@ -5,7 +5,7 @@
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{EncodeError, RESERVED_ROOTS};
+use treekeeper_model::{EncodeError, RESERVED_ROOTS};
 
 use super::draft::Place;
 use crate::treefile::{Diagnostic, Label, SourceFile};

@@ -6,7 +6,7 @@ use std::fmt::Write;
 use std::sync::Arc;
 
 use proptest::prelude::*;
-use treekeeper_model::model::{RootScope, Text, Value, json_value};
+use treekeeper_model::{RootScope, Text, Value, json_value};
 
 use super::*;
 use crate::treefile::{FileNode, FileProperty, SourceFile};

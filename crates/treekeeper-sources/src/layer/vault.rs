@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use sha2::{Digest, Sha256};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{
+use treekeeper_model::{
     DesiredTree, Encrypted, Layout, Plaintext, Properties, SharedBytes, Text, Value, ZnodePath, decode,
     encode, hex,
 };

@@ -4,8 +4,8 @@
 
 use std::ops::Range;
 
-use treekeeper_model::model::Value;
-use treekeeper_model::model::python::{Prefix, write_lines, write_repr};
+use treekeeper_model::Value;
+use treekeeper_model::python::{Prefix, write_lines, write_repr};
 
 use super::lines::{self, Line};
 use super::statements::first_statements;

@@ -5,9 +5,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::{
-    ChunkBuilder, Part, SharedBytes, Span, Tree, Value, json, text_file, write_json,
-};
+use treekeeper_model::{ChunkBuilder, Part, SharedBytes, Span, Tree, Value, json, text_file, write_json};
 
 use super::file_values::directory_of;
 use super::sink::{Key, Sink};

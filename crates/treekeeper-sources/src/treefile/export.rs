@@ -5,10 +5,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{
-    LiveTree, NodeId, Properties, SharedBytes, ZnodePath, decode, encode, file_path,
-};
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{LiveTree, NodeId, Properties, SharedBytes, ZnodePath, decode, encode, file_path};
 
 use super::lines::{Line, read_back};
 use super::printer::{PrintPurpose, Printer, PrinterOutput, SpecialNodes};

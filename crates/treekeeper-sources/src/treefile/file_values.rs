@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::file_path::{below, leads_outside, spelled};
-use treekeeper_model::model::{SharedBytes, Text, Value, printable};
+use treekeeper_model::file_path::{below, leads_outside, spelled};
+use treekeeper_model::{SharedBytes, Text, Value, printable};
 
 use super::lines::{self, Line, blank};
 use super::{GitFilterOutput, SourceFile, statements};
@@ -140,7 +140,7 @@ fn named(expression: &str) -> Result<String, ExpressionError> {
 
 /// Returns the files that values of a tree file name, as paths relative to the directory of the tree files.
 pub fn named_files(file: &SourceFile) -> Vec<String> {
-    let bytes = treekeeper_model::model::text_file::readable(&file.bytes);
+    let bytes = treekeeper_model::text_file::readable(&file.bytes);
     let text = std::str::from_utf8(&bytes).unwrap_or_default();
     let names_any = |text: &str| text.contains('@');
     if !names_any(text) {

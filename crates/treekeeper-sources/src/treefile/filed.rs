@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::{NODE_DATA_FILE, SharedBytes, Text, Value, ZnodePath};
+use treekeeper_model::{NODE_DATA_FILE, SharedBytes, Text, Value, ZnodePath};
 
 /// A multi-line text is kept in the tree file up to this size, and a single line up to `LINE_BYTES_MAX`.
 const LINES_BYTES_MAX: usize = 60;

@@ -1,6 +1,6 @@
 //! A parsed file as JSON, for the `parse` command.
 
-use treekeeper_model::model::{Text, Value, write_json};
+use treekeeper_model::{Text, Value, write_json};
 
 use super::{FileNode, FileTree, stored};
 

@@ -1,6 +1,6 @@
 //! JSON output of a live tree, in the same form as that of a parsed file: one line, children nested in their node.
 
-use treekeeper_model::model::{LiveTree, NodeId, Properties, Text, Value, decode, write_json};
+use treekeeper_model::{LiveTree, NodeId, Properties, Text, Value, decode, write_json};
 
 use super::printer::is_hidden;
 
@@ -74,7 +74,7 @@ fn open(tree: &LiveTree, id: NodeId, out: &mut Vec<u8>) {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::{DataVersion, LiveNode, Tree};
+    use treekeeper_model::{DataVersion, LiveNode, Tree};
 
     use super::*;
 

@@ -9,8 +9,8 @@ mod indents;
 
 use std::sync::Arc;
 
-use treekeeper_model::model::text_file::{BYTE_ORDER_MARK, text_start};
-use treekeeper_model::model::{check_name, json, unprintable};
+use treekeeper_model::text_file::{BYTE_ORDER_MARK, text_start};
+use treekeeper_model::{check_name, json, unprintable};
 
 use self::indents::{Indents, Item, Misplaced};
 use super::file_values::directory_of;

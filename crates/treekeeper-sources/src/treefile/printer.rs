@@ -5,8 +5,8 @@ use std::borrow::Cow;
 use std::collections::BTreeSet;
 use std::iter;
 
-use treekeeper_model::model::python::{Prefix, write_lines, write_repr, write_repr_text};
-use treekeeper_model::model::{LiveTree, NodeId, Properties, Text, Value, decode, file_path, unprintable};
+use treekeeper_model::python::{Prefix, write_lines, write_repr, write_repr_text};
+use treekeeper_model::{LiveTree, NodeId, Properties, Text, Value, decode, file_path, unprintable};
 
 use super::diagnostic::escape;
 use super::filed::ValueFiles;

@@ -6,7 +6,7 @@ use std::ops::Range;
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{EncodeError, PathError};
+use treekeeper_model::{EncodeError, PathError};
 
 use super::leftovers::GitFilterOutput;
 use super::{Diagnostic, Label, ParseLimits, SourceFile};

@@ -4,7 +4,7 @@
 
 use std::cmp::Ordering;
 
-use treekeeper_model::model::{Text, Value, json};
+use treekeeper_model::{Text, Value, json};
 
 use super::tree::USUAL_PROPERTIES;
 use super::{FileNode, FileProperty, FileValues};

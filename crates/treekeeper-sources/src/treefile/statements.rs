@@ -2,7 +2,7 @@
 
 use std::iter;
 
-use treekeeper_model::model::text_file::text_start;
+use treekeeper_model::text_file::text_start;
 
 use super::lines::{self, Line};
 use crate::expression;

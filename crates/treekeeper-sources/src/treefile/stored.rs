@@ -1,6 +1,6 @@
 //! The checks of whether a node can be stored that depend on all of its properties together.
 
-use treekeeper_model::model::{EncodeError, Properties, Value, encode};
+use treekeeper_model::{EncodeError, Properties, Value, encode};
 
 use super::report::Report;
 use super::{FileNode, FileProperty, ParseLimits};

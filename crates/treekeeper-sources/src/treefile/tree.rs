@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use treekeeper_model::model::{Text, Value, text_file};
+use treekeeper_model::{Text, Value, text_file};
 
 /// A tree file: its name (no directory) and its bytes.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use serde_json::{Map, Value};
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use super::Role;
 

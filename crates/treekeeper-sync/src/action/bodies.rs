@@ -4,8 +4,8 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::de::{Deserializer, Error};
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::pauses::Hold;
-use treekeeper_model::model::{OnDrift, Revision, ZnodePath};
+use treekeeper_model::pauses::Hold;
+use treekeeper_model::{OnDrift, Revision, ZnodePath};
 
 use super::overrides::Overrides;
 use super::path_text::{self, PathText};

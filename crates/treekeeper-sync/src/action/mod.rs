@@ -15,8 +15,8 @@ use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
-use treekeeper_model::model::pauses::Hold;
-use treekeeper_model::model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::pauses::Hold;
+use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
 
 use crate::access::Role;
 

@@ -5,8 +5,8 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::{EnumDiscriminants, VariantArray};
-use treekeeper_model::model::cluster::KeptGrants;
-use treekeeper_model::model::{NAMED_MAX, OnDrift, Revision, ZnodePath, listed, printable};
+use treekeeper_model::cluster::KeptGrants;
+use treekeeper_model::{NAMED_MAX, OnDrift, Revision, ZnodePath, listed, printable};
 
 use super::path_text;
 

@@ -5,7 +5,7 @@ use std::sync::LazyLock;
 
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde::de::{Deserialize, Deserializer, Error};
-use treekeeper_model::model::{ZnodePath, check_name, quoted};
+use treekeeper_model::{ZnodePath, check_name, quoted};
 
 /// The JSON schema of a string that is a znode path.
 pub struct PathText;

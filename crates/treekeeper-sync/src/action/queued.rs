@@ -4,7 +4,7 @@
 //! its own. A later leader refuses unknown overrides.
 
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
-use treekeeper_model::model::{Revision, ZnodePath};
+use treekeeper_model::{Revision, ZnodePath};
 
 use super::{Action, HealBody, Overrides, RollbackBody, SyncBody};
 

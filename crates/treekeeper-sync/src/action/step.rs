@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::{Revision, ZnodePath};
+use treekeeper_model::{Revision, ZnodePath};
 
 use super::{Action, Overrides, RollbackBody};
 use crate::access::Role;

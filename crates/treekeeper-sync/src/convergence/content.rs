@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use std::iter::Peekable;
 
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::links::{self, KnownZnodes, LinkError};
-use treekeeper_model::model::{
+use treekeeper_model::links::{self, KnownZnodes, LinkError};
+use treekeeper_model::{
     LiveTree, NodeData, NodeId, Value, ZnodePath, decode, encode, json_value, write_json,
 };
 

@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 
 use jiff::Timestamp;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::{ClusterVersion, printable, utc};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::{ClusterVersion, printable, utc};
 
 use crate::gate::HostConvergence;
 
@@ -242,8 +242,8 @@ pub fn cluster(cluster: &ClusterReading, hosts: &HostConvergence, now: Timestamp
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::cluster::{Host, HostsNode};
-    use treekeeper_model::model::{DataVersion, Observed, Zxid};
+    use treekeeper_model::cluster::{Host, HostsNode};
+    use treekeeper_model::{DataVersion, Observed, Zxid};
 
     use super::*;
 

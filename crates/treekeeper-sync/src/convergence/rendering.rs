@@ -5,7 +5,7 @@
 mod flat;
 mod template;
 
-use treekeeper_model::model::{Value, write_json};
+use treekeeper_model::{Value, write_json};
 
 use super::content::Content;
 

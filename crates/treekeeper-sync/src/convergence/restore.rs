@@ -1,7 +1,7 @@
 //! An agent's memory of `/hosts`, by which it notices that ZooKeeper was restored from an older copy.
 
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::cluster::{CarriedVersion, HostsNode, HostsWrite};
+use treekeeper_model::cluster::{CarriedVersion, HostsNode, HostsWrite};
 
 /// The newest writes of `/hosts` that an agent has seen. It is stored in the run directory.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -56,7 +56,7 @@ impl SeenWrites {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::{DataVersion, Zxid};
+    use treekeeper_model::{DataVersion, Zxid};
 
     use super::*;
 

@@ -4,10 +4,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use treekeeper_model::model::cluster::{
+use treekeeper_model::cluster::{
     ClusterReading, Fleet, Host, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry,
 };
-use treekeeper_model::model::{ClusterVersion, LiveTree, NodeData, Value, ZnodePath, decode};
+use treekeeper_model::{ClusterVersion, LiveTree, NodeData, Value, ZnodePath, decode};
 
 /// The progress of a version's rollout.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -215,7 +215,7 @@ impl Parallel {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::{Observed, Text};
+    use treekeeper_model::{Observed, Text};
 
     use super::*;
 

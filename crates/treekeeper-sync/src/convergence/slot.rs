@@ -6,7 +6,7 @@
 use std::time::Duration;
 
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::{DataVersion, LiveTree, ZnodePath};
+use treekeeper_model::{DataVersion, LiveTree, ZnodePath};
 
 /// The holder of a slot, as recorded in the slot's znode.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -2,8 +2,8 @@
 //! host at a time. A lock below `/role-locks` admits one host of a role, which keeps the lock if it fails.
 
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
+use treekeeper_model::ZnodePath;
+use treekeeper_model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
 
 use super::client::{Client, TRIES_MAX, contended, creation, refusal};
 use super::host_node::owns;

@@ -1,7 +1,7 @@
 //! The znodes of the audit log; the caller encodes their content.
 
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use treekeeper_model::model::audit::{AUDIT_PATH, ENTRIES_MAX, EntryName};
+use treekeeper_model::audit::{AUDIT_PATH, ENTRIES_MAX, EntryName};
 
 use super::own_node::create_below_own;
 use super::{Client, Mode};

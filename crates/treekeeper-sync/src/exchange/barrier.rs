@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::{DataVersion, ZnodePath};
+use treekeeper_model::{DataVersion, ZnodePath};
 
 use super::{Delivery, Exchange, ExchangeStep, Fault, Multi, ZkReply, ZkRequest};
 use crate::operation::{Op, OpFault};

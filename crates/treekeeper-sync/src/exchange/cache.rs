@@ -9,7 +9,7 @@ mod tests;
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::{LiveNode, LiveTree, Ownership, Subtrees, Tree, ZnodePath, Zxid};
+use treekeeper_model::{LiveNode, LiveTree, Ownership, Subtrees, Tree, ZnodePath, Zxid};
 
 use super::Stat;
 use crate::operation::Scope;

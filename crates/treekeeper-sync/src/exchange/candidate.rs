@@ -6,9 +6,9 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::lock_queue::{CandidateStat, Contender, Queue};
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{Observed, RecordFault, SharedBytes, ZnodePath, printable};
+use treekeeper_model::lock_queue::{CandidateStat, Contender, Queue};
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{Observed, RecordFault, SharedBytes, ZnodePath, printable};
 
 use super::{
     Created, Delivery, Exchange, ExchangeStep, Fault, Found, NewNode, Prepare, Read, Stat, ZkReply, ZkRequest,

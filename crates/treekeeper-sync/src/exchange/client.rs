@@ -3,8 +3,8 @@
 use std::fmt::Display;
 use std::time::Duration;
 
-use treekeeper_model::model::cluster::{Host, STATE_PATH};
-use treekeeper_model::model::{DataVersion, LiveTree, SharedBytes, ZnodePath};
+use treekeeper_model::cluster::{Host, STATE_PATH};
+use treekeeper_model::{DataVersion, LiveTree, SharedBytes, ZnodePath};
 
 use super::{Fault, Found, Kind, Multi, NewNode, Read, Stat, ZkReply, ZkRequest};
 use crate::operation::{Op, OpFault, Scope};

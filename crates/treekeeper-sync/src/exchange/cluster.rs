@@ -3,14 +3,14 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use treekeeper_model::model::cluster::{
+use treekeeper_model::cluster::{
     ClusterReading, ClusterState, Fleet, Host, HostsNode, HostsPath, ROLLOUT_PATH, ROOTS_PATH, ROSTER_PATH,
     STATE_PATH, StateNode, StateReading,
 };
-use treekeeper_model::model::history::{self, EDITS_PATH, HISTORY_PATH};
-use treekeeper_model::model::links::{self, KnownZnodes, LinkError};
-use treekeeper_model::model::secret::{MASK, SecretNames};
-use treekeeper_model::model::{
+use treekeeper_model::history::{self, EDITS_PATH, HISTORY_PATH};
+use treekeeper_model::links::{self, KnownZnodes, LinkError};
+use treekeeper_model::secret::{MASK, SecretNames};
+use treekeeper_model::{
     ClusterVersion, LiveTree, NodeData, Observed, RecordFault, SharedBytes, Text, Value, ZnodePath, Zxid,
     decode, printable, write_json,
 };
@@ -45,7 +45,7 @@ struct OwnNodes {
     names: Vec<String>,
     /// `None` if the znode is absent.
     state: Option<StateReading>,
-    roots: Option<(SharedBytes, treekeeper_model::model::DataVersion)>,
+    roots: Option<(SharedBytes, treekeeper_model::DataVersion)>,
     history: Option<BTreeSet<u64>>,
     edits: Option<BTreeSet<u64>>,
     fleet: Option<Fleet>,

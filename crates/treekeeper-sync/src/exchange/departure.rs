@@ -5,9 +5,9 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::lock_queue::Queue;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::lock_queue::Queue;
 
 use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest};
 

@@ -1,8 +1,8 @@
 //! A host's znode, as its agent maintains it: ephemeral, created with complete data, and never taken from another
 //! session.
 
-use treekeeper_model::model::cluster::{CarriedVersion, HostsNode, STATE_PATH, StateReading};
-use treekeeper_model::model::{DataVersion, Properties, ZnodePath, Zxid, decode};
+use treekeeper_model::cluster::{CarriedVersion, HostsNode, STATE_PATH, StateReading};
+use treekeeper_model::{DataVersion, Properties, ZnodePath, Zxid, decode};
 
 use super::client::{Client, TRIES_MAX, contended, refusal};
 use super::{Fault, Found, Kind, Mode, ZkReply, ZkRequest};

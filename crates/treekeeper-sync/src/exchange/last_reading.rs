@@ -6,7 +6,7 @@
 
 use std::fmt::Display;
 
-use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::cluster::ClusterReading;
 
 use crate::operation::CommitAnswer;
 

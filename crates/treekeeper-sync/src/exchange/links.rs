@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::links::{KnownZnodes, LinkError};
-use treekeeper_model::model::secret::without_hashes;
-use treekeeper_model::model::{Properties, ZnodePath, decode};
+use treekeeper_model::links::{KnownZnodes, LinkError};
+use treekeeper_model::secret::without_hashes;
+use treekeeper_model::{Properties, ZnodePath, decode};
 
 use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest};
 

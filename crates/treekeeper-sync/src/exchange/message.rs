@@ -4,7 +4,7 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::{DataVersion, LiveTree, SharedBytes, ZnodePath, Zxid};
+use treekeeper_model::{DataVersion, LiveTree, SharedBytes, ZnodePath, Zxid};
 
 use super::Multi;
 use crate::operation::OpFault;

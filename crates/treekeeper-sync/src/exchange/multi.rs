@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::{DataVersion, SharedBytes, ZnodePath};
+use treekeeper_model::{DataVersion, SharedBytes, ZnodePath};
 
 use crate::operation::{Commitment, Op};
 use crate::plan::{Change, Plan};

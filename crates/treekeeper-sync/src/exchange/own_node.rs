@@ -1,7 +1,7 @@
 //! Writes of treekeeper's small znodes outside a sync: requests, pauses, heals, the outbox and the audit log.
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::cluster::OWN_PATH;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::cluster::OWN_PATH;
 
 use super::client::{Client, ReadNode, creation, refusal};
 use super::{Fault, Kind, Mode, NewNode, ZkReply, ZkRequest};

@@ -5,7 +5,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::Zxid;
+use treekeeper_model::Zxid;
 
 use super::{Multi, ZkReply};
 use crate::operation::{CommitAnswer, Commitment};
@@ -157,7 +157,7 @@ impl Pipeline {
 mod tests {
     use std::panic::{AssertUnwindSafe, catch_unwind};
 
-    use treekeeper_model::model::ZnodePath;
+    use treekeeper_model::ZnodePath;
 
     use super::*;
     use crate::operation::Transaction;

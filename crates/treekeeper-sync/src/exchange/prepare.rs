@@ -5,10 +5,10 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::cluster::{OWN_PATH, ROOTS_PATH, STATE_PATH};
-use treekeeper_model::model::history::HISTORY_PATH;
-use treekeeper_model::model::lock_queue::{KAZOO_LOCK, Queue, ZKTOOLS_LOCK, ZKTOOLS_ROOT};
+use treekeeper_model::ZnodePath;
+use treekeeper_model::cluster::{OWN_PATH, ROOTS_PATH, STATE_PATH};
+use treekeeper_model::history::HISTORY_PATH;
+use treekeeper_model::lock_queue::{KAZOO_LOCK, Queue, ZKTOOLS_LOCK, ZKTOOLS_ROOT};
 
 use super::{Exchange, ExchangeStep, Fault, NewNode, ZkReply, ZkRequest};
 use crate::operation::{Absent, OpFault};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::ZnodePath;
+use treekeeper_model::ZnodePath;
 
 use super::{Delivery, Exchange, ExchangeStep, Fault, ZkReply, ZkRequest};
 use crate::operation::OpFault;

@@ -2,8 +2,8 @@
 
 use jiff::Timestamp;
 use serde_json::{Value, json};
-use treekeeper_model::model::lock_queue::CandidateOwner;
-use treekeeper_model::model::{DataVersion, printable};
+use treekeeper_model::lock_queue::CandidateOwner;
+use treekeeper_model::{DataVersion, printable};
 
 use super::own_node::{create_below_own, create_own};
 use super::{Client, Mode};

@@ -2,8 +2,8 @@
 //!
 //! An agent writes its own host's entry, and an operator any entry; neither holds the cluster lock.
 
-use treekeeper_model::model::cluster::{ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
-use treekeeper_model::model::{DataVersion, ZnodePath};
+use treekeeper_model::cluster::{ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry};
+use treekeeper_model::{DataVersion, ZnodePath};
 
 use super::agent_locks::AgentLock;
 use super::client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};

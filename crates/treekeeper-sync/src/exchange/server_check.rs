@@ -7,7 +7,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::model::{DataVersion, ZnodePath};
+use treekeeper_model::{DataVersion, ZnodePath};
 
 use super::multi::Body;
 use super::prepare::absent_nodes;

@@ -6,8 +6,8 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::cluster::{OWN_PATH, SLOTS_PATH};
+use treekeeper_model::ZnodePath;
+use treekeeper_model::cluster::{OWN_PATH, SLOTS_PATH};
 
 use super::client::{Client, ReadNode, TRIES_MAX, contended, creation, refusal};
 use super::own_node::create_directory;

@@ -5,8 +5,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::{DataVersion, LiveNode, SharedBytes, Tree, ZnodePath, Zxid};
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::{DataVersion, LiveNode, SharedBytes, Tree, ZnodePath, Zxid};
 
 use super::guesses_for_tests::Guesses;
 use super::*;
@@ -225,14 +225,14 @@ fn exchanges_hold_what_they_rest_on() {
         broken(|| drop(Acquire::new(LockStyle::Both, "me", vec![id()], waiting))),
         broken(|| {
             drop(NewCandidate::new(
-                treekeeper_model::model::lock_queue::Queue::Zktools,
+                treekeeper_model::lock_queue::Queue::Zktools,
                 "1".to_owned(),
                 String::new(),
                 SECOND,
             ))
         }),
         broken(|| {
-            let queue = treekeeper_model::model::lock_queue::Queue::Zktools;
+            let queue = treekeeper_model::lock_queue::Queue::Zktools;
             let mut candidate = NewCandidate::new(queue, id(), String::new(), SECOND);
             candidate.next(ZkReply::Nothing, SECOND);
             let created = Created {

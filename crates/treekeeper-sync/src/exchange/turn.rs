@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::lock_queue::Queue;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::lock_queue::Queue;
 
 use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest, contender, unread_contender};
 use crate::operation::{LockHeld, OpFault};

@@ -2,10 +2,10 @@
 
 use std::ops::RangeInclusive;
 
-use treekeeper_model::model::backup::OriginalZnode;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::{Intent, RecordFault, Revision, history};
+use treekeeper_model::backup::OriginalZnode;
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::{Intent, RecordFault, Revision, history};
 
 use super::undone::{Recurrence, UndoneChange};
 use super::{Relation, Target};

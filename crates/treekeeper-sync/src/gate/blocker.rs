@@ -1,11 +1,11 @@
 //! The reasons why a sync may not continue, with their wording, codes and remedies.
 
 use jiff::Timestamp;
+use treekeeper_model::cluster::{FailingHost, HostsPath, LockStyle, Meaning, Pin};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{FailingHost, HostsPath, LockStyle, Meaning, Pin};
-use treekeeper_model::model::protect::Protection;
-use treekeeper_model::model::remedy::{LiftBlocker, Remedy};
-use treekeeper_model::model::{ClusterVersion, Revision, ZnodePath, listed, printable};
+use treekeeper_model::protect::Protection;
+use treekeeper_model::remedy::{LiftBlocker, Remedy};
+use treekeeper_model::{ClusterVersion, Revision, ZnodePath, listed, printable};
 
 use super::{Absence, BranchChoice, Conflicts, Relation, TargetBranch, Withheld};
 use crate::plan::acls::AclFault;

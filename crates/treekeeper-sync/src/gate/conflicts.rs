@@ -2,8 +2,8 @@
 
 use std::fmt;
 
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::{NAMED_BRIEF_MAX, ZnodePath, listed, printable};
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::{NAMED_BRIEF_MAX, ZnodePath, listed, printable};
 
 /// The conflicts of a plan under `on_drift = "never-overwrite"`.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -6,8 +6,8 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::ClusterVersion;
-use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::ClusterVersion;
+use treekeeper_model::cluster::ClusterReading;
 
 use super::{Absence, Expected, HostFailure, HostRules, MissingHost};
 

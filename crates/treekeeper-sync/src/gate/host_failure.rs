@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::cluster::{ClusterReading, Fleet, Host, LastDeploy};
-use treekeeper_model::model::{ClusterVersion, NAMED_MAX, Revision, listed, printable};
+use treekeeper_model::cluster::{ClusterReading, Fleet, Host, LastDeploy};
+use treekeeper_model::{ClusterVersion, NAMED_MAX, Revision, listed, printable};
 
 use super::{Absence, HostRules};
 

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use treekeeper_model::model::cluster::{ClusterReading, Fleet, Host, Rollout, RosterEntry};
-use treekeeper_model::model::{NAMED_MAX, Revision, listed, printable};
+use treekeeper_model::cluster::{ClusterReading, Fleet, Host, Rollout, RosterEntry};
+use treekeeper_model::{NAMED_MAX, Revision, listed, printable};
 
 /// The configured rules about hosts.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
@@ -258,8 +258,8 @@ fn is_given_up(known: &RosterEntry, missing_after: Option<Duration>, now: Timest
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::cluster::{Drained, HostsNode};
-    use treekeeper_model::model::{ClusterVersion, DataVersion, Observed, Text};
+    use treekeeper_model::cluster::{Drained, HostsNode};
+    use treekeeper_model::{ClusterVersion, DataVersion, Observed, Text};
 
     use super::*;
 

@@ -1,9 +1,9 @@
 //! The gate of a daemon's automatic syncs and heals: a pause that was set after the daemon chose to run them.
 
 use jiff::Timestamp;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::pauses::Pauses;
-use treekeeper_model::model::{Observed, Revision, ZnodePath};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::pauses::Pauses;
+use treekeeper_model::{Observed, Revision, ZnodePath};
 
 /// An operation that no operator has requested, and that therefore yields to pauses.
 #[derive(Clone, Debug)]

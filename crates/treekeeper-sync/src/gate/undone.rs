@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::{DesiredTree, NAMED_MAX, Revision, Share, ZnodePath, listed, printable};
+use treekeeper_model::{DesiredTree, NAMED_MAX, Revision, Share, ZnodePath, listed, printable};
 
 use crate::solr::layout::{CONFIG_FILE, configset_of};
 

@@ -1,12 +1,12 @@
 //! The decision of an intervention, based on a reading of the cluster: no change, a refusal, or one transaction.
 
 use jiff::Timestamp;
-use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{
+use treekeeper_model::cluster::{
     CarriedVersion, ClusterReading, ClusterState, PauseNote, STATE_PATH, StateNode, StopNote,
 };
-use treekeeper_model::model::secret::masked_text;
-use treekeeper_model::model::{
+use treekeeper_model::code::Code;
+use treekeeper_model::secret::masked_text;
+use treekeeper_model::{
     ClusterVersion, DataVersion, Observed, Properties, Revision, Text, Value, ZnodePath, encode, json_value,
     utc, write_json,
 };

@@ -3,10 +3,8 @@
 use std::fmt::Write;
 
 use insta::assert_snapshot;
-use treekeeper_model::model::cluster::{
-    ClusterState, HostsNode, LockStyle, StateNode, StateReading, StopNote,
-};
-use treekeeper_model::model::{DataVersion, Observed, Revision, Zxid};
+use treekeeper_model::cluster::{ClusterState, HostsNode, LockStyle, StateNode, StateReading, StopNote};
+use treekeeper_model::{DataVersion, Observed, Revision, Zxid};
 
 use super::*;
 use crate::operation::FailureKind;
@@ -324,8 +322,8 @@ fn a_resume_puts_back_what_the_stop_replaced() {
     read Versions
     refused[TK1117]: the live tree is at c0ffeec0ffee, the last deployed commit, and not at the requested version
     ");
-    let applying = Cluster::at("null")
-        .with_state(|state| state.phase = treekeeper_model::model::cluster::Phase::Applying);
+    let applying =
+        Cluster::at("null").with_state(|state| state.phase = treekeeper_model::cluster::Phase::Applying);
     assert_snapshot!(conversation(RESUME, &[applying.answer(), Answer::Written]), @r#"
     read Versions
     write /hosts@7 {"note":1,"version":false}, /treekeeper/state@3 stop null, pin null

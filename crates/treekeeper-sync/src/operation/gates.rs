@@ -1,8 +1,8 @@
 //! Step 4: the gates that need no tree. A plan only reports their blockers.
 
-use treekeeper_model::model::cluster::{ROSTER_PATH, RosterEntry};
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::{Intent, ZnodePath, utc};
+use treekeeper_model::cluster::{ROSTER_PATH, RosterEntry};
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::{Intent, ZnodePath, utc};
 
 use super::evaluate::{Deployment, Evaluated, Subject};
 use super::read::Reading;

@@ -2,10 +2,10 @@
 
 use std::mem::take;
 
+use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{ClusterReading, LockStyle, OWN_PATH};
-use treekeeper_model::model::remedy::{Inspect, Retry};
-use treekeeper_model::model::{DataVersion, ZnodePath};
+use treekeeper_model::remedy::{Inspect, Retry};
+use treekeeper_model::{DataVersion, ZnodePath};
 
 use super::evaluate::{Evaluated, Subject};
 use super::progress::Progress;

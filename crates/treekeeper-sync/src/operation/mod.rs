@@ -25,7 +25,7 @@ mod types;
 use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
-use treekeeper_model::model::{Intent, Layers, Redaction};
+use treekeeper_model::{Intent, Layers, Redaction};
 use treekeeper_sources::layer::Rules;
 
 use self::progress::Progress;

@@ -1,8 +1,8 @@
 //! Step 9: the release of the lock after an early end. A failure here does not change the outcome.
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::backup::{PartName, pending_path};
-use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::backup::{PartName, pending_path};
+use treekeeper_model::cluster::ClusterReading;
 
 use super::lock::Lock;
 use super::progress::Progress;

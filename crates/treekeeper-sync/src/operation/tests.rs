@@ -17,13 +17,13 @@ mod unchanged;
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use treekeeper_model::model::cluster::{
+use treekeeper_model::cluster::{
     ClusterReading, ClusterState, Host, HostsNode, LockStyle, Meaning, Phase, Pin, StateNode, StateReading,
 };
-use treekeeper_model::model::history::Entry;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{
+use treekeeper_model::history::Entry;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{
     Bump, ClusterVersion, DataVersion, Intent, LiveNode, LiveTree, Observed, Overlay, Revision, Text, Tree,
     ZnodePath, Zxid,
 };
@@ -110,7 +110,7 @@ impl World {
 
     /// Runs `set /a v=2` and reports it.
     fn edit(mut self) -> String {
-        let changes = vec![(Text::from("v"), treekeeper_model::model::Value::Int(2.into()))];
+        let changes = vec![(Text::from("v"), treekeeper_model::Value::Int(2.into()))];
         let edit = EditOptions {
             dry_run: false,
             policy: Policy::default(),

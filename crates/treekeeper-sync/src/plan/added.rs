@@ -1,7 +1,7 @@
 //! Merging of an overlay into a live znode that no `.zk` file defines: the znode's other properties are kept, as are
 //! other znodes.
 
-use treekeeper_model::model::{NodeData, SharedBytes, decode, encode};
+use treekeeper_model::{NodeData, SharedBytes, decode, encode};
 
 /// Returns the data of a live znode with the properties of `wanted` set, or `wanted` itself if either side holds raw
 /// data.

@@ -7,7 +7,7 @@ use std::collections::{BTreeMap, HashMap, HashSet};
 use std::ops::Range;
 
 use smart_default::SmartDefault;
-use treekeeper_model::model::ZnodePath;
+use treekeeper_model::ZnodePath;
 
 use super::{Change, Plan};
 

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::{DataVersion, DesiredNode, DesiredTree, LiveNode, SecretPaths, Tree};
+use treekeeper_model::{DataVersion, DesiredNode, DesiredTree, LiveNode, SecretPaths, Tree};
 
 use super::{DiffOptions, Plan, diff};
 

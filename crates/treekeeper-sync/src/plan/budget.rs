@@ -7,7 +7,7 @@
 use std::fmt;
 
 use smart_default::SmartDefault;
-use treekeeper_model::model::{DesiredTree, ZnodePath, decode};
+use treekeeper_model::{DesiredTree, ZnodePath, decode};
 
 use super::Plan;
 use super::property::removed;

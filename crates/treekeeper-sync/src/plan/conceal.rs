@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::{SecretPaths, SharedBytes};
+use treekeeper_model::{SecretPaths, SharedBytes};
 
 use super::{Change, Plan};
 

@@ -12,9 +12,9 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use smart_default::SmartDefault;
-use treekeeper_model::model::dubbo::is_empty_group;
-use treekeeper_model::model::protect::Protection;
-use treekeeper_model::model::{DesiredTree, LiveTree, NodeId, RootScope, Tree, ZnodePath, decode};
+use treekeeper_model::dubbo::is_empty_group;
+use treekeeper_model::protect::Protection;
+use treekeeper_model::{DesiredTree, LiveTree, NodeId, RootScope, Tree, ZnodePath, decode};
 
 use self::reach::Mounts;
 use self::recall::SubtreeStart;

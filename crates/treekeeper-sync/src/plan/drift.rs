@@ -4,8 +4,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::model::dubbo::is_empty_group;
-use treekeeper_model::model::{
+use treekeeper_model::dubbo::is_empty_group;
+use treekeeper_model::{
     DesiredNode, DesiredTree, KEEP_FILE, LiveTree, RootScope, Share, SharedBytes, ZnodePath, decode,
 };
 

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::hash::{DefaultHasher, Hash, Hasher};
 use std::iter;
 
-use treekeeper_model::model::{DesiredTree, ZnodePath};
+use treekeeper_model::{DesiredTree, ZnodePath};
 
 use super::{Change, Plan};
 
@@ -102,7 +102,7 @@ fn ancestors(path: &ZnodePath) -> impl Iterator<Item = ZnodePath> {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::{DataVersion, SharedBytes, Zxid};
+    use treekeeper_model::{DataVersion, SharedBytes, Zxid};
 
     use super::*;
 

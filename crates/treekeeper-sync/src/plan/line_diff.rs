@@ -257,8 +257,8 @@ fn numbered(text: &str, secrets: Secrets<'_>) -> (Vec<NumberedLine>, Vec<String>
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::HashKey;
-    use treekeeper_model::model::secret::SecretNames;
+    use treekeeper_model::HashKey;
+    use treekeeper_model::secret::SecretNames;
 
     use super::*;
 

@@ -5,7 +5,7 @@
 
 use std::collections::HashMap;
 
-use treekeeper_model::model::{DesiredTree, NodeId, Stamp};
+use treekeeper_model::{DesiredTree, NodeId, Stamp};
 
 use super::Spared;
 use super::reach::ManagedAs;

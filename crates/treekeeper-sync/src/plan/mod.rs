@@ -38,8 +38,8 @@ mod unnamed;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::model::secret::Neighbors;
-use treekeeper_model::model::{
+use treekeeper_model::secret::Neighbors;
+use treekeeper_model::{
     DataVersion, DesiredTree, KeyConflicts, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid,
 };
 
@@ -61,7 +61,7 @@ pub use protect::{Protected, protected};
 pub use secrets::Secrets;
 pub use sides::both_sides;
 pub use spared::spared_texts;
-pub use treekeeper_model::model::TreeDigest;
+pub use treekeeper_model::TreeDigest;
 pub use unnamed::TakeoverLosses;
 
 /// The changes that turn the live tree into the desired tree, and the differences that are left unchanged.

@@ -5,8 +5,8 @@
 use std::collections::BTreeMap;
 
 use serde::Deserialize;
-use treekeeper_model::model::cluster::{HOSTS_PATH, STATE_PATH};
-use treekeeper_model::model::{LiveTree, NodeData, NodeId, ZnodePath, decode};
+use treekeeper_model::cluster::{HOSTS_PATH, STATE_PATH};
+use treekeeper_model::{LiveTree, NodeData, NodeId, ZnodePath, decode};
 
 use super::{Change, Plan};
 

@@ -4,7 +4,7 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::{DesiredTree, SharedBytes, Text, ZnodePath};
+use treekeeper_model::{DesiredTree, SharedBytes, Text, ZnodePath};
 
 use super::{Change, Plan, PropertyChange, property_changes};
 

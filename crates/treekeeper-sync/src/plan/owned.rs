@@ -1,8 +1,6 @@
 //! The znodes that `[ownership]` leaves to applications, where a plan has no change although the files differ.
 
-use treekeeper_model::model::{
-    DesiredTree, LiveTree, NodeId, OwnershipRule, Share, SharedBytes, ZnodePath, decode,
-};
+use treekeeper_model::{DesiredTree, LiveTree, NodeId, OwnershipRule, Share, SharedBytes, ZnodePath, decode};
 
 use super::{Change, Plan, SpareReason};
 

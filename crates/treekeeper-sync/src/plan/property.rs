@@ -4,8 +4,8 @@
 
 use std::cmp::Ordering;
 
-use treekeeper_model::model::secret::can_mark_siblings;
-use treekeeper_model::model::{Properties, Text, Value, decode};
+use treekeeper_model::secret::can_mark_siblings;
+use treekeeper_model::{Properties, Text, Value, decode};
 
 /// A property that differs.
 #[derive(Clone, Debug, PartialEq)]

@@ -13,8 +13,8 @@ mod texts;
 use sha2::{Digest, Sha256};
 
 pub use self::excerpt::without_middle;
-use treekeeper_model::model::secret::MASK;
-use treekeeper_model::model::{Text, Value, is_redacted, json_value};
+use treekeeper_model::secret::MASK;
+use treekeeper_model::{Text, Value, is_redacted, json_value};
 
 use self::lists::{ItemChange, item_changes};
 use super::line_diff::Sign;
@@ -405,7 +405,7 @@ impl PropertyView<'_> {
             Value::String(target) if link(key).is_some() => escaped(&target.to_str_lossy()),
             Value::Bytes(bytes) if self.width.is_some() && std::str::from_utf8(bytes).is_err() => {
                 let plural = if bytes.len() == 1 { "" } else { "s" };
-                let hash = treekeeper_model::model::hex(&Sha256::digest(self.secrets.bytes(bytes)));
+                let hash = treekeeper_model::hex(&Sha256::digest(self.secrets.bytes(bytes)));
                 format!("{} byte{plural} (sha256 {}…)", bytes.len(), &hash[..8])
             }
             _ => value_text(key, value, self.secrets),

@@ -3,8 +3,8 @@
 //! A glob forbids a deletion and never skips it: a plan that deletes a protected znode is refused entirely, so that the
 //! live tree is never mistaken for the commit's.
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::protect::Protection;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::protect::Protection;
 
 use super::{Change, Plan};
 

@@ -1,6 +1,6 @@
 //! How the files manage a znode: whether they own its descendants, and how its data are compared.
 
-use treekeeper_model::model::RootScope;
+use treekeeper_model::RootScope;
 
 /// The way in which the files manage a znode that both trees have.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]

@@ -4,11 +4,11 @@
 
 use std::borrow::Cow;
 
-use treekeeper_model::model::secret::{
+use treekeeper_model::secret::{
     MASK, Neighbors, SecretNames, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
     is_secret_if_named, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
 };
-use treekeeper_model::model::{HashKey, Text, Value, ZnodePath, write_json};
+use treekeeper_model::{HashKey, Text, Value, ZnodePath, write_json};
 
 /// The number of digits shown of a hash.
 pub(super) const DIGITS: usize = 8;

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::{LiveTree, SharedBytes, printable};
+use treekeeper_model::{LiveTree, SharedBytes, printable};
 
 use super::display::change_lines;
 use super::{Change, DisplayOptions, Plan, Secrets, overwritten};

@@ -2,7 +2,7 @@
 
 use std::collections::HashMap;
 
-use treekeeper_model::model::NAMED_BRIEF_MAX;
+use treekeeper_model::NAMED_BRIEF_MAX;
 
 use super::spelling::escaped;
 use super::{SpareReason, Spared};
@@ -58,7 +58,7 @@ fn of_many(first: &Spared, count: usize) -> String {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::ZnodePath;
+    use treekeeper_model::ZnodePath;
 
     use super::*;
 

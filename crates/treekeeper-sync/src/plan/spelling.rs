@@ -6,8 +6,8 @@
 use std::borrow::Cow;
 use std::fmt::Write;
 
-use treekeeper_model::model::python::{Prefix, write_repr, write_repr_text};
-use treekeeper_model::model::{Text, Value, unprintable};
+use treekeeper_model::python::{Prefix, write_repr, write_repr_text};
+use treekeeper_model::{Text, Value, unprintable};
 
 use super::secrets::Secrets;
 
@@ -132,7 +132,7 @@ fn hidden(character: char) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::secret::SecretNames;
+    use treekeeper_model::secret::SecretNames;
 
     use super::*;
 

@@ -12,7 +12,7 @@ mod texts;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::model::{DesiredNode, DesiredTree, LiveNode, LiveTree, RootScope, Tree};
+use treekeeper_model::{DesiredNode, DesiredTree, LiveNode, LiveTree, RootScope, Tree};
 
 use super::*;
 

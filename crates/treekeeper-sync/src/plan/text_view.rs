@@ -3,7 +3,7 @@
 use std::collections::HashMap;
 
 use similar::DiffOp;
-use treekeeper_model::model::{Text, Value, is_redacted};
+use treekeeper_model::{Text, Value, is_redacted};
 
 use super::Secrets;
 use super::alignment::align;

@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
-use treekeeper_model::model::ZnodePath;
+use treekeeper_model::ZnodePath;
 
 use super::display::escaped;
 use super::{Change, Plan, PropertyChange, property_changes};

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use jiff::Timestamp;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::{Revision, ZnodePath};
+use treekeeper_model::{Revision, ZnodePath};
 
 use super::Moment;
 use crate::plan::{DriftFingerprint, Plan};
@@ -214,7 +214,7 @@ impl Heals {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::{DataVersion, SharedBytes, Zxid};
+    use treekeeper_model::{DataVersion, SharedBytes, Zxid};
 
     use super::*;
     use crate::plan::Change;

@@ -1,7 +1,7 @@
 //! The command line that requests an action or follows a step.
 
-use treekeeper_model::model::pauses::Hold;
-use treekeeper_model::model::{CommandLine, Phrase, ZnodePath, short_version};
+use treekeeper_model::pauses::Hold;
+use treekeeper_model::{CommandLine, Phrase, ZnodePath, short_version};
 
 use crate::action::{
     Action, CommitBody, DrainBody, GrantBody, HostBody, LockBody, Overrides, PauseBody, ResumeBody, Step,

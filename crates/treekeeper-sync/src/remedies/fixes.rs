@@ -1,6 +1,6 @@
 //! The next steps that are the same for every command.
 
-use treekeeper_model::model::remedy::{FileRemedy, Fix};
+use treekeeper_model::remedy::{FileRemedy, Fix};
 
 /// Returns the hint for a problem with the file of a saved plan or a snapshot.
 pub(super) fn of_file(step: &FileRemedy) -> &'static str {

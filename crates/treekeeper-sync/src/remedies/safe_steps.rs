@@ -1,10 +1,10 @@
 //! The steps that remove the cause of each blocker: inspect, wait or fix. `sync_command` has the overrides.
 
-use treekeeper_model::model::cluster::{HOSTS_PATH, STATE_PATH};
-use treekeeper_model::model::pauses::PAUSES_PATH;
-use treekeeper_model::model::protect::ProtectedBy;
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::{Revision, ZnodePath, printable, shell_word};
+use treekeeper_model::cluster::{HOSTS_PATH, STATE_PATH};
+use treekeeper_model::pauses::PAUSES_PATH;
+use treekeeper_model::protect::ProtectedBy;
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::{Revision, ZnodePath, printable, shell_word};
 
 use super::command::Command;
 use super::sync_command::CONFLICTS_NAMED_MAX;

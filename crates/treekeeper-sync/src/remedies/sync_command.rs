@@ -1,7 +1,7 @@
 //! A sync, a rollback or an `apply` as data, with the overrides that let it pass its blockers.
 
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::{OnDrift, Revision};
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::{OnDrift, Revision};
 
 use super::command::Command;
 use crate::action::{

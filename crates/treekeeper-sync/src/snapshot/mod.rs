@@ -12,8 +12,8 @@ mod write;
 use std::collections::{BTreeMap, BTreeSet};
 
 use jiff::Timestamp;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::{LiveNode, LiveTree, NodeId, Redaction, Tree, ZnodePath};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::{LiveNode, LiveTree, NodeId, Redaction, Tree, ZnodePath};
 
 pub use read::SnapshotError;
 

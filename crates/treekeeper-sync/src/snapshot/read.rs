@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::cluster::{ClusterReading, Host, HostsNode, StateNode, StateReading};
-use treekeeper_model::model::{
+use treekeeper_model::cluster::{ClusterReading, Host, HostsNode, StateNode, StateReading};
+use treekeeper_model::{
     ClusterVersion, DataVersion, HashKey, LiveNode, LiveTree, Observed, Redaction, Text, Tree, Value,
     ZnodePath, Zxid, json_value, printable, write_json,
 };

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::model::cluster::{ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode};
-use treekeeper_model::model::{
+use treekeeper_model::cluster::{ClusterReading, ClusterState, Host, HostsNode, LockStyle, StateNode};
+use treekeeper_model::{
     ClusterVersion, DataVersion, DesiredNode, DesiredTree, HashKey, LiveNode, LiveTree, Observed, Redaction,
     Revision, RootScope, Text, Tree, ZnodePath, Zxid,
 };

@@ -1,7 +1,7 @@
 //! Serialization of a snapshot: JSON in a fixed order, one znode per line.
 
-use treekeeper_model::model::cluster::{ClusterReading, ClusterState};
-use treekeeper_model::model::{ClusterVersion, NodeId, Text, Value, decode, printable_json, write_json};
+use treekeeper_model::cluster::{ClusterReading, ClusterState};
+use treekeeper_model::{ClusterVersion, NodeId, Text, Value, decode, printable_json, write_json};
 
 use super::{FORMAT, SCHEMA, Snapshot};
 

@@ -7,8 +7,8 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::follow_up::Reload;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::follow_up::Reload;
 
 use super::cloud::SolrCloud;
 use super::judge::Evidence;

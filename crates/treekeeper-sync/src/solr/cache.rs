@@ -6,7 +6,7 @@
 use std::collections::BTreeSet;
 use std::ops::Range;
 
-use treekeeper_model::model::{DataVersion, SharedBytes, ZnodePath, printable};
+use treekeeper_model::{DataVersion, SharedBytes, ZnodePath, printable};
 
 use super::configsets::{Configset, is_essential};
 use super::files::Files;

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::follow_up::{Reload, StepResult};
-use treekeeper_model::model::skipped::{ReplicaChanges, SkippedReplicas};
+use treekeeper_model::follow_up::{Reload, StepResult};
+use treekeeper_model::skipped::{ReplicaChanges, SkippedReplicas};
 
 use super::api::{Configsets, Nodes};
 use super::reload::reload;

@@ -2,10 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::model::follow_up::Reload;
-use treekeeper_model::model::{
-    DesiredTree, LiveTree, NAMED_REVIEW_MAX, SecretPaths, ZnodePath, listed, printable,
-};
+use treekeeper_model::follow_up::Reload;
+use treekeeper_model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, SecretPaths, ZnodePath, listed, printable};
 
 use super::cache::{self, Rewrite};
 use super::cloud::{Collection, SolrCloud};

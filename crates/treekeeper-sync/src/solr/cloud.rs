@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use miniz_oxide::inflate::decompress_to_vec_zlib_with_limit;
 use serde_json::Value;
-use treekeeper_model::model::{LiveTree, NodeId, ZnodePath, printable};
+use treekeeper_model::{LiveTree, NodeId, ZnodePath, printable};
 use treekeeper_sources::document::entities::resolve;
 
 /// The largest `state.json` that is decompressed.

@@ -5,7 +5,7 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::{LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
+use treekeeper_model::{LiveTree, NAMED_REVIEW_MAX, ZnodePath, listed, printable};
 
 use super::cloud::{OwnFiles, SolrCloud};
 use super::layout::CONFIG_FILE;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_model::{ZnodePath, printable};
 
 use super::api::{COLLECTIONS, Configsets, Nodes, REQUEST_MAX};
 use super::cloud::OwnFiles;

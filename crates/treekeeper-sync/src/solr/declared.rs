@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{DesiredTree, quoted};
+use treekeeper_model::{DesiredTree, quoted};
 use treekeeper_sources::treefile::{Diagnostic, Label};
 
 use super::layout::CONFIG_FILE;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::{LiveNode, LiveTree, printable};
+use treekeeper_model::{LiveNode, LiveTree, printable};
 
 use super::cloud::OwnFiles;
 use super::config::{CLASSIC_SCHEMA, SolrConfig};

@@ -2,8 +2,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::model::follow_up::{Reload, StepResult};
-use treekeeper_model::model::{NAMED_DETAILED_MAX, listed, printable};
+use treekeeper_model::follow_up::{Reload, StepResult};
+use treekeeper_model::{NAMED_DETAILED_MAX, listed, printable};
 
 use super::cloud::{Collection, Replica};
 use super::response::{Reloaded, before_quotation};

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use serde_json::Value;
-use treekeeper_model::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 
 use super::api::Nodes;
 use super::files::Files;

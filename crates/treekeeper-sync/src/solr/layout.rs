@@ -1,7 +1,7 @@
 //! Solr's znodes as `init` adopts them: which are configuration, and which Solr writes itself.
 
-use treekeeper_model::model::protect::name_matches;
-use treekeeper_model::model::{DesiredTree, LiveTree, NodeData, NodeId, ZnodePath, decode};
+use treekeeper_model::protect::name_matches;
+use treekeeper_model::{DesiredTree, LiveTree, NodeData, NodeId, ZnodePath, decode};
 
 /// The top-level znodes of a Solr that are configuration, separated by spaces.
 pub const CONFIGURATION: &str = "configs security.json solr.xml";

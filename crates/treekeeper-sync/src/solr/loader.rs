@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use std::mem::take;
 use std::rc::Rc;
 
-use treekeeper_model::model::SharedBytes;
+use treekeeper_model::SharedBytes;
 use treekeeper_sources::document::entities::{self, resolve};
 use treekeeper_sources::document::{Document, Format, XmlElement, has_unknown_encoding, xml_elements};
 

@@ -7,8 +7,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_model::model::follow_up::{Reload, StepResult};
-use treekeeper_model::model::{NAMED_REVIEW_MAX, listed, printable};
+use treekeeper_model::follow_up::{Reload, StepResult};
+use treekeeper_model::{NAMED_REVIEW_MAX, listed, printable};
 
 use super::api::{Nodes, failed_before};
 use super::cloud::Collection;

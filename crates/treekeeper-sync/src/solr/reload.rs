@@ -1,8 +1,8 @@
 //! The owed reloads: finds the collections, reloads them, and determines the result for each configset.
 
-use treekeeper_model::model::follow_up::{Reload, StepResult};
-use treekeeper_model::model::skipped::ReplicaChanges;
-use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_model::follow_up::{Reload, StepResult};
+use treekeeper_model::skipped::ReplicaChanges;
+use treekeeper_model::{ZnodePath, printable};
 
 use super::api::{Configsets, Nodes};
 use super::judge::Evidence;

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::Value;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 /// Characters of a cause that are kept. Solr appends long lists, such as that of all token filters.
 const CAUSE_MAX: usize = 240;

@@ -6,8 +6,8 @@ use std::cell::{Cell, RefCell};
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream};
-use treekeeper_model::model::follow_up::Reload;
-use treekeeper_model::model::printable;
+use treekeeper_model::follow_up::Reload;
+use treekeeper_model::printable;
 
 use super::api::{COLLECTIONS, CORES, Configsets, FailedCores, Nodes, REQUEST_MAX, Unanswered, failed_cores};
 use super::cloud::Collection;

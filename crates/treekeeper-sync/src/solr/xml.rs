@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::rc::Rc;
 
-use treekeeper_model::model::{DesiredTree, LiveTree, SharedBytes, ZnodePath};
+use treekeeper_model::{DesiredTree, LiveTree, SharedBytes, ZnodePath};
 
 /// The data of a configset's files, by their names within it.
 #[derive(Clone, Debug, Default)]

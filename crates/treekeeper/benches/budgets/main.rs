@@ -43,7 +43,7 @@ use std::sync::Arc;
 use measure::Report;
 use program::Program;
 use shape::Shape;
-use treekeeper_model::model::DesiredTree;
+use treekeeper_model::DesiredTree;
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sources::treefile::SourceFile;
 use treekeeper_testkit::launcher::ZooKeeper;

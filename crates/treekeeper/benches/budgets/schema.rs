@@ -1,6 +1,6 @@
 //! The comparison of two Solr schemas with 5,000 fields, from their bytes to the findings.
 
-use treekeeper_model::model::{SecretPaths, ZnodePath};
+use treekeeper_model::{SecretPaths, ZnodePath};
 use treekeeper_sync::solr::{FileSet, SchemaCheck};
 
 use crate::Options;

@@ -6,9 +6,9 @@ use memkeeper::database::Reads;
 use tokio::runtime::Runtime;
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::zk::{self, HeldLock, ReadMethod, Session, SessionOptions};
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{DataVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{DataVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_sync::gate::HostRules;
 use treekeeper_sync::operation::stepper::{Answer, Request as Step, Stepper};
 use treekeeper_sync::operation::{
@@ -205,7 +205,7 @@ fn empty_again(connect: &str, plan: &Plan) {
         .map(|change| Change::Delete {
             path: change.path().clone(),
             version: DataVersion(0),
-            czxid: treekeeper_model::model::Zxid(0),
+            czxid: treekeeper_model::Zxid(0),
         })
         .collect();
     let frames: Vec<Vec<u8>> = deletes

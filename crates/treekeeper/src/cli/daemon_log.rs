@@ -8,7 +8,7 @@ use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::drift::{Drift, UnknownDrift};
 use treekeeper_core::report::{Line, ending, follow_up, summary};
 use treekeeper_daemon::supervisor::Notice;
-use treekeeper_model::model::{listed, printable};
+use treekeeper_model::{listed, printable};
 use treekeeper_sync::operation::{Event, FollowUpEnd, Outcome, Receipt};
 use treekeeper_sync::reconciler::Role;
 use treekeeper_sync::remedies::Command;

@@ -9,7 +9,7 @@ use treekeeper_app::engine::Job;
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
-use treekeeper_model::model::ZnodePath;
+use treekeeper_model::ZnodePath;
 use treekeeper_sync::operation::Outcome;
 use treekeeper_sync::remedies::Command;
 

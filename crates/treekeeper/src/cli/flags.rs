@@ -9,7 +9,7 @@ use schemars::{JsonSchema, schema_for};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 use treekeeper_app::app::duration;
-use treekeeper_model::model::OnDrift;
+use treekeeper_model::OnDrift;
 
 /// `--on-drift`, which every command that plans a commit takes.
 #[derive(Clone, Copy, Debug, Args)]

@@ -10,8 +10,8 @@ use treekeeper_app::app::settings::Settings;
 use treekeeper_app::app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::{Layers, Overlay};
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::{Layers, Overlay};
 
 use super::flags::choice;
 use super::log_format::LogFormat;

@@ -14,7 +14,7 @@ use treekeeper_app::app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_plan::FleetPlan;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::action::{Action, CommitBody, GrantBody};
 
 use super::action::Reason;

@@ -3,7 +3,7 @@
 use std::sync::{LazyLock, PoisonError, RwLock};
 
 use treekeeper_core::report::hint::{Invocation, Scope};
-use treekeeper_model::model::Phrase;
+use treekeeper_model::Phrase;
 
 use super::log_format;
 

@@ -9,7 +9,7 @@ use tracing_subscriber::filter::{LevelFilter, Targets};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::util::SubscriberInitExt;
 use treekeeper_app::progress::NOTE;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use super::global::Global;
 use super::{log_format, say};

@@ -6,7 +6,7 @@ use clap::ValueEnum;
 use jiff::Timestamp;
 use serde::Serialize;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::printable_json;
+use treekeeper_model::printable_json;
 
 /// How messages on standard error are written.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]

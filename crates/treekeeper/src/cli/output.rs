@@ -10,7 +10,7 @@ use treekeeper_app::app::service::{ActionResult, Answer, Detail, Format, Output,
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::{Line, ending};
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::plan::Style;
 use treekeeper_sync::remedies::Command;

@@ -139,7 +139,7 @@ fn help(kind: OverrideKind, command: Deployer) -> &'static str {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::Revision;
+    use treekeeper_model::Revision;
     use treekeeper_sync::action::{AfterInterruption, RollbackBody};
 
     use super::*;

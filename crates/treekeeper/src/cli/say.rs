@@ -9,8 +9,8 @@ use anstyle::Style;
 use jiff::Timestamp;
 use treekeeper_app::app::{Kind, Problem};
 use treekeeper_core::report::{Line, Word};
+use treekeeper_model::Phrase;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Phrase;
 use treekeeper_sync::operation::Event;
 use treekeeper_sync::remedies::{Command, sentences};
 

@@ -15,7 +15,7 @@ use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::Scope;
-use treekeeper_model::model::{phrase, printable};
+use treekeeper_model::{phrase, printable};
 use treekeeper_sync::action::{Action, ActionRequest};
 
 use super::global::Global;

@@ -105,7 +105,7 @@ impl FleetSelectionArgs {
         let names = self.names(global, server)?;
         let mut exit = Exit::Done;
         for name in &names {
-            print_text(&format!("{}:\n", treekeeper_model::model::printable(name)))?;
+            print_text(&format!("{}:\n", treekeeper_model::printable(name)))?;
             let one = Global {
                 // If `--all` finds a single cluster, that is the default one and needs no name.
                 cluster: if names.len() > 1 || self.stage.is_some() {

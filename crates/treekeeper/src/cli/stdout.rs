@@ -7,7 +7,7 @@ use anstream::adapter::StripStr;
 use serde::Serialize;
 use treekeeper_app::app::Problem;
 use treekeeper_core::report::Line;
-use treekeeper_model::model::printable_json;
+use treekeeper_model::printable_json;
 
 use super::{fold, hints, letters};
 

@@ -10,7 +10,7 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::{Invocation, Scope};
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::{Failure, Outcome, Receipt, Timestamp};
 use treekeeper_sync::remedies::Command;

@@ -11,7 +11,7 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use proptest::strategy::ValueTree;
 use proptest::test_runner::TestRunner;
-use treekeeper_model::model::check_name;
+use treekeeper_model::check_name;
 use treekeeper_sources::layer::{LayerLimits, leaves};
 use treekeeper_sources::treefile::SourceFile;
 use treekeeper_testkit::launcher::java;

@@ -9,7 +9,7 @@ use std::fmt::Write as _;
 use std::io::Write as _;
 use std::process::{Command, Stdio};
 
-use treekeeper_model::model::{Value, write_json};
+use treekeeper_model::{Value, write_json};
 use treekeeper_sources::expression::evaluate_property;
 use treekeeper_testkit::random::Random;
 

@@ -13,8 +13,8 @@ use treekeeper_app::app::config::Overrides;
 use treekeeper_app::app::settings::Settings as Configuration;
 use treekeeper_core::report::status::ClusterStatus;
 use treekeeper_daemon::supervisor::{Daemon, Handle, Settings};
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::pauses::Hold;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::pauses::Hold;
 use treekeeper_sync::action::{
     Action, ActionRequest, HealBody, PauseBody, ResumeBody, RollbackBody, SyncBody,
 };

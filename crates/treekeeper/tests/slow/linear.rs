@@ -12,8 +12,8 @@ use std::fmt::Write;
 use std::process::Command;
 use std::sync::Arc;
 
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath};
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_sources::capture::{DriftedZnode, WorkingCopy, capture};
 use treekeeper_sources::layer::{self, DeclaredMount, Rules};
 use treekeeper_sources::treefile::{self, SourceFile};

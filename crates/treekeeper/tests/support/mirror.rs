@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use treekeeper_app::git::{Environment, GitError, GitOptions, Mirror, ReadLimits};
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_testkit::repository::Repository;
 
 /// Returns options for `url` with a mirror, a HOME and a PATH of the test's own, and no pause.

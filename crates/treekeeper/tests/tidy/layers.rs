@@ -8,7 +8,21 @@ use crate::scan::{Source, heads, paths_after, production_sources, report};
 ///
 /// A new top-level module belongs in this table and in ARCHITECTURE.md.
 const LAYERS: &[(&str, &[(&str, u8)])] = &[
-    ("treekeeper-model", &[("code", 0), ("model", 0), ("lib", 9)]),
+    (
+        "treekeeper-model",
+        &[
+            ("code", 0),
+            ("options", 0),
+            ("records", 0),
+            ("remedy", 0),
+            ("secrets", 0),
+            ("strings", 0),
+            ("znodes", 0),
+            ("commit", 1),
+            ("values", 1),
+            ("lib", 9),
+        ],
+    ),
     (
         "treekeeper-sources",
         &[

@@ -3,12 +3,12 @@
 use std::sync::Arc;
 
 use treekeeper_core::znode_path::znode_path;
+use treekeeper_model::cluster::HostsPath;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::HostsPath;
-use treekeeper_model::model::links::{self, LinkError};
-use treekeeper_model::model::remedy::Fix;
-use treekeeper_model::model::secret::{MASK, SecretNames, looks_secret};
-use treekeeper_model::model::{Overlay, RootScope, Text, Value, ZnodePath, printable, quoted};
+use treekeeper_model::links::{self, LinkError};
+use treekeeper_model::remedy::Fix;
+use treekeeper_model::secret::{MASK, SecretNames, looks_secret};
+use treekeeper_model::{Overlay, RootScope, Text, Value, ZnodePath, printable, quoted};
 use treekeeper_sources::expression;
 use treekeeper_sources::layer::{self, Graft, Rules, merge_at};
 use treekeeper_sources::treefile::{self, Diagnostic, SourceFile};

@@ -7,7 +7,7 @@ use std::path::{Component, Path, PathBuf};
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{Layout, Mount, SharedBytes, ZnodePath, file_path, printable};
+use treekeeper_model::{Layout, Mount, SharedBytes, ZnodePath, file_path, printable};
 use treekeeper_sources::layer::DeclaredMount;
 use treekeeper_sources::treefile::SourceFile;
 
@@ -144,10 +144,10 @@ pub fn declare(mount: &Mount) -> Result<(), Problem> {
     let path = Path::new(SETTINGS_FILE);
     let mut bytes = match fs::read(path) {
         Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-        read => treekeeper_model::model::text_file::readable(
-            &read.map_err(|error| FileError::reading(path, error))?,
-        )
-        .into_owned(),
+        read => {
+            treekeeper_model::text_file::readable(&read.map_err(|error| FileError::reading(path, error))?)
+                .into_owned()
+        }
     };
 
     let declared = mounts(&bytes)?;

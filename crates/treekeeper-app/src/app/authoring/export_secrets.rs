@@ -2,7 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
-use treekeeper_model::model::{ZnodePath, file_path};
+use treekeeper_model::{ZnodePath, file_path};
 use treekeeper_sources::capture::{files_with_secrets, is_secret_file};
 use treekeeper_sources::layer::{ExportedFiles, Rules};
 use treekeeper_sources::treefile::{Exported, FileValues, SourceFile};

@@ -14,7 +14,7 @@ use treekeeper_core::adoption::{
     ATTRIBUTES, AdoptedSubtree, DirectoryContents, FormatRule, Repository, System,
 };
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{SharedBytes, ZnodePath, printable};
+use treekeeper_model::{SharedBytes, ZnodePath, printable};
 use treekeeper_sources::treefile::SourceFile;
 use treekeeper_sync::solr::layout::CONFIG_FILE;
 

@@ -1,7 +1,7 @@
 //! Builds the configuration of one cluster by laying its `[clusters.NAME]` section over the shared keys.
 
 use toml::{Table, Value};
-use treekeeper_model::model::{listed, printable, quoted};
+use treekeeper_model::{listed, printable, quoted};
 use treekeeper_sync::access::is_fleet_name;
 
 use super::catalogue::sections;

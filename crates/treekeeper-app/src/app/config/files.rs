@@ -4,8 +4,8 @@ use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::printable;
-use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::printable;
+use treekeeper_model::remedy::Fix;
 
 use super::catalogue::keys;
 use super::keys::{Config, SecretPlace};
@@ -263,7 +263,7 @@ fn lay_over(lower: &mut toml::Table, upper: toml::Table, section: &str) {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::cluster::LockStyle;
+    use treekeeper_model::cluster::LockStyle;
 
     use super::*;
 

@@ -2,8 +2,8 @@
 
 use std::path::PathBuf;
 
-use treekeeper_model::model::Overlay;
-use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::Overlay;
+use treekeeper_model::cluster::LockStyle;
 
 use super::keys::{Config, PathKey};
 

@@ -3,11 +3,11 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use treekeeper_model::model::acl::{Acl, Identity, READ};
-use treekeeper_model::model::acl_rules::{ANYONE, AclPolicy, SELF};
-use treekeeper_model::model::hardening::Hardening;
-use treekeeper_model::model::protect::{GLOBS_MAX, Glob};
-use treekeeper_model::model::{printable, quoted};
+use treekeeper_model::acl::{Acl, Identity, READ};
+use treekeeper_model::acl_rules::{ANYONE, AclPolicy, SELF};
+use treekeeper_model::hardening::Hardening;
+use treekeeper_model::protect::{GLOBS_MAX, Glob};
+use treekeeper_model::{printable, quoted};
 use treekeeper_sources::layer::Destination;
 
 use crate::app::config::{AclKeys, Config, DecryptKeys, HardeningKeys, IdentityKey, PrincipalKey};

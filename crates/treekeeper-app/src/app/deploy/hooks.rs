@@ -5,7 +5,7 @@
 use std::time::Duration;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::operation::Hook;
 
 use crate::app::config::HookKeys;

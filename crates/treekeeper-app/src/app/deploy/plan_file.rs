@@ -7,8 +7,8 @@ use std::path::Path;
 
 use treekeeper_core::report;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::remedy::FileRemedy;
-use treekeeper_model::model::{printable, utc};
+use treekeeper_model::remedy::FileRemedy;
+use treekeeper_model::{printable, utc};
 use treekeeper_sync::operation::{Receipt, Timestamp};
 use treekeeper_sync::plan::saved::{self, SavedOptions, SavedPlan, SavedPlanMetadata};
 

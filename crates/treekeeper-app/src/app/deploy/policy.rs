@@ -4,13 +4,13 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use treekeeper_core::admission::{Clearance, SyncRequest};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::acl_rules::AclPolicy;
+use treekeeper_model::backup::BACKUP_BYTES_MAX;
+use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::acl_rules::AclPolicy;
-use treekeeper_model::model::backup::BACKUP_BYTES_MAX;
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{
     AllowKind, Bump, Intent, OnDrift, Ownership, OwnershipRule, RuleSource, Share, ZnodePath, printable,
 };
 use treekeeper_sources::layer::Rules;

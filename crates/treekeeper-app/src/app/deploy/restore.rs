@@ -1,8 +1,8 @@
 //! Restores the znodes of a backup, as an edit under the lock.
 
+use treekeeper_model::backup::{BackupIndexEntry, Replaced};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::backup::{BackupIndexEntry, Replaced};
-use treekeeper_model::model::{Ownership, ZnodePath, phrase, printable};
+use treekeeper_model::{Ownership, ZnodePath, phrase, printable};
 use treekeeper_sync::operation::{Edit, EditOptions, Operation, Restore};
 
 use super::syncer::Syncer;

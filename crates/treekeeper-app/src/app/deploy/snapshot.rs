@@ -5,11 +5,11 @@ use std::fs::File;
 use std::io::{self, Read};
 use std::path::Path;
 
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::remedy::{FileRemedy, Retry};
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{LiveNode, RESERVED_ROOTS, Redaction, Tree, ZnodePath, printable, utc};
+use treekeeper_model::remedy::{FileRemedy, Retry};
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{LiveNode, RESERVED_ROOTS, Redaction, Tree, ZnodePath, printable, utc};
 use treekeeper_sync::operation::{Depth, Scope, Timestamp, unusable};
 use treekeeper_sync::snapshot::Snapshot;
 
@@ -137,6 +137,6 @@ pub fn read(file: &Path, standard_input: impl Read) -> Result<Snapshot, Problem>
     if read.map_err(unreadable)? as u64 > BYTES_MAX {
         return Err(unreadable(io::Error::other("it is too large to be a snapshot")));
     }
-    let bytes = treekeeper_model::model::text_file::clean(&bytes);
+    let bytes = treekeeper_model::text_file::clean(&bytes);
     Snapshot::parse(&bytes).map_err(|fault| unreadable(io::Error::new(io::ErrorKind::InvalidData, fault)))
 }

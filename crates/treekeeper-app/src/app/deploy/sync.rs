@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use treekeeper_core::admission::{Clearance, SyncRequest};
 use treekeeper_core::report::drift::Compared;
-use treekeeper_model::model::{Bump, Intent, OnDrift, Revision, ZnodePath};
+use treekeeper_model::{Bump, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::{Override, Overrides};
 use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{Mode, Operation, SyncOptions};

@@ -5,9 +5,9 @@ use std::fmt;
 
 use treekeeper_core::report::counted;
 use treekeeper_core::report::findings::Finding;
-use treekeeper_model::model::cluster::{ClusterReading, HostsPath, LockStyle, StateNode};
-use treekeeper_model::model::lock_queue::{Contender, Queue};
-use treekeeper_model::model::{LiveTree, Observed, ZnodePath, listed, phrase, printable};
+use treekeeper_model::cluster::{ClusterReading, HostsPath, LockStyle, StateNode};
+use treekeeper_model::lock_queue::{Contender, Queue};
+use treekeeper_model::{LiveTree, Observed, ZnodePath, listed, phrase, printable};
 use treekeeper_sync::operation::{Restricted, Scope};
 
 use crate::zk::{PermissionCheck, Quota, ZkError};
@@ -277,7 +277,7 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
     let by_hand: Vec<String> = contenders
         .iter()
         .filter(|contender| contender.is_persistent())
-        .map(|contender| treekeeper_model::model::printable(&contender.path).into_owned())
+        .map(|contender| treekeeper_model::printable(&contender.path).into_owned())
         .collect();
     if !by_hand.is_empty() {
         return Finding::fail(
@@ -308,7 +308,7 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
             "syncers",
             format!(
                 "another syncer is active: {}",
-                treekeeper_model::model::printable(&contender.path)
+                treekeeper_model::printable(&contender.path)
             ),
             "`treekeeper lock show` lists them; the lock keeps them from running at the same time",
         ),
@@ -318,9 +318,9 @@ pub fn syncers(ours: LockStyle, contenders: &[Contender], nodes: Vec<Queue>) -> 
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::cluster::{ClusterState, HostsNode, StateReading};
-    use treekeeper_model::model::lock_queue::CandidateStat;
-    use treekeeper_model::model::{DataVersion, RecordFault};
+    use treekeeper_model::cluster::{ClusterState, HostsNode, StateReading};
+    use treekeeper_model::lock_queue::CandidateStat;
+    use treekeeper_model::{DataVersion, RecordFault};
     use treekeeper_sync::operation::{Denial, Right};
 
     use super::*;
@@ -362,7 +362,7 @@ mod tests {
         insta::assert_snapshot!(line(state(&cluster(None, unreadable))), @"Fail: cannot read /treekeeper/state: its schema is 9 | use the release that wrote it, or a newer one");
         insta::assert_snapshot!(line(state(&synced(|_| {}))), @"Ok: the state is readable and manages 0 top-level znodes");
         insta::assert_snapshot!(line(state(&synced(|state| state.roots_version = None))), @"Warning: /treekeeper/roots is missing, so the managed znodes are unknown | run `treekeeper sync` to recreate it");
-        let applying = synced(|state| state.phase = treekeeper_model::model::cluster::Phase::Applying);
+        let applying = synced(|state| state.phase = treekeeper_model::cluster::Phase::Applying);
         insta::assert_snapshot!(line(state(&applying)), @"Warning: a sync is incomplete | `treekeeper status` shows how to finish it");
     }
 

@@ -1,10 +1,10 @@
 //! Checks the ACLs of treekeeper's own znodes, the hosts' znode and the locks.
 
 use treekeeper_core::report::findings::Finding;
-use treekeeper_model::model::acl::{CREATE, DELETE, READ, WRITE};
-use treekeeper_model::model::cluster::{LockStyle, OWN_PATH};
-use treekeeper_model::model::hardening::{Hardening, HardeningArea};
-use treekeeper_model::model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::acl::{CREATE, DELETE, READ, WRITE};
+use treekeeper_model::cluster::{LockStyle, OWN_PATH};
+use treekeeper_model::hardening::{Hardening, HardeningArea};
+use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
 
 use crate::app::operate::harden::Hardener;
 use crate::zk::{OwnZnode, Session, ZkError};

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use treekeeper_core::report::findings::Finding;
-use treekeeper_model::model::acl::Identity;
-use treekeeper_model::model::printable;
+use treekeeper_model::acl::Identity;
+use treekeeper_model::printable;
 
 use crate::zk::{PersistentWatches, ServerAnswer, ZkError};
 

@@ -3,7 +3,7 @@
 use std::io;
 use std::path::{Path, PathBuf};
 
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use crate::app::problem::Problem;
 

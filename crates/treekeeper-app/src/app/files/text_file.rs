@@ -3,7 +3,7 @@
 use std::io;
 use std::path::Path;
 
-use treekeeper_model::model::text_file::clean;
+use treekeeper_model::text_file::clean;
 
 /// Returns the text of a file without a byte order mark, with LF line endings.
 pub(in crate::app) fn read_clean(path: &Path) -> io::Result<String> {

@@ -9,11 +9,11 @@ use treekeeper_core::report::blame::{
     UndefinedProperty, UndefinedWord, UndefinedZnode,
 };
 use treekeeper_core::report::counted;
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::history::Entry;
-use treekeeper_model::model::remedy::Inspect;
-use treekeeper_model::model::{
+use treekeeper_model::history::Entry;
+use treekeeper_model::remedy::Inspect;
+use treekeeper_model::{
     DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath,
     decode, file_path, printable, utc,
 };

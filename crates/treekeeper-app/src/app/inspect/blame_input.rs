@@ -1,10 +1,10 @@
 //! Reads the input of `blame` from the cluster.
 
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::history::Entry;
-use treekeeper_model::model::remedy::Fix;
-use treekeeper_model::model::{LiveNode, Ownership, Properties, Tree, ZnodePath, decode};
+use treekeeper_model::history::Entry;
+use treekeeper_model::remedy::Fix;
+use treekeeper_model::{LiveNode, Ownership, Properties, Tree, ZnodePath, decode};
 use treekeeper_sync::operation::{Depth, Scope};
 
 use crate::app::problem::Problem;

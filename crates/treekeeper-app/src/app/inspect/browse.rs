@@ -3,11 +3,11 @@
 use std::collections::BTreeSet;
 
 use treekeeper_core::report::znode::{ChildReport, Hit, LevelReport, SearchReport, ZnodeReport};
-use treekeeper_model::model::backup::is_backup;
-use treekeeper_model::model::cluster::{ClusterReading, ClusterState};
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::secret::{MASK, Neighbors, SecretNames};
-use treekeeper_model::model::{
+use treekeeper_model::backup::is_backup;
+use treekeeper_model::cluster::{ClusterReading, ClusterState};
+use treekeeper_model::protect::Glob;
+use treekeeper_model::secret::{MASK, Neighbors, SecretNames};
+use treekeeper_model::{
     LiveNode, LiveTree, NodeData, Ownership, Revision, SecretPaths, Tree, ZnodePath, decode, printable,
 };
 use treekeeper_sync::operation::{Depth, Scope};

@@ -13,11 +13,11 @@ pub(super) mod znode_comparison;
 
 use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_core::report::exposure::Exposure;
+use treekeeper_model::backup::FORMAT_2;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::backup::FORMAT_2;
-use treekeeper_model::model::links::{self, LinkError};
-use treekeeper_model::model::secret::{SecretNames, has_secrets, mask_tree, without_hashes};
-use treekeeper_model::model::{LiveTree, NodeId, SecretPaths, SharedBytes, Value, ZnodePath, printable};
+use treekeeper_model::links::{self, LinkError};
+use treekeeper_model::secret::{SecretNames, has_secrets, mask_tree, without_hashes};
+use treekeeper_model::{LiveTree, NodeId, SecretPaths, SharedBytes, Value, ZnodePath, printable};
 use treekeeper_sources::layer::{ExportedFiles, LayerLimits, export_files, print_leaves};
 use treekeeper_sources::treefile::{
     Exported, LeftOut, ParseLimits, PrintOptions, ReservedZnodes, export, live_to_json, print,

@@ -5,7 +5,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::model::{Revision, ZnodePath};
+use treekeeper_model::{Revision, ZnodePath};
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sources::treefile::{self, FileValues};
 use treekeeper_sync::operation::{KnownCommits, Receipt};

@@ -3,13 +3,13 @@
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::hardening::{Difference, HardeningReport, root_advice};
+use treekeeper_model::acl::{ALL, Acl, Identity};
+use treekeeper_model::backup::BACKUPS_PATH;
+use treekeeper_model::cluster::{LockStyle, OWN_PATH};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::acl::{ALL, Acl, Identity};
-use treekeeper_model::model::backup::BACKUPS_PATH;
-use treekeeper_model::model::cluster::{LockStyle, OWN_PATH};
-use treekeeper_model::model::hardening::{AGENT_DIRECTORIES, Hardening, HardeningArea, PRINCIPALS_PATH};
-use treekeeper_model::model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
-use treekeeper_model::model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::hardening::{AGENT_DIRECTORIES, Hardening, HardeningArea, PRINCIPALS_PATH};
+use treekeeper_model::lock_queue::{AGENT_LOCKS, Queue, ROLE_LOCKS};
+use treekeeper_model::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
 use treekeeper_sync::exchange::{Client, Kind, Mode};
 use treekeeper_sync::operation::{Depth, Timestamp};
 

@@ -9,11 +9,11 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::store::status;
 use treekeeper_core::controller::{CANCEL_GRACE, ClusterClient};
 use treekeeper_core::report::Line;
+use treekeeper_model::cluster::{ClusterReading, FailedDeploy, LockStyle};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{ClusterReading, FailedDeploy, LockStyle};
-use treekeeper_model::model::history::Entry;
-use treekeeper_model::model::remedy::{Inspect, Retry};
-use treekeeper_model::model::{Observed, Revision, quoted};
+use treekeeper_model::history::Entry;
+use treekeeper_model::remedy::{Inspect, Retry};
+use treekeeper_model::{Observed, Revision, quoted};
 use treekeeper_sync::intervention::{Command, Ending, Refusal};
 use treekeeper_sync::operation::{Depth, Failure, KnownCommits, Timestamp};
 

@@ -4,10 +4,10 @@ use std::time::SystemTime;
 
 pub use treekeeper_core::controller::store::status::{deployed, observe};
 use treekeeper_core::report::reading::AheadReport;
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::remedy::Inspect;
-use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_model::remedy::Inspect;
+use treekeeper_model::{ZnodePath, printable};
 
 use crate::app::problem::Problem;
 use crate::app::repository::Repository;

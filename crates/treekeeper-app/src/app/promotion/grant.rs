@@ -9,8 +9,8 @@ use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::{Line, Word, counted};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::secret::masked_text;
-use treekeeper_model::model::{NAMED_MAX, Revision, listed, phrase, quoted};
+use treekeeper_model::secret::masked_text;
+use treekeeper_model::{NAMED_MAX, Revision, listed, phrase, quoted};
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 

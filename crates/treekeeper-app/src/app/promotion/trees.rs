@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 
 use treekeeper_core::controller::Written;
 use treekeeper_core::promotion::{Comparison, FailedChange, short_digest};
-use treekeeper_model::model::{DesiredTree, Ownership, Revision};
+use treekeeper_model::{DesiredTree, Ownership, Revision};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::KnownCommits;

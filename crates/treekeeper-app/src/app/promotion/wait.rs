@@ -13,7 +13,7 @@ use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::{Line, Word, follow_up};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{ClusterVersion, Phrase, Revision};
+use treekeeper_model::{ClusterVersion, Phrase, Revision};
 use treekeeper_sync::gate::HostConvergence;
 use treekeeper_sync::operation::{Depth, Failure, Timestamp};
 

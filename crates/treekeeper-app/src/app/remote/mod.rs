@@ -16,7 +16,7 @@ use serde_json::Value;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::reply::OutcomeWord;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{phrase, printable, quoted};
+use treekeeper_model::{phrase, printable, quoted};
 use treekeeper_sync::access::is_fleet_name;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Failure;

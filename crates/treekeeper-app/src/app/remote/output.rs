@@ -7,8 +7,8 @@ use treekeeper_core::report::audit::{AuditEntry, AuditReport};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_core::report::published::Published;
+use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::ZnodePath;
 use treekeeper_sync::action::Overrides;
 
 use super::DaemonClient;

@@ -5,7 +5,7 @@ use std::hash::{DefaultHasher, Hash, Hasher};
 use std::os::unix::fs::symlink;
 use std::path::{Path, PathBuf};
 
-use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::remedy::Fix;
 
 use super::memory::copy_records;
 use crate::app::problem::Problem;

@@ -8,8 +8,8 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use treekeeper_core::report::history::{CommitReport, Commits};
-use treekeeper_model::model::subjects::Subjects;
-use treekeeper_model::model::{Layers, Revision, history, utc};
+use treekeeper_model::subjects::Subjects;
+use treekeeper_model::{Layers, Revision, history, utc};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::operation::Timestamp;
 

@@ -13,9 +13,9 @@ use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::status::next;
 use treekeeper_core::report::{Line, interventions, summary};
+use treekeeper_model::Intent;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Intent;
-use treekeeper_model::model::pauses::{Hold, Pause};
+use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_sync::action::{
     Action, ActionRequest, LockBody, Overrides, PauseBody, RestoreBody, ResumeBody, RollbackBody, SyncBody,
 };
@@ -238,7 +238,7 @@ impl ClusterService {
             syncer.policy.reason = request
                 .reason
                 .as_deref()
-                .map(treekeeper_model::model::secret::masked_text);
+                .map(treekeeper_model::secret::masked_text);
             syncer.order = id.map(str::to_owned);
         }
         service

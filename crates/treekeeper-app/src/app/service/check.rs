@@ -5,7 +5,7 @@ use std::path::Path;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::{printable, quoted};
+use treekeeper_model::{printable, quoted};
 
 use crate::app::config::{self, Overrides};
 use crate::app::problem::Problem;

@@ -8,7 +8,7 @@ use treekeeper_core::admission::SyncRequest;
 use treekeeper_core::controller::operate::{self, Backlog};
 use treekeeper_core::controller::{Service, deploy};
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_model::model::{OnDrift, Revision};
+use treekeeper_model::{OnDrift, Revision};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::plan::saved::SavedPlan;

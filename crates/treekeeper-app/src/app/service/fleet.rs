@@ -17,7 +17,7 @@ use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
 use treekeeper_core::report::status::ClusterStatus;
-use treekeeper_model::model::{Observed, Revision};
+use treekeeper_model::{Observed, Revision};
 use treekeeper_sync::operation::{Failure, Timestamp};
 
 use super::answer::{Answer, StatusAnswer};

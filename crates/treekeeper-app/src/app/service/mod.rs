@@ -26,8 +26,8 @@ use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::Trigger;
 use treekeeper_core::promotion::{Facts, Member, StageRecord};
 use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::Revision;
+use treekeeper_model::cluster::LockStyle;
 use treekeeper_sync::operation::Failure;
 
 use super::actor::actor;

@@ -9,9 +9,9 @@ use treekeeper_core::promotion::{Facts, SyncTarget};
 use treekeeper_core::report::drift::{Compared, Drift, UnknownDrift};
 use treekeeper_core::report::reading::{AheadReport, Reading};
 use treekeeper_core::report::status::{Attempt, ClusterStatus, GitFailure, Observations};
+use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{ClusterReading, Meaning};
-use treekeeper_model::model::{Revision, whole_seconds};
+use treekeeper_model::{Revision, whole_seconds};
 use treekeeper_sync::operation::{Depth, Mode, Timestamp};
 use treekeeper_sync::remedies::Command;
 

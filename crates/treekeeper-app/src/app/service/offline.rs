@@ -5,7 +5,7 @@ use std::path::Path;
 use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::report::masked_plan::{MaskedPlan, PlanKind};
 use treekeeper_core::report::snapshot::SnapshotReport;
-use treekeeper_model::model::{Intent, Revision};
+use treekeeper_model::{Intent, Revision};
 use treekeeper_sync::operation::{Event, Mode, Timestamp};
 use treekeeper_sync::plan::saved::SavedOptions;
 use treekeeper_sync::snapshot::Snapshot;

@@ -6,7 +6,7 @@ use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::interventions::{self, HostChange};
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
-use treekeeper_model::model::pauses::Pause;
+use treekeeper_model::pauses::Pause;
 use treekeeper_sync::action::{Action, DrainBody, HostBody, LockBody, PauseBody};
 use treekeeper_sync::operation::Timestamp;
 

@@ -5,8 +5,8 @@ use treekeeper_core::controller::Service as _;
 use treekeeper_core::controller::store::ledger;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::{Line, interventions};
+use treekeeper_model::ClusterVersion;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::ClusterVersion;
 use treekeeper_sync::action::CommitBody;
 
 use super::{ActionResult, ClusterService, Run};

@@ -11,8 +11,8 @@ use treekeeper_core::promotion::{Facts, Member};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::fleet_action::{ClusterAction, FleetActionReport};
-use treekeeper_model::model::fleet_stop::FleetStop;
-use treekeeper_model::model::secret::masked_text;
+use treekeeper_model::fleet_stop::FleetStop;
+use treekeeper_model::secret::masked_text;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::operation::Timestamp;
 

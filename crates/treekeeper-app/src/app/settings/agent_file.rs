@@ -3,7 +3,7 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
-use treekeeper_model::model::{ZnodePath, printable, quoted};
+use treekeeper_model::{ZnodePath, printable, quoted};
 use treekeeper_sync::convergence::Failed;
 use treekeeper_sync::convergence::rendering::{Format, Template};
 

@@ -5,7 +5,7 @@ use std::io::Read;
 
 use base64::prelude::{BASE64_STANDARD, Engine};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use crate::app::config::{self, AuthKeys, KerberosKeys, TlsKeys};
 use crate::app::files::file_error::FileError;

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_core::promotion::{Member, Stage, Unavailable};
-use treekeeper_model::model::quoted;
+use treekeeper_model::quoted;
 
 use super::stages;
 use crate::app::config::{Overrides, Sources};

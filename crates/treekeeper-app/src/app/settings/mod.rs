@@ -21,11 +21,11 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use treekeeper_core::promotion::Stage;
+use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{HostsPath, LockStyle, Meaning};
-use treekeeper_model::model::remedy::Fix;
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{Layers, Ownership, printable};
+use treekeeper_model::remedy::Fix;
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{Layers, Ownership, printable};
 use treekeeper_sources::layer::{LayerLimits, Rules};
 use treekeeper_sources::treefile::ParseLimits;
 use treekeeper_sync::plan::JUTE_MAXBUFFER;

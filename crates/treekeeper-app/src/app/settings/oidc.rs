@@ -1,6 +1,6 @@
 //! The settings of single sign-on.
 
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::access::claims::Rule;
 use treekeeper_sync::access::is_fleet_name;
 

@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::acl::Identity;
-use treekeeper_model::model::hardening::Hardening;
+use treekeeper_model::acl::Identity;
+use treekeeper_model::hardening::Hardening;
 
 use super::Settings;
 use crate::app::deploy::access;

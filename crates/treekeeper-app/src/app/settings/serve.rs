@@ -4,7 +4,7 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::time::Duration;
 
-use treekeeper_model::model::remedy::Remedy;
+use treekeeper_model::remedy::Remedy;
 use treekeeper_sync::access::Tokens;
 use treekeeper_sync::reconciler::Schedule;
 

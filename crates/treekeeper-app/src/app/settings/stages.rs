@@ -6,7 +6,7 @@ use jiff::Timestamp;
 use jiff::civil::{Date, DateTime, Time, Weekday};
 use jiff::tz::TimeZone;
 use treekeeper_core::promotion::{Calendar, Freeze, Stage, Window};
-use treekeeper_model::model::{printable, quoted};
+use treekeeper_model::{printable, quoted};
 use treekeeper_sync::access::is_fleet_name;
 
 use crate::app::config::{FreezeKeys, StageKeys, WindowKeys};

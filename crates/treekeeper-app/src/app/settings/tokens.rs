@@ -3,7 +3,7 @@
 use std::path::Path;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::access::{NewToken, TokenHolder, Tokens};
 
 use crate::app::config::read_text;

@@ -4,7 +4,7 @@
 
 use std::path::Path;
 
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use crate::app::config::AgentKeys;
 use crate::app::files::file_error::FileError;

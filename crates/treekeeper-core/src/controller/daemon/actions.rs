@@ -1,8 +1,8 @@
 //! Queued actions, which only the leader can run. They use the same operations as the commands.
 
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::{ClusterVersion, Revision};
+use treekeeper_model::{ClusterVersion, Revision};
 use treekeeper_sync::action::{Action, ActionRequest, HealBody, SyncBody};
 use treekeeper_sync::exchange::{Client, create_own};
 use treekeeper_sync::operation::{Depth, Failure, Timestamp};

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::{OnDrift, ZnodePath};
+use treekeeper_model::{OnDrift, ZnodePath};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::gate::{Automatic, AutomaticWork};
 use treekeeper_sync::operation::{Depth, Outcome, Receipt};

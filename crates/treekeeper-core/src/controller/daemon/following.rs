@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::{Event, Role};

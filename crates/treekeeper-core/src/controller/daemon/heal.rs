@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::exchange::Replica;
 use treekeeper_sync::gate::Automatic;
 use treekeeper_sync::operation::{Denial, Outcome, Receipt, Right};

@@ -25,7 +25,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::join3;
-use treekeeper_model::model::{Revision, ZnodePath, whole_seconds};
+use treekeeper_model::{Revision, ZnodePath, whole_seconds};
 use treekeeper_sync::exchange::Replica;
 use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Timestamp;

@@ -1,6 +1,6 @@
 //! The events that a daemon logs.
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::operation::{Event, Receipt};
 use treekeeper_sync::reconciler::Role;
 

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{join, join3};
-use treekeeper_model::model::{utc, whole_seconds};
+use treekeeper_model::{utc, whole_seconds};
 use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Work;

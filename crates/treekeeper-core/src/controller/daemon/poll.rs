@@ -4,8 +4,8 @@ use std::future::pending;
 use std::time::Duration;
 
 use futures_util::{FutureExt, StreamExt};
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::Revision;
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::{self, Mode, Outcome, Receipt};
 use treekeeper_sync::reconciler::{Ending, Event, Moment};

@@ -3,7 +3,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::model::{Revision, ZnodePath};
+use treekeeper_model::{Revision, ZnodePath};
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::reconciler::{Ending, Role, Schedule, Work};
 

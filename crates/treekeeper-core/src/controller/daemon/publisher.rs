@@ -5,7 +5,7 @@
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{Observed, ZnodePath};
+use treekeeper_model::{Observed, ZnodePath};
 use treekeeper_sync::reconciler::Syncing;
 
 use super::process::{Process, Settings};

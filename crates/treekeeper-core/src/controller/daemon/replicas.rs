@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::join;
-use treekeeper_model::model::pauses::{Hold, Pause};
-use treekeeper_model::model::utc;
+use treekeeper_model::pauses::{Hold, Pause};
+use treekeeper_model::utc;
 use treekeeper_sync::exchange::{Client, Elected};
 use treekeeper_sync::operation::{Failure, Timestamp};
 use treekeeper_sync::reconciler::requests::Request;

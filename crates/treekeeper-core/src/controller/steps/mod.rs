@@ -9,10 +9,10 @@ mod skipped;
 
 use std::time::Duration;
 
-use treekeeper_model::model::ClusterVersion;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::follow_up::{CLAIM_PATH, FollowUpStep, FollowUps, Owed, StepResult};
-use treekeeper_model::model::history::Kind;
+use treekeeper_model::ClusterVersion;
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::follow_up::{CLAIM_PATH, FollowUpStep, FollowUps, Owed, StepResult};
+use treekeeper_model::history::Kind;
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, FollowUpEnd, Outcome, Receipt, Timestamp};
 

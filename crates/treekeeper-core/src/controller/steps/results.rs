@@ -1,11 +1,11 @@
 //! The storage of step results: in the verdict, in the log of failures, and in the record of the steps that are still
 //! owed.
 
-use treekeeper_model::model::follow_up::{
+use treekeeper_model::follow_up::{
     Attempt, FailureLog, FollowUpStep, FollowUps, Owed, StepFailure, StepResult,
 };
-use treekeeper_model::model::history::Kind;
-use treekeeper_model::model::{DataVersion, Observed, Revision};
+use treekeeper_model::history::Kind;
+use treekeeper_model::{DataVersion, Observed, Revision};
 use treekeeper_sync::operation::{FollowUpEnd, Receipt, Timestamp};
 
 use super::Steps;

@@ -1,6 +1,6 @@
 //! The reload of the Solr replicas that an earlier reload has skipped. It needs no claim: a second one does no harm.
 
-use treekeeper_model::model::skipped::{CatchUpFailure, SkippedReplicas};
+use treekeeper_model::skipped::{CatchUpFailure, SkippedReplicas};
 use treekeeper_sync::operation::{Depth, Receipt};
 use treekeeper_sync::solr::CatchUp;
 

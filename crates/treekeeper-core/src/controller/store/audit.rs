@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use treekeeper_model::cluster::OWN_PATH;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::OWN_PATH;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::exchange::{append_audit, read_audit};
 use treekeeper_sync::reconciler::requests::{ABORT, REQUESTS_PATH, action_name};
 

@@ -1,9 +1,9 @@
 //! Access to the records of owed steps, the log of failed steps, and the claim to run the steps.
 
-use treekeeper_model::model::cluster::OWN_PATH;
-use treekeeper_model::model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
-use treekeeper_model::model::skipped::{SKIPPED_PATH, SkippedReplicas};
-use treekeeper_model::model::{Observed, RecordFault};
+use treekeeper_model::cluster::OWN_PATH;
+use treekeeper_model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
+use treekeeper_model::skipped::{SKIPPED_PATH, SkippedReplicas};
+use treekeeper_model::{Observed, RecordFault};
 use treekeeper_sync::exchange::{Kind, Mode, ReadNode, update_own};
 
 use super::records;

@@ -1,7 +1,7 @@
 //! Reads and writes of a cluster's ledger, which holds its verdicts and approvals.
 
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::history::{self, Entry, HISTORY_PATH};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::history::{self, Entry, HISTORY_PATH};
 use treekeeper_sync::exchange::update_own;
 use treekeeper_sync::operation::Depth;
 

@@ -1,6 +1,6 @@
 //! Updates of the pauses, which apply to every daemon of a cluster.
 
-use treekeeper_model::model::pauses::{PAUSES_MAX, PAUSES_PATH, Pauses};
+use treekeeper_model::pauses::{PAUSES_MAX, PAUSES_PATH, Pauses};
 use treekeeper_sync::exchange::{ReadNode, update_own};
 
 use super::records;

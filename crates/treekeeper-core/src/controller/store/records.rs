@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use serde::de::DeserializeOwned;
-use treekeeper_model::model::cluster::OWN_PATH;
-use treekeeper_model::model::pauses::PAUSES_PATH;
-use treekeeper_model::model::rewind::REWIND_PATH;
-use treekeeper_model::model::{Observed, RecordFault};
+use treekeeper_model::cluster::OWN_PATH;
+use treekeeper_model::pauses::PAUSES_PATH;
+use treekeeper_model::rewind::REWIND_PATH;
+use treekeeper_model::{Observed, RecordFault};
 use treekeeper_sync::exchange::{Found, ReadNode};
 use treekeeper_sync::reconciler::HEALS_PATH;
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use futures_util::future::join;
+use treekeeper_model::cluster::{ClusterReading, FailedDeploy};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{ClusterReading, FailedDeploy};
-use treekeeper_model::model::remedy::Inspect;
-use treekeeper_model::model::{Observed, ZnodePath};
+use treekeeper_model::remedy::Inspect;
+use treekeeper_model::{Observed, ZnodePath};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostRules};
 use treekeeper_sync::operation::Depth;
 

@@ -8,7 +8,7 @@ mod undone;
 
 use std::time::Duration;
 
-use treekeeper_model::model::ClusterVersion;
+use treekeeper_model::ClusterVersion;
 use treekeeper_sync::operation::{Failure, FollowUpEnd, Outcome, Receipt};
 
 use self::response::ROLLBACKS_MAX;

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::{Intent, Revision};
+use treekeeper_model::{Intent, Revision};
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::intervention::{self, Ending};
 use treekeeper_sync::operation::{Outcome, Receipt};

@@ -3,8 +3,8 @@
 use std::collections::BTreeMap;
 use std::ops::RangeInclusive;
 
-use treekeeper_model::model::backup::OriginalZnode;
-use treekeeper_model::model::{Observed, Revision};
+use treekeeper_model::backup::OriginalZnode;
+use treekeeper_model::{Observed, Revision};
 use treekeeper_sync::exchange::Client;
 
 use crate::controller::connection::ClusterClient;

@@ -1,7 +1,7 @@
 //! Rejections and retries by a person, `rollback_all`, and stuck stages.
 
-use treekeeper_model::model::RecordFault;
-use treekeeper_model::model::pauses::{PAUSES_PATH, Pauses};
+use treekeeper_model::RecordFault;
+use treekeeper_model::pauses::{PAUSES_PATH, Pauses};
 
 use super::failing_closed::own;
 use super::*;

@@ -1,8 +1,8 @@
 //! The messages about the blockers of a sync, shared by all output formats.
 
+use treekeeper_model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{ERRORS_SHOWN_MAX, FailingHost};
-use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_model::{ZnodePath, printable};
 use treekeeper_sync::gate::{Absence, Blocker, MissingHost};
 
 /// The introduction of the `[[allow]]` entries that a commit lacks.

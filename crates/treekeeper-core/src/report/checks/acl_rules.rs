@@ -5,9 +5,9 @@ use std::fmt::Write;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::acl::{Acl, Identity, letters};
-use treekeeper_model::model::acl_rules::{ANYONE, SELF};
-use treekeeper_model::model::{Subtrees, ZnodePath, printable_json};
+use treekeeper_model::acl::{Acl, Identity, letters};
+use treekeeper_model::acl_rules::{ANYONE, SELF};
+use treekeeper_model::{Subtrees, ZnodePath, printable_json};
 use treekeeper_sync::plan::acls::FoundAcl;
 
 /// ACL rules that reproduce the current ACLs of a subtree.

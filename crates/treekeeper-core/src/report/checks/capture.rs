@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::{NAMED_REVIEW_MAX, Revision, file_path, listed, printable};
+use treekeeper_model::{NAMED_REVIEW_MAX, Revision, file_path, listed, printable};
 use treekeeper_sources::capture::{Capture, DriftedZnode};
 
 use crate::report::counted;

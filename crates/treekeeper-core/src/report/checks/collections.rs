@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::solr::{Collection, DeclaredCollection};
 
 /// A longer cell does not widen its column.

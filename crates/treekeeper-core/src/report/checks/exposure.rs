@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::IntoStaticStr;
-use treekeeper_model::model::acl::{ADMIN, Acl, CREATE, DELETE, READ, WRITE};
-use treekeeper_model::model::backup::is_part_without_data;
-use treekeeper_model::model::secret::{SecretNames, has_secrets};
-use treekeeper_model::model::{LiveTree, NodeId, SecretPaths, ZnodePath, printable};
+use treekeeper_model::acl::{ADMIN, Acl, CREATE, DELETE, READ, WRITE};
+use treekeeper_model::backup::is_part_without_data;
+use treekeeper_model::secret::{SecretNames, has_secrets};
+use treekeeper_model::{LiveTree, NodeId, SecretPaths, ZnodePath, printable};
 
 use crate::report::counted;
 

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::IntoStaticStr;
-use treekeeper_model::model::Phrase;
+use treekeeper_model::Phrase;
 
 use crate::report::counted;
 

@@ -4,9 +4,9 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::acl::{ADMIN, Acl, CREATE, DELETE, Identity, READ, letters};
-use treekeeper_model::model::hardening::{Hardening, HardeningArea};
-use treekeeper_model::model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::acl::{ADMIN, Acl, CREATE, DELETE, Identity, READ, letters};
+use treekeeper_model::hardening::{Hardening, HardeningArea};
+use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
 
 use crate::report::counted;
 

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 /// The kind of an activity.
 #[derive(

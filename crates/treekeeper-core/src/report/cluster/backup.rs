@@ -1,6 +1,6 @@
 //! The messages about an operation's backup.
 
-use treekeeper_model::model::phrase;
+use treekeeper_model::phrase;
 use treekeeper_sync::operation::Receipt;
 
 use crate::report::counted;

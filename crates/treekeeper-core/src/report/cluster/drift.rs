@@ -4,9 +4,9 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
+use treekeeper_model::Revision;
+use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::cluster::{ClusterReading, Meaning};
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::Counts;
 

@@ -4,10 +4,10 @@ use std::collections::BTreeMap;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::follow_up::FailureLog;
-use treekeeper_model::model::history::{Entry, HistoryRecord, Kind};
-use treekeeper_model::model::subjects::quoted_subject;
-use treekeeper_model::model::{listed, phrase, printable};
+use treekeeper_model::follow_up::FailureLog;
+use treekeeper_model::history::{Entry, HistoryRecord, Kind};
+use treekeeper_model::subjects::quoted_subject;
+use treekeeper_model::{listed, phrase, printable};
 
 use crate::report::hint::Invocation;
 use crate::report::{and_acls, counted};

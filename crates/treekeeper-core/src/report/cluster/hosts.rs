@@ -6,8 +6,8 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::{IntoStaticStr, VariantArray};
-use treekeeper_model::model::cluster::{ClusterReading, Fleet, HOLDING, Host, RosterEntry};
-use treekeeper_model::model::{ClusterVersion, NAMED_MAX, listed, printable, whole_seconds};
+use treekeeper_model::cluster::{ClusterReading, Fleet, HOLDING, Host, RosterEntry};
+use treekeeper_model::{ClusterVersion, NAMED_MAX, listed, printable, whole_seconds};
 use treekeeper_sync::convergence::rollout::{self, RolloutCondition};
 
 use crate::report::counted;

@@ -6,9 +6,9 @@ use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::IntoStaticStr;
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::lock_queue::{CandidateOwner, Contender, Queue};
-use treekeeper_model::model::{printable, utc};
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::lock_queue::{CandidateOwner, Contender, Queue};
+use treekeeper_model::{printable, utc};
 
 use crate::report::age;
 

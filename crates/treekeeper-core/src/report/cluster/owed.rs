@@ -2,8 +2,8 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::follow_up::{FollowUps, StepFailure};
-use treekeeper_model::model::{RecordFault, Revision, utc};
+use treekeeper_model::follow_up::{FollowUps, StepFailure};
+use treekeeper_model::{RecordFault, Revision, utc};
 
 /// The owed and failed steps of a cluster.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]

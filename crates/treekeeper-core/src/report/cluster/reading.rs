@@ -7,12 +7,12 @@ use std::sync::Arc;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase};
-use treekeeper_model::model::lock_queue::Queue;
-use treekeeper_model::model::pauses::Pause;
-use treekeeper_model::model::rewind::REWOUND;
-use treekeeper_model::model::subjects::Subjects;
-use treekeeper_model::model::{ClusterVersion, RecordFault, Revision, Zxid, printable};
+use treekeeper_model::cluster::{ClusterReading, ClusterState, Host, LockStyle, Meaning, Phase};
+use treekeeper_model::lock_queue::Queue;
+use treekeeper_model::pauses::Pause;
+use treekeeper_model::rewind::REWOUND;
+use treekeeper_model::subjects::Subjects;
+use treekeeper_model::{ClusterVersion, RecordFault, Revision, Zxid, printable};
 use treekeeper_sync::gate::HostConvergence;
 
 use self::sentence::{is_behind, sentence};

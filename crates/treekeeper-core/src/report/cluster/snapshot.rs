@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::snapshot::Snapshot;
 
 /// A snapshot, as reported with a plan.

@@ -3,7 +3,7 @@
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::{printable, whole_seconds};
+use treekeeper_model::{printable, whole_seconds};
 use treekeeper_sync::gate::ConvergenceState;
 
 use super::reading::Reading;

@@ -2,9 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::remedy::{Remedy, Retry};
+use treekeeper_model::remedy::{Remedy, Retry};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Backup, LockHeld, Outcome, Receipt, Restricted, Stale};

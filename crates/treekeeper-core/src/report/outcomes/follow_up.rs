@@ -1,6 +1,6 @@
 //! The messages of plans and syncs about reloads and `[[after_sync]]` commands.
 
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::operation::{FollowUpEnd, Receipt};
 use treekeeper_sync::solr::{NeededReload, named};
 

@@ -2,8 +2,8 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::cluster::{ClusterReading, FailedDeploy, Host, Phase};
-use treekeeper_model::model::{
+use treekeeper_model::cluster::{ClusterReading, FailedDeploy, Host, Phase};
+use treekeeper_model::{
     ClusterVersion, CommandLine, NAMED_MAX, Phrase, RecordFault, Revision, listed, phrase,
 };
 use treekeeper_sync::intervention::{Ending, Refusal};

@@ -1,12 +1,12 @@
 //! The output of a problem, and the problems whose hints name commands.
 
+use treekeeper_model::RecordFault;
+use treekeeper_model::cluster::ROLLOUT_PATH;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::RecordFault;
-use treekeeper_model::model::cluster::ROLLOUT_PATH;
-use treekeeper_model::model::follow_up::{FAILURES_PATH, OWED_PREFIX};
-use treekeeper_model::model::pauses::PAUSES_PATH;
-use treekeeper_model::model::rewind::REWIND_PATH;
-use treekeeper_model::model::skipped::SKIPPED_PATH;
+use treekeeper_model::follow_up::{FAILURES_PATH, OWED_PREFIX};
+use treekeeper_model::pauses::PAUSES_PATH;
+use treekeeper_model::rewind::REWIND_PATH;
+use treekeeper_model::skipped::SKIPPED_PATH;
 use treekeeper_sync::operation::Failure;
 use treekeeper_sync::reconciler::HEALS_PATH;
 use treekeeper_sync::remedies::{Command, sentences};

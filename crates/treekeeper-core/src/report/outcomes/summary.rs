@@ -1,9 +1,7 @@
 //! The summary that a command prints when it finishes.
 
-use treekeeper_model::model::subjects::quoted_subject;
-use treekeeper_model::model::{
-    CommandLine, NAMED_MAX, Phrase, Revision, listed, phrase, printable, short_version,
-};
+use treekeeper_model::subjects::quoted_subject;
+use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, listed, phrase, printable, short_version};
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::display::{conflict_texts, escaped, kept_text};
 use treekeeper_sync::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};

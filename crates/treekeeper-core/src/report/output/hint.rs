@@ -4,7 +4,7 @@
 //! that the reader needs to reach the same cluster.
 
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::{CommandLine, Phrase};
+use treekeeper_model::{CommandLine, Phrase};
 
 /// The commands that a daemon can run.
 const REMOTE: &str = "activity approve audit blame diff fleet history hosts lock monitor pause plan \

@@ -6,8 +6,8 @@
 use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 
-use treekeeper_model::model::subjects::named_commit;
-use treekeeper_model::model::{Allowed, NAMED_MAX, Phrase, printable};
+use treekeeper_model::subjects::named_commit;
+use treekeeper_model::{Allowed, NAMED_MAX, Phrase, printable};
 use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Failure, LockHeld, Outcome, Receipt, Refusal};
@@ -122,15 +122,12 @@ fn invalid(
 /// Writes the planned commit, the state that it was planned against, and the result of any server check.
 fn about(receipt: &Receipt, view: &PlanView<'_>, reader: &Invocation, out: &mut String) {
     let subject = match (view.directory, &receipt.revision) {
-        (Some(directory), _) => format!(
-            "The files in {}",
-            code(&treekeeper_model::model::printable(directory))
-        ),
+        (Some(directory), _) => format!("The files in {}", code(&treekeeper_model::printable(directory))),
         (None, Some(revision)) => {
             let branch = receipt
                 .branch
                 .as_ref()
-                .map(|name| format!(" of branch {}", code(&treekeeper_model::model::printable(name))));
+                .map(|name| format!(" of branch {}", code(&treekeeper_model::printable(name))));
             format!(
                 "Commit {}{}",
                 span(&named_commit(revision.as_str(), receipt.subject.as_deref())),

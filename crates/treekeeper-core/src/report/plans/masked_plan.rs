@@ -3,8 +3,8 @@
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{HashKey, ZnodePath};
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{HashKey, ZnodePath};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Failure, Outcome, Receipt};

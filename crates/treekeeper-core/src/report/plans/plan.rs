@@ -4,7 +4,7 @@
 
 use std::fmt::{self, Write};
 
-use treekeeper_model::model::printable_json;
+use treekeeper_model::printable_json;
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::plan::display::write_plan;
 use treekeeper_sync::plan::json::{PlanAnnotations, write_plan_with};

@@ -1,7 +1,7 @@
 //! The messages and the exit code that accompany a plan, whether a command or a daemon has made it.
 
-use treekeeper_model::model::subjects::named_commit;
-use treekeeper_model::model::{Allowed, Revision, printable};
+use treekeeper_model::subjects::named_commit;
+use treekeeper_model::{Allowed, Revision, printable};
 use treekeeper_sync::operation::Outcome;
 use treekeeper_sync::remedies::Command;
 

@@ -1,6 +1,6 @@
 //! The actions that the pipeline offers: the next steps of a stage's clusters, and those that are always available.
 
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::action::{Action, ActionKind, Step, StepKind};
 use treekeeper_sync::gate::Blocker;
 

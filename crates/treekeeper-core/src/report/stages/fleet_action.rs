@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::{CommandLine, NAMED_MAX, Phrase, listed, printable};
+use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, listed, printable};
 use treekeeper_sync::action::ActionKind;
 
 use crate::report::audit::AuditEntry;

@@ -2,7 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::model::{listed, printable};
+use treekeeper_model::{listed, printable};
 use treekeeper_sync::operation::Failure;
 
 use crate::report::hint::Invocation;

@@ -4,7 +4,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{Revision, phrase, printable, short_version};
+use treekeeper_model::{Revision, phrase, printable, short_version};
 
 use crate::promotion::{
     Cause, CheckRun, ClusterBlocker, Facts, Member, StageView, Unavailable, Verdict, VerdictState, Wait,

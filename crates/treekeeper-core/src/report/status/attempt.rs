@@ -1,7 +1,7 @@
 //! The facts about a sync or a rollback that was tried or planned, without its plan.
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{NAMED_MAX, Revision, ZnodePath};
+use treekeeper_model::{NAMED_MAX, Revision, ZnodePath};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::{Origin, OrphanReason};

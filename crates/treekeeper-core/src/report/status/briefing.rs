@@ -1,6 +1,6 @@
 //! The top of a screen: one short headline, the failure, and the holds with their origins.
 
-use treekeeper_model::model::{NAMED_MAX, Revision};
+use treekeeper_model::{NAMED_MAX, Revision};
 
 use super::ClusterStatus;
 use super::condition::{Condition, Kind};
@@ -150,7 +150,7 @@ impl ClusterStatus {
         if !verdict.left.is_empty() {
             cause += &format!(
                 "; the rollback has left {}",
-                treekeeper_model::model::listed(&verdict.left, NAMED_MAX)
+                treekeeper_model::listed(&verdict.left, NAMED_MAX)
             );
         }
         Some((&verdict.commit, cause))
@@ -161,7 +161,7 @@ impl ClusterStatus {
         match hold {
             Condition::Stopped(_) => self.stop_origin(),
             Condition::HostsPaused => self.reading()?.reading().pause_origin(),
-            Condition::Pinned(pin) => Some(treekeeper_model::model::cluster::hold_origin(
+            Condition::Pinned(pin) => Some(treekeeper_model::cluster::hold_origin(
                 &pin.by,
                 &pin.at,
                 pin.reason.as_deref(),

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 
 use strum::{EnumDiscriminants, VariantArray};
-use treekeeper_model::model::cluster::{Pin, StopNote};
-use treekeeper_model::model::follow_up::StepFailure;
-use treekeeper_model::model::pauses::Pause;
-use treekeeper_model::model::rewind::REWOUND;
-use treekeeper_model::model::{NAMED_MAX, Revision, listed};
+use treekeeper_model::cluster::{Pin, StopNote};
+use treekeeper_model::follow_up::StepFailure;
+use treekeeper_model::pauses::Pause;
+use treekeeper_model::rewind::REWOUND;
+use treekeeper_model::{NAMED_MAX, Revision, listed};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 use treekeeper_sync::plan::Counts;
 

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::pauses::Hold;
-use treekeeper_model::model::{ClusterVersion, Revision};
+use treekeeper_model::pauses::Hold;
+use treekeeper_model::{ClusterVersion, Revision};
 use treekeeper_sync::gate::{Blame, Blocker};
 
 use super::condition::{Cause, Condition, FailedTree, NextCommit};

@@ -1,6 +1,6 @@
 //! The next steps for hosts that are broken, offline, or holding their version after a restore of ZooKeeper.
 
-use treekeeper_model::model::{NAMED_MAX, Revision, listed};
+use treekeeper_model::{NAMED_MAX, Revision, listed};
 use treekeeper_sync::action::StepKind::{self, Decide};
 use treekeeper_sync::action::{Action, DrainBody, HostBody, ResumeBody, Step};
 use treekeeper_sync::gate::{Blocker, HostConvergence};

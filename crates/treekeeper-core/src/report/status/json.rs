@@ -5,10 +5,10 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::ClusterState;
-use treekeeper_model::model::pauses::{Hold, Pause};
-use treekeeper_model::model::{CommandLine, Phrase, Revision, printable, short_version};
+use treekeeper_model::pauses::{Hold, Pause};
+use treekeeper_model::{CommandLine, Phrase, Revision, printable, short_version};
 use treekeeper_sync::action::{Step, StepAction, StepKind, Subject};
 use treekeeper_sync::gate::HostConvergence;
 

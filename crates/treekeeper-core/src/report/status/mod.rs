@@ -30,8 +30,8 @@ pub use parts::{
 pub use sentence::{HEAL_WITHHELD, capitalized};
 
 use jiff::Timestamp;
+use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Revision;
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::HostConvergence;
 

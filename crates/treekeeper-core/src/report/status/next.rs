@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::pauses::{Hold, Pause};
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::{NAMED_BRIEF_MAX, Revision, printable, shell_word};
+use treekeeper_model::pauses::{Hold, Pause};
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::{NAMED_BRIEF_MAX, Revision, printable, shell_word};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{
     Action, AfterInterruption, Deployer, Override, Overrides, PauseBody, ResumeBody, RollbackBody, Step,

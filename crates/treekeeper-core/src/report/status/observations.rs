@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
+use treekeeper_model::Revision;
+use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::cluster::ClusterState;
-use treekeeper_model::model::pauses::Pause;
+use treekeeper_model::pauses::Pause;
 use treekeeper_sync::operation::Timestamp;
 
 use super::attempt::Attempt;

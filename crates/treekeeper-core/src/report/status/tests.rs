@@ -1,7 +1,7 @@
 //! The state and the sentence that follow from observations.
 
-use treekeeper_model::model::cluster::{ClusterReading, HostsNode, StateNode};
-use treekeeper_model::model::{DataVersion, Observed, Revision};
+use treekeeper_model::cluster::{ClusterReading, HostsNode, StateNode};
+use treekeeper_model::{DataVersion, Observed, Revision};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Failure, Outcome, Receipt, Timestamp};
 use treekeeper_sync::plan::Counts;

@@ -1,8 +1,8 @@
 //! The text of `status`: what has happened, the next steps, and then the details.
 
 use jiff::Timestamp;
-use treekeeper_model::model::subjects::Subjects;
-use treekeeper_model::model::{Revision, listed, printable};
+use treekeeper_model::subjects::Subjects;
+use treekeeper_model::{Revision, listed, printable};
 
 use super::ClusterStatus;
 use super::condition::{Condition, FailedTree, Kind};

@@ -5,7 +5,7 @@ use base64::Engine;
 use base64::engine::general_purpose::STANDARD;
 use hmac::{Hmac, Mac};
 use sha2::Sha256;
-use treekeeper_model::model::from_hex;
+use treekeeper_model::from_hex;
 
 /// Headers that hold the HMAC-SHA256 of the body in hexadecimal, with `sha256=` before it or without.
 const SIGNATURES: [&str; 5] = [

@@ -14,7 +14,7 @@ use serde_json::Value;
 use tokio::sync::{Mutex, watch};
 use treekeeper_app::http::{Address, Authorities, Call, Client};
 use treekeeper_app::progress::NOTE;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 use treekeeper_sync::access::claims::{Claims, spellings};
 
 /// How long the provider may take for one request.

@@ -14,7 +14,7 @@ use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::{Activity, ActivityKind};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::ActionState;
-use treekeeper_model::model::Phrase;
+use treekeeper_model::Phrase;
 
 use super::{BAD, Frame, GOOD, PLAIN, WAIT, show};
 use crate::server::RequestContext;

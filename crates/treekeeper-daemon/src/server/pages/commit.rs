@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use treekeeper_core::report::history::{CommitReport, Commits};
-use treekeeper_model::model::{printable, short_version};
+use treekeeper_model::{printable, short_version};
 
 use crate::server::RequestContext;
 

@@ -10,7 +10,7 @@ use axum::response::Response;
 use treekeeper_core::promotion::Facts;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::fleet::{ClusterCondition, ClusterReport, StageReport};
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::offers::{Offer, Offers};
 use super::pipeline::Pipeline;

@@ -13,7 +13,7 @@ use treekeeper_app::app::Problem;
 use treekeeper_core::promotion::{Facts, Member};
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::{ClusterProgress, CommitState};
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 
 use super::offers::Offers;
 use super::pipeline::{Cell, Pipeline, Row, tone};

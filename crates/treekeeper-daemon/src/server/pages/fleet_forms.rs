@@ -14,7 +14,7 @@ use treekeeper_app::app::promotion::grant::{UnresolvedCommitRequest, ruling, sta
 use treekeeper_app::app::service::SyncPreview;
 use treekeeper_core::promotion::{ClusterBlocker, Facts, Member};
 use treekeeper_core::report::fleet_plan::FleetPlan;
-use treekeeper_model::model::{CommandLine, NAMED_MAX, Revision, listed};
+use treekeeper_model::{CommandLine, NAMED_MAX, Revision, listed};
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::ActionKind;
 use treekeeper_sync::operation::Timestamp;

@@ -15,7 +15,7 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_action::{ClusterAction, FleetActionReport};
 use treekeeper_core::report::status::capitalized;
-use treekeeper_model::model::Phrase;
+use treekeeper_model::Phrase;
 use treekeeper_sync::action::ActionKind;
 use treekeeper_sync::operation::Timestamp;
 

@@ -12,7 +12,7 @@ use serde::Deserialize;
 use treekeeper_app::app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::history::{Commits, Deployment, KnownDeployment, SavedZnode, took};
 use treekeeper_core::report::status::ClusterStatus;
-use treekeeper_model::model::{Revision, printable};
+use treekeeper_model::{Revision, printable};
 use treekeeper_sync::action::ActionKind;
 
 use super::changes::{ChangeRange, Changes};

@@ -40,7 +40,7 @@ use treekeeper_core::report::status::{
     ClusterCondition, ClusterStatus, Health, HealthState, Kind, SyncState, SyncStatus,
 };
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{CommandLine, Phrase, short_version, unprintable, with_hidden};
+use treekeeper_model::{CommandLine, Phrase, short_version, unprintable, with_hidden};
 use treekeeper_sync::access::{Role, judge};
 use treekeeper_sync::action::ActionKind;
 use treekeeper_sync::operation::Timestamp;
@@ -225,7 +225,7 @@ impl Frame {
         for (id, commit) in known.iter().filter(|(_, commit)| !commit.subject.is_empty()) {
             self.subjects.insert(
                 short_version(id),
-                treekeeper_model::model::subjects::quoted_subject(&commit.subject),
+                treekeeper_model::subjects::quoted_subject(&commit.subject),
             );
         }
         self

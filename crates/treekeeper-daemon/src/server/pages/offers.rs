@@ -4,7 +4,7 @@ use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::actions::{FirstStep, StageActions};
 use treekeeper_core::report::progress::{CommitProgress, StageProgress};
 use treekeeper_core::report::status::ClusterStatus;
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::ActionKind;
 use treekeeper_sync::operation::Timestamp;

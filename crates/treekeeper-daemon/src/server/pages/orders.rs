@@ -14,7 +14,7 @@ use serde_json::{Map, Value};
 use treekeeper_app::app::Problem;
 use treekeeper_app::app::duration::until;
 use treekeeper_app::app::service::{Answer, Preview, Query as ClusterQuery};
-use treekeeper_model::model::{CommandLine, Revision, shell_word, short_version};
+use treekeeper_model::{CommandLine, Revision, shell_word, short_version};
 use treekeeper_sync::action::{ActionKind, Overrides};
 use treekeeper_sync::operation::Timestamp;
 

@@ -16,7 +16,7 @@ use treekeeper_core::report::status::{
     Briefing, Busy, ClusterStatus, Condition, HEAL_WITHHELD, Kind, Summary,
 };
 use treekeeper_model::code::Code;
-use treekeeper_model::model::utc;
+use treekeeper_model::utc;
 use treekeeper_sync::operation::Timestamp;
 
 use super::activity::Row as Note;
@@ -202,7 +202,7 @@ fn facts(snapshot: &Snapshot, cause: Option<String>) -> Vec<(&'static str, Strin
             "contested",
             format!(
                 "{} drifted again after every heal",
-                treekeeper_model::model::listed(&report.known.contested, LINES_MAX)
+                treekeeper_model::listed(&report.known.contested, LINES_MAX)
             ),
         ));
     }
@@ -274,7 +274,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         busy: report.known.busy.clone(),
         branch: report
             .branch()
-            .map(|branch| treekeeper_model::model::printable(branch).into_owned()),
+            .map(|branch| treekeeper_model::printable(branch).into_owned()),
         git_at: report.known.git_at().map(utc).unwrap_or_default(),
         rollout: report
             .reading()

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::progress::{CommitState, StageProgress};
 use treekeeper_core::report::status::capitalized;
-use treekeeper_model::model::Revision;
+use treekeeper_model::Revision;
 use treekeeper_sync::operation::Timestamp;
 
 use super::commit::Commit;

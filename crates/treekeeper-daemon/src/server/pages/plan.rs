@@ -15,7 +15,7 @@ use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::status::capitalized;
 use treekeeper_core::report::{blockers, counted};
-use treekeeper_model::model::{Phrase, Revision};
+use treekeeper_model::{Phrase, Revision};
 use treekeeper_sync::action::Step;
 
 use super::changes::{ChangeRange, Changes};

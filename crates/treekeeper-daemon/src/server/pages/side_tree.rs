@@ -2,7 +2,7 @@
 
 use futures_util::future::join_all;
 use treekeeper_app::app::service::{Answer, Query};
-use treekeeper_model::model::ZnodePath;
+use treekeeper_model::ZnodePath;
 
 use crate::server::RequestContext;
 use crate::server::form::address;

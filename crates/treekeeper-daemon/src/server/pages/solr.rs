@@ -2,8 +2,8 @@
 
 use treekeeper_app::app::service::{Answer, Query};
 use treekeeper_core::report::status::ClusterStatus;
-use treekeeper_model::model::follow_up::{FollowUpStep, FollowUps, Reload};
-use treekeeper_model::model::{NAMED_MAX, ZnodePath, listed};
+use treekeeper_model::follow_up::{FollowUpStep, FollowUps, Reload};
+use treekeeper_model::{NAMED_MAX, ZnodePath, listed};
 
 use super::review::read_optional;
 use super::{BAD, GOOD, ROWS_MAX, WAIT};

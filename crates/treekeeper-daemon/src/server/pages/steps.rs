@@ -2,9 +2,9 @@
 
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::{ClusterStatus, Condition, Kind, capitalized};
-use treekeeper_model::model::pauses::Hold;
-use treekeeper_model::model::subjects::quoted_subject;
-use treekeeper_model::model::{CommandLine, ZnodePath, short_version};
+use treekeeper_model::pauses::Hold;
+use treekeeper_model::subjects::quoted_subject;
+use treekeeper_model::{CommandLine, ZnodePath, short_version};
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::{
     Action, ActionKind, Overrides, PauseBody, Step, StepAction, StepKind, Subject,

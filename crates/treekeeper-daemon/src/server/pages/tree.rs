@@ -13,7 +13,7 @@ use treekeeper_app::app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::blame::{BlameReport, DefinedReport, LiveWord, OwnerReport, UndefinedWord};
 use treekeeper_core::report::znode::{ChildReport, LevelReport, SearchReport};
 use treekeeper_core::znode_path::live_path;
-use treekeeper_model::model::{Ownership, Share, ZnodePath, printable, short_version, utc};
+use treekeeper_model::{Ownership, Share, ZnodePath, printable, short_version, utc};
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::plan::text_view::{NumberedLine, Row, side_by_side};
 

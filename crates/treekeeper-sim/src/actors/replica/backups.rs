@@ -2,9 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::backup::{self, BACKUPS_PATH, DataPart, OriginalZnode, PartName};
+use treekeeper_model::ZnodePath;
+use treekeeper_model::acl::Acl;
+use treekeeper_model::backup::{self, BACKUPS_PATH, DataPart, OriginalZnode, PartName};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::Restore;
 

@@ -20,7 +20,7 @@ use treekeeper_core::controller::{LastState, Membership, Promoter, Runtime, Sour
 use treekeeper_core::notification::Outbox;
 use treekeeper_core::promotion::{Branch, Member, Stage, Unavailable};
 use treekeeper_core::report::status::ClusterStatus;
-use treekeeper_model::model::{OnDrift, Revision};
+use treekeeper_model::{OnDrift, Revision};
 use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Failure;
 use treekeeper_sync::reconciler::Schedule;

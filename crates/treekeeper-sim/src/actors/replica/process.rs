@@ -15,8 +15,8 @@ use treekeeper_core::notification::{Content, Event, Sink, Subscription};
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::reading::Reading;
 use treekeeper_core::report::status::{ClusterStatus, Observations, Summary};
+use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::ZnodePath;
 use treekeeper_sync::operation::{Outcome, Timestamp};
 use treekeeper_sync::reconciler::{Role, Work};
 

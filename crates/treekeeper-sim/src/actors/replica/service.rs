@@ -16,10 +16,10 @@ use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member, short_
 use treekeeper_core::report;
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::drift::Compared;
-use treekeeper_model::model::cluster::{ClusterReading, Meaning};
-use treekeeper_model::model::follow_up::{FollowUpStep, Owed, StepResult};
-use treekeeper_model::model::skipped::SkippedReplicas;
-use treekeeper_model::model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
+use treekeeper_model::cluster::{ClusterReading, Meaning};
+use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
+use treekeeper_model::skipped::SkippedReplicas;
+use treekeeper_model::{DesiredTree, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::gate::{Admission, Recurrence};
 use treekeeper_sync::intervention::{Command, Ending};

@@ -7,7 +7,7 @@ use memkeeper::database::Restored;
 use treekeeper_core::controller::Runtime as _;
 use treekeeper_core::promotion::VerdictState;
 use treekeeper_core::report::status::Kind;
-use treekeeper_model::model::pauses::Hold;
+use treekeeper_model::pauses::Hold;
 use treekeeper_sync::action::{Action, DrainBody, PauseBody, ResumeBody, RollbackBody};
 use treekeeper_sync::gate::Expected;
 

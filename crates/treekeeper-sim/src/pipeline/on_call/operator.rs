@@ -10,9 +10,9 @@ use treekeeper_core::promotion::{LedgerChange, VerdictState};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::report::status::{ClusterCondition, ClusterStatus, Kind};
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::cluster::{Drained, RosterEntry};
-use treekeeper_model::model::pauses::{Hold, Pause};
+use treekeeper_model::Revision;
+use treekeeper_model::cluster::{Drained, RosterEntry};
+use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_sync::action::{
     Action, Deployer, HealBody, Overrides, PauseBody, RollbackBody, Step, StepAction, StepKind, Subject,
     SyncBody,

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::model::{
+use treekeeper_model::{
     DesiredNode, DesiredTree, Layout, Mounted, NODE_DATA_FILE, NodeId, Part, Tree, ZnodePath,
 };
 

@@ -2,9 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::{
-    Overlay, Part, Properties, SharedBytes, Text, Value, decode, encode, write_json,
-};
+use treekeeper_model::{Overlay, Part, Properties, SharedBytes, Text, Value, decode, encode, write_json};
 
 /// The kind of a source: a tree file or a mount.
 #[derive(Clone, Copy, PartialEq, Eq)]

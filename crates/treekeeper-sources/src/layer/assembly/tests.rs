@@ -1,7 +1,7 @@
 //! The law of the assembly: evaluating a commit incrementally gives the same tree as evaluating all of its files.
 
 use proptest::prelude::*;
-use treekeeper_model::model::{Layers, Overlay, TreeDigest};
+use treekeeper_model::{Layers, Overlay, TreeDigest};
 
 use super::texts::{rules, texts};
 use super::*;

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::model::{
+use treekeeper_model::{
     DesiredNode, NodeId, Overlay, Pair, Part, RESERVED_ROOTS, RootScope, SharedBytes, Tree, ZnodePath,
 };
 

@@ -2,8 +2,8 @@
 //! spelling.
 
 use serde::de::IgnoredAny;
-use treekeeper_model::model::Separator;
-use treekeeper_model::model::text_file::text_start;
+use treekeeper_model::Separator;
+use treekeeper_model::text_file::text_start;
 
 use super::{Fault, Reading, nested};
 use crate::document::graph::{Builder, CollectionKind, Value};

@@ -6,7 +6,7 @@
 use std::collections::{HashMap, HashSet};
 use std::ops::Range;
 
-use treekeeper_model::model::spring::indexes;
+use treekeeper_model::spring::indexes;
 
 use super::{Fault, Leaf, property_name};
 

@@ -22,7 +22,7 @@ use std::sync::Arc;
 pub use print::print_leaves;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{Mount, check_name};
+use treekeeper_model::{Mount, check_name};
 
 use self::fault::Fault;
 use super::LayerLimits;
@@ -93,7 +93,7 @@ pub fn leaves(
 /// If Spring reads them at `spring_at`, they come with the warnings about that.
 pub(super) fn overlaid(
     layers: Vec<Leaves>,
-    spring_at: Option<&treekeeper_model::model::ZnodePath>,
+    spring_at: Option<&treekeeper_model::ZnodePath>,
 ) -> Result<(Vec<Leaf>, Vec<Diagnostic>), Vec<Diagnostic>> {
     let (sources, leaves): (Vec<_>, Vec<_>) = layers.into_iter().map(|it| (it.source, it.leaves)).unzip();
     let placed = |(layer, fault): (usize, Fault)| fault.in_file(&sources[layer]);

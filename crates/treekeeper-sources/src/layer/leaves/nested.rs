@@ -2,8 +2,8 @@
 
 use std::ops::Range;
 
+use treekeeper_model::Separator;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Separator;
 
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, slash_in_key};
 use crate::document::graph::{Graph, Value};

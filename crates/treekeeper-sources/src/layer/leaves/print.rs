@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use treekeeper_model::model::{LiveTree, NodeId, check_name};
+use treekeeper_model::{LiveTree, NodeId, check_name};
 
 use super::profiles::activation;
 use crate::layer::LayerLimits;

@@ -4,9 +4,9 @@ use std::borrow::Cow;
 use std::collections::HashMap;
 use std::ops::Range;
 
+use treekeeper_model::Separator;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Separator;
-use treekeeper_model::model::text_file::text_start;
+use treekeeper_model::text_file::text_start;
 
 use super::profiles::activation;
 use super::{Fault, Leaf, Reading, has_slash_in_brackets, slash_in_key};

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, HashMap};
 
+use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::spring::{indexes, list_of};
+use treekeeper_model::spring::{indexes, list_of};
 
 use super::fault::Fault;
 use super::{DIAGNOSTICS_MAX, Leaf, property_name};

@@ -5,7 +5,7 @@ mod spring;
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use treekeeper_model::model::{DataVersion, LiveNode, LiveTree, Tree};
+use treekeeper_model::{DataVersion, LiveNode, LiveTree, Tree};
 
 use super::*;
 use crate::document::{Document, Format};

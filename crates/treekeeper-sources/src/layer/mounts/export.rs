@@ -1,6 +1,6 @@
 //! Export of a live tree as files that mount back to the same tree.
 
-use treekeeper_model::model::{LiveTree, NODE_DATA_FILE, NodeId, SharedBytes, check_name};
+use treekeeper_model::{LiveTree, NODE_DATA_FILE, NodeId, SharedBytes, check_name};
 
 use crate::layer::LayerLimits;
 use crate::treefile::{GitFilterOutput, LeftOut};

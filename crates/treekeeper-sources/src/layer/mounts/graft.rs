@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::model::{
+use treekeeper_model::{
     DesiredNode, DesiredTree, KEEP_FILE, Layout, Mounted, NODE_DATA_FILE, NodeId, SOLR_DATA_FILE,
     SharedBytes, ZnodePath, printable,
 };
@@ -211,8 +211,8 @@ impl Grafter<'_> {
 
         let mut warnings: Vec<_> = read.iter().flat_map(|it| it.warnings.clone()).collect();
         let mount = &layers[layers.len() - 1].0.mount;
-        let spring_at = Some(&mount.at)
-            .filter(|at| mount.content_warnings && treekeeper_model::model::spring::is_in_root(at));
+        let spring_at =
+            Some(&mount.at).filter(|at| mount.content_warnings && treekeeper_model::spring::is_in_root(at));
         let (mut joined, of_spring) = leaves::overlaid(read, spring_at).unwrap_or_else(|found| {
             self.found.extend(found);
             (Vec::new(), Vec::new())

@@ -19,7 +19,7 @@ pub use graft::mount;
 pub(super) use graft::plan_warnings;
 pub use unmounted::unmounted_warning;
 
-use treekeeper_model::model::{Layout, Mount, SharedBytes, check_name};
+use treekeeper_model::{Layout, Mount, SharedBytes, check_name};
 
 use super::{LayerLimits, Leaves};
 use crate::treefile::{Diagnostic, Label, SourceFile};

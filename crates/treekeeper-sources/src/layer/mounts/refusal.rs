@@ -3,8 +3,8 @@
 //! This module makes no decisions. `explain` describes each code in detail.
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::file_path::below;
-use treekeeper_model::model::{RESERVED_ROOTS, ZnodePath};
+use treekeeper_model::file_path::below;
+use treekeeper_model::{RESERVED_ROOTS, ZnodePath};
 
 use super::{DeclaredMount, Kind, MountEntry};
 use crate::layer::refusal::Limit;

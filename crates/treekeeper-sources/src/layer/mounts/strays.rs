@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{KEEP_FILE, SOLR_DATA_FILE, printable};
+use treekeeper_model::{KEEP_FILE, SOLR_DATA_FILE, printable};
 
 use super::{DeclaredMount, refusal};
 use crate::treefile::Diagnostic;

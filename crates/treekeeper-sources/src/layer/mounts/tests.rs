@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use proptest::prelude::*;
-use treekeeper_model::model::{DesiredTree, LiveNode, LiveTree, RootScope, Tree, ZnodePath};
+use treekeeper_model::{DesiredTree, LiveNode, LiveTree, RootScope, Tree, ZnodePath};
 
 use super::*;
 use crate::layer::{self, Rules};
@@ -204,7 +204,7 @@ fn declarations_are_judged_before_any_file_is_listed() {
 fn live(nodes: &BTreeMap<String, Vec<u8>>) -> LiveTree {
     let node = |data: &[u8]| LiveNode {
         data: data.into(),
-        version: treekeeper_model::model::DataVersion(1),
+        version: treekeeper_model::DataVersion(1),
         ..LiveNode::unread()
     };
     let mut tree = Tree::new(node(b""));

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::path::Path;
 
-use treekeeper_model::model::{NAMED_DETAILED_MAX, listed, printable};
+use treekeeper_model::{NAMED_DETAILED_MAX, listed, printable};
 
 /// Returns one warning for those `files` that lie beside a mounted file of their kind, or beside a mounted configset.
 pub fn unmounted_warning<'a>(mounted: &[&str], files: impl Iterator<Item = &'a str>) -> Option<String> {

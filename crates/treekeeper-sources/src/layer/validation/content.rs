@@ -4,9 +4,9 @@ use std::cell::OnceCell;
 use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{Ciphertext, DesiredTree, SharedBytes, ZnodePath};
+use treekeeper_model::protect::Glob;
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{Ciphertext, DesiredTree, SharedBytes, ZnodePath};
 
 use super::{Finding, content};
 use crate::document::{Document, Format, entities};

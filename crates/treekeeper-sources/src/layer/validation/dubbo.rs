@@ -1,8 +1,8 @@
 //! The faults of Dubbo's rules that no schema can describe: their names, and the form of their YAML.
 
 use serde_json::Value;
-use treekeeper_model::model::dubbo::{KINDS, RuleKind, is_center, is_interface};
-use treekeeper_model::model::{DesiredTree, NodeId, ZnodePath};
+use treekeeper_model::dubbo::{KINDS, RuleKind, is_center, is_interface};
+use treekeeper_model::{DesiredTree, NodeId, ZnodePath};
 
 use crate::document::{Document, Format, yaml};
 

@@ -8,10 +8,10 @@ use jsonschema::error::ValidationErrorKind;
 use jsonschema::{ValidationError, Validator};
 use serde_json::Value;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::secret::{
+use treekeeper_model::secret::{
     MASK, SecretNames, apart, is_secret_place, looks_secret, masked_data, secret_in_broken_line, secrets_in,
 };
-use treekeeper_model::model::{Encrypted, SharedBytes, ZnodePath, printable};
+use treekeeper_model::{Encrypted, SharedBytes, ZnodePath, printable};
 
 use super::Rule;
 use crate::document::outline::{self, OutlineNode};
@@ -74,7 +74,7 @@ pub(super) fn of_rule(
         let mut pointer = pointer_of(&error);
         let is_secret = is_secret_place(path, secrets) || pointer.iter().any(|it| looks_secret(it, secrets));
         let mut message = violation(path, &error, is_secret);
-        if treekeeper_model::model::dubbo::RuleKind::of_name(path.name()).is_some()
+        if treekeeper_model::dubbo::RuleKind::of_name(path.name()).is_some()
             && super::dubbo::is_empty(&values[place])
         {
             message += &format!("; {}", super::dubbo::EMPTY_ADVICE);

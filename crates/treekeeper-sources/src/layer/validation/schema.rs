@@ -11,7 +11,7 @@ use jsonschema::{ReferencingError, Retrieve, Uri, ValidationError, Validator};
 use percent_encoding::percent_decode_str;
 use serde_json::Value;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use super::finding::{pointer_of, printed};
 use crate::document::{Document, Format};

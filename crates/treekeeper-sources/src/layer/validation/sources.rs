@@ -4,8 +4,8 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::secret::{MASK, has_secrets};
-use treekeeper_model::model::{Layout, Mount, file_path};
+use treekeeper_model::secret::{MASK, has_secrets};
+use treekeeper_model::{Layout, Mount, file_path};
 
 use super::Finding;
 use crate::layer::{DeclaredMount, Rules, leaves, origins};

@@ -1,7 +1,7 @@
 //! Warnings about globs that use the wildcards of other programs, and so match only literally.
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use crate::treefile::{Diagnostic, Label};
 

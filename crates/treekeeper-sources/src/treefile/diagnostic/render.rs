@@ -7,9 +7,9 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::secret::{MASK, SecretNames, apart, secret_in_broken_line};
-use treekeeper_model::model::text_file::text_start;
-use treekeeper_model::model::unprintable;
+use treekeeper_model::secret::{MASK, SecretNames, apart, secret_in_broken_line};
+use treekeeper_model::text_file::text_start;
+use treekeeper_model::unprintable;
 
 use super::{Diagnostic, Label};
 use crate::treefile::secrets::secrets_in_line;
@@ -361,7 +361,7 @@ impl<'a> ShownLine<'a> {
 mod tests {
     use std::sync::Arc;
 
-    use treekeeper_model::model::secret::SecretNames;
+    use treekeeper_model::secret::SecretNames;
 
     use crate::treefile::{ParseLimits, SourceFile, parse};
 

@@ -3,7 +3,7 @@
 use std::borrow::Cow;
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::{Value, write_json};
+use treekeeper_model::{Value, write_json};
 
 use super::{Content, RenderError};
 

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use minijinja::machinery::{Instruction, get_compiled_template};
 use minijinja::{AutoEscape, Environment, Error, ErrorKind, UndefinedBehavior, Value as Shown};
-use treekeeper_model::model::Value;
+use treekeeper_model::Value;
 
 use super::{Content, RenderError};
 

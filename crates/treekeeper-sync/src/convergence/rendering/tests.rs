@@ -1,7 +1,7 @@
 //! One subtree in every format, and the content that each format can't represent.
 
-use treekeeper_model::model::links::{KnownZnodes, LinkError};
-use treekeeper_model::model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath, decode};
+use treekeeper_model::links::{KnownZnodes, LinkError};
+use treekeeper_model::{DataVersion, LiveNode, LiveTree, Tree, ZnodePath, decode};
 
 use super::*;
 use crate::convergence::content::{Subtree, linked, property_links};

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::{ClusterVersion, DataVersion, Value};
+use treekeeper_model::{ClusterVersion, DataVersion, Value};
 
 use super::machine::{Machine, Note, SessionError};
 use super::state::{Agent, Halt, OrHalt, first};

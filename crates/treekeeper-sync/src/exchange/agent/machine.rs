@@ -4,7 +4,7 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use jiff::Timestamp;
-use treekeeper_model::model::{DataVersion, Value, ZnodePath};
+use treekeeper_model::{DataVersion, Value, ZnodePath};
 
 use crate::convergence::restore::SeenWrites;
 use crate::convergence::rollout::Parallel;

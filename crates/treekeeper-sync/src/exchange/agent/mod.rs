@@ -13,8 +13,8 @@ mod twin;
 use std::time::Duration;
 
 use state::{OrHalt, POLL_INTERVAL, any};
-use treekeeper_model::model::cluster::{HOLDING, HostsNode};
-use treekeeper_model::model::{DataVersion, Value};
+use treekeeper_model::cluster::{HOLDING, HostsNode};
+use treekeeper_model::{DataVersion, Value};
 
 use super::Client;
 use super::host_node::{read_carried, watch_hosts};

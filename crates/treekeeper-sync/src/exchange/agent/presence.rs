@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::cluster::INITIAL_VERSION;
-use treekeeper_model::model::{ClusterVersion, DataVersion, Value, printable};
+use treekeeper_model::cluster::INITIAL_VERSION;
+use treekeeper_model::{ClusterVersion, DataVersion, Value, printable};
 
 use super::machine::{Machine, Note};
 use super::state::{Agent, Halt, OrHalt, POLL_INTERVAL, first};

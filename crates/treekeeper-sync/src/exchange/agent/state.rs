@@ -5,7 +5,7 @@ use std::pin::pin;
 use std::task::Poll;
 use std::time::Duration;
 
-use treekeeper_model::model::{Revision, ZnodePath};
+use treekeeper_model::{Revision, ZnodePath};
 
 use super::machine::{Machine, Note, SessionError};
 use crate::convergence::{Convergence, HostRecord};

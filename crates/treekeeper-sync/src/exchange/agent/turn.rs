@@ -4,8 +4,8 @@
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use treekeeper_model::model::cluster::{Fleet, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
-use treekeeper_model::model::{
+use treekeeper_model::cluster::{Fleet, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
+use treekeeper_model::{
     ClusterVersion, NAMED_MAX, Observed, RecordFault, Revision, Value, ZnodePath, listed, printable,
 };
 

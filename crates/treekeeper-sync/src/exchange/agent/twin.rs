@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::cluster::{Deploying, LastDeploy, RosterEntry};
-use treekeeper_model::model::{ClusterVersion, DataVersion, Revision, utc};
+use treekeeper_model::cluster::{Deploying, LastDeploy, RosterEntry};
+use treekeeper_model::{ClusterVersion, DataVersion, Revision, utc};
 
 use super::machine::{Machine, SessionError};
 use super::state::{Agent, Halt, OrHalt};

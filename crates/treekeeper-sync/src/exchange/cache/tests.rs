@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use proptest::prelude::*;
-use treekeeper_model::model::{DataVersion, SharedBytes, Zxid};
+use treekeeper_model::{DataVersion, SharedBytes, Zxid};
 
 use super::*;
 

@@ -1,6 +1,6 @@
 //! The reads that are sent together, with their paths spelled out, so that a lost request can be rebuilt.
 
-use treekeeper_model::model::{LiveTree, NodeId};
+use treekeeper_model::{LiveTree, NodeId};
 
 use super::expected::ExpectedNode;
 use crate::exchange::Found;

@@ -3,7 +3,7 @@
 //!
 //! Nothing here is trusted: a guess counts only if the server's answers prove it (`guesses`).
 
-use treekeeper_model::model::{DesiredNode, LiveTree, NodeId, SharedBytes, Tree};
+use treekeeper_model::{DesiredNode, LiveTree, NodeId, SharedBytes, Tree};
 
 /// The desired tree, once the files are read.
 #[derive(Debug, Default)]

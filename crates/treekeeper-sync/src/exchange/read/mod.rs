@@ -19,9 +19,7 @@ pub use batch::{Answer, Batch, ReadKind};
 pub use expected::Expected;
 
 use smart_default::SmartDefault;
-use treekeeper_model::model::{
-    DataVersion, LiveNode, LiveTree, NodeId, Ownership, SharedBytes, ZnodePath, Zxid,
-};
+use treekeeper_model::{DataVersion, LiveNode, LiveTree, NodeId, Ownership, SharedBytes, ZnodePath, Zxid};
 
 use self::batch::{Parent, Pending};
 use self::expected::ExpectedNode;

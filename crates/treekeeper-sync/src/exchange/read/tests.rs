@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::Tree;
+use treekeeper_model::Tree;
 
 use super::*;
 
@@ -245,7 +245,7 @@ fn no_multi_read_follows_one_that_was_lost() {
 
 #[test]
 fn data_that_are_as_expected_are_kept_once_and_others_as_they_were_read() {
-    let node = |data: &str| treekeeper_model::model::DesiredNode {
+    let node = |data: &str| treekeeper_model::DesiredNode {
         data: data.as_bytes().into(),
     };
     let mut desired = Tree::new(node(""));

@@ -7,7 +7,7 @@ mod writes;
 
 use std::sync::Arc;
 
-use treekeeper_model::model::backup::{self, BACKUPS_PATH};
+use treekeeper_model::backup::{self, BACKUPS_PATH};
 
 use super::evaluate::Subject;
 use super::lock::Lock;

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::SecretPaths;
-use treekeeper_model::model::backup::{self, BACKUPS_PATH, Part, PartName, pending_path};
-use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::SecretPaths;
+use treekeeper_model::backup::{self, BACKUPS_PATH, Part, PartName, pending_path};
+use treekeeper_model::cluster::ClusterReading;
 
 use crate::operation::evaluate::Subject;
 use crate::operation::progress::Progress;

@@ -2,9 +2,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
 
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;

@@ -1,9 +1,9 @@
 //! Recovery from lost replies: the outcome is read from the cluster, never guessed (docs/internals/protocol.md, "Lost
 //! replies").
 
+use treekeeper_model::cluster::{ClusterReading, OUTCOMES_MAX, Phase};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{ClusterReading, OUTCOMES_MAX, Phase};
-use treekeeper_model::model::remedy::{Inspect, Retry};
+use treekeeper_model::remedy::{Inspect, Retry};
 
 use crate::operation::lock::Lock;
 use crate::operation::progress::Progress;

@@ -6,7 +6,7 @@ pub mod lost_reply;
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_model::{ZnodePath, printable};
 
 use super::lock::Lock;
 use super::progress::Progress;

@@ -6,8 +6,8 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::model::cluster::{LeftCommits, Phase};
-use treekeeper_model::model::{DesiredTree, Intent, OnDrift, Ownership, Revision};
+use treekeeper_model::cluster::{LeftCommits, Phase};
+use treekeeper_model::{DesiredTree, Intent, OnDrift, Ownership, Revision};
 
 use super::{Deployment, Evaluated};
 use crate::gate::Relation;

@@ -4,8 +4,8 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::remedy::Fix;
-use treekeeper_model::model::{
+use treekeeper_model::remedy::Fix;
+use treekeeper_model::{
     Bump, Ciphertext, DesiredNode, DesiredTree, Ownership, OwnershipRule, RuleSource, SecretPaths, Share,
     Tree, printable,
 };

@@ -6,8 +6,8 @@ mod roots;
 
 use std::sync::Arc;
 
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::{Bump, DesiredTree, Redaction};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::{Bump, DesiredTree, Redaction};
 
 use self::earlier::EarlierCommits;
 use super::fetch::Resolved;

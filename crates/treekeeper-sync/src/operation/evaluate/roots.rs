@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use treekeeper_model::cluster::{ClusterState, RootNames};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{ClusterState, RootNames};
-use treekeeper_model::model::remedy::Fix;
-use treekeeper_model::model::{RUN_TIME_ROOTS, RootScope, ZnodePath, printable, run_time_root};
+use treekeeper_model::remedy::Fix;
+use treekeeper_model::{RUN_TIME_ROOTS, RootScope, ZnodePath, printable, run_time_root};
 
 use super::Deployment;
 use crate::operation::read::unusable::reserved_for_hosts;

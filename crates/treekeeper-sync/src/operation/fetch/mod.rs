@@ -4,8 +4,8 @@ mod source;
 pub mod versions;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::remedy::FileRemedy;
-use treekeeper_model::model::{Intent, Revision};
+use treekeeper_model::remedy::FileRemedy;
+use treekeeper_model::{Intent, Revision};
 
 use self::versions::Versions;
 use super::read::Reading;

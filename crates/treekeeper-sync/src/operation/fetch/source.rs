@@ -2,8 +2,8 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::cluster::{ClusterState, Meaning};
-use treekeeper_model::model::{Layers, Revision, history};
+use treekeeper_model::cluster::{ClusterState, Meaning};
+use treekeeper_model::{Layers, Revision, history};
 
 use super::versions::Versions;
 use crate::operation::{FilesRequest, Scope};

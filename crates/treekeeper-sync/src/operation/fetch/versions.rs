@@ -2,10 +2,8 @@
 //!
 //! Under `bump = "tree"`, a commit with the deployed tree leaves `/hosts` as it is; the state only records it as seen.
 
-use treekeeper_model::model::cluster::{ClusterReading, ClusterState, StateNode};
-use treekeeper_model::model::{
-    Allowance, Allowed, Bump, ClusterVersion, Intent, Observed, Revision, ZnodePath,
-};
+use treekeeper_model::cluster::{ClusterReading, ClusterState, StateNode};
+use treekeeper_model::{Allowance, Allowed, Bump, ClusterVersion, Intent, Observed, Revision, ZnodePath};
 
 use crate::gate::{self, Policy, Target};
 use crate::operation::{Mode, SyncOptions};

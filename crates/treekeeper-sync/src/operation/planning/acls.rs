@@ -6,10 +6,10 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::mem::discriminant;
 use std::sync::Arc;
 
-use treekeeper_model::model::acl::{ALL, Acl, Identity, READ};
-use treekeeper_model::model::acl_rules::{AclMode, SELF};
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::{DesiredTree, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::acl::{ALL, Acl, Identity, READ};
+use treekeeper_model::acl_rules::{AclMode, SELF};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::{DesiredTree, LiveTree, NAMED_MAX, ZnodePath, listed, printable};
 
 use super::restored_acls::{closed_parents, keep_secrets_closed, open_parents};
 use crate::gate::{Blocker, Policy};

@@ -7,9 +7,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::iter::successors;
 use std::mem::take;
 
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::backup::OriginalZnode;
-use treekeeper_model::model::{DesiredTree, LiveTree, NodeId, ZnodePath};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::backup::OriginalZnode;
+use treekeeper_model::{DesiredTree, LiveTree, NodeId, ZnodePath};
 
 use super::restore;
 use super::undone::has_data_of;

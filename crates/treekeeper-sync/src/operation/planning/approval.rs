@@ -2,7 +2,7 @@
 
 use std::mem::take;
 
-use treekeeper_model::model::{ZnodePath, Zxid};
+use treekeeper_model::{ZnodePath, Zxid};
 
 use super::CheckedPlan;
 use crate::operation::progress::Progress;

@@ -2,10 +2,10 @@
 
 use std::sync::Arc;
 
+use treekeeper_model::cluster::Rollout;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::Rollout;
-use treekeeper_model::model::protect::Protection;
-use treekeeper_model::model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable};
+use treekeeper_model::protect::Protection;
+use treekeeper_model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable};
 use treekeeper_sources::document::Format;
 
 use super::{Draft, saved};

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::model::cluster::Phase;
-use treekeeper_model::model::protect::Protection;
-use treekeeper_model::model::{Allowed, DesiredTree, LiveTree, OnDrift, Revision, ZnodePath};
+use treekeeper_model::cluster::Phase;
+use treekeeper_model::protect::Protection;
+use treekeeper_model::{Allowed, DesiredTree, LiveTree, OnDrift, Revision, ZnodePath};
 use treekeeper_sources::layer;
 
 use crate::gate;

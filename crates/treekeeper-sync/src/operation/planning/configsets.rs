@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::mem::take;
 
-use treekeeper_model::model::{Allowed, Intent, LiveTree, ZnodePath, printable};
+use treekeeper_model::{Allowed, Intent, LiveTree, ZnodePath, printable};
 
 use crate::gate::Blocker;
 use crate::operation::evaluate::Deployment;

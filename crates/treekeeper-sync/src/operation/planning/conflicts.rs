@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::model::{DesiredTree, LiveTree, Revision, ZnodePath};
+use treekeeper_model::{DesiredTree, LiveTree, Revision, ZnodePath};
 
 use crate::gate::{Blocker, Conflicts, Relation};
 use crate::operation::evaluate::Deployment;

@@ -1,6 +1,6 @@
 //! Drift handling in a sync (`on_drift`).
 
-use treekeeper_model::model::{Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, printable};
+use treekeeper_model::{Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, printable};
 
 use crate::gate::Blocker;
 use crate::operation::evaluate::Deployment;

@@ -3,8 +3,8 @@
 //! Edits use the same planner, lock and fence as a sync, and never mark `/hosts`.
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::remedy::Fix;
-use treekeeper_model::model::{
+use treekeeper_model::remedy::Fix;
+use treekeeper_model::{
     LiveNode, LiveTree, NodeData, SharedBytes, Text, Value, ZnodePath, decode, encode, printable,
 };
 
@@ -61,7 +61,7 @@ pub fn scope(options: &EditOptions) -> Scope {
 fn missing(path: &ZnodePath) -> Failure {
     Failure::new(format!(
         "there is no znode {}",
-        treekeeper_model::model::printable(path.as_str())
+        treekeeper_model::printable(path.as_str())
     ))
     .with_code(Code::NO_NODE)
     .with_remedy(Fix::CreateZnode)
@@ -88,7 +88,7 @@ fn with_properties(path: &ZnodePath, changes: &[(Text, Value)], live: &LiveTree)
     for (key, value) in changes {
         properties.set(key.clone(), value.clone());
     }
-    let shown = treekeeper_model::model::printable(path.as_str());
+    let shown = treekeeper_model::printable(path.as_str());
     let data = encode(&properties).map_err(|error| Failure::new(format!("cannot set {shown}: {error}")))?;
     let is_same = decode(&data) == decode(&node.data);
     Ok(with_data(path, node, data.into(), is_same))

@@ -21,8 +21,8 @@ mod undone;
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::{Intent, LiveTree, ZnodePath};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::{Intent, LiveTree, ZnodePath};
 
 use self::configsets::SolrCheck;
 use super::evaluate::Subject;

@@ -1,7 +1,7 @@
 //! Warnings about a commit's edits of `create_only` and ignored files, which no sync applies.
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{LiveTree, NAMED_REVIEW_MAX, NodeId, OwnershipRule, Share, printable};
+use treekeeper_model::{LiveTree, NAMED_REVIEW_MAX, NodeId, OwnershipRule, Share, printable};
 
 use crate::operation::Mode;
 use crate::operation::evaluate::Deployment;

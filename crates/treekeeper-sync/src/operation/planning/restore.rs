@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::iter;
 
-use treekeeper_model::model::backup::OriginalZnode;
-use treekeeper_model::model::{LiveTree, SharedBytes, ZnodePath, json_object};
+use treekeeper_model::backup::OriginalZnode;
+use treekeeper_model::{LiveTree, SharedBytes, ZnodePath, json_object};
 
 use crate::operation::types::denial;
 use crate::operation::{Failure, Receipt, Restore, Scope};

@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::model::acl::{ADMIN, Acl, CREATE, Identity, READ};
-use treekeeper_model::model::backup::OriginalZnode;
-use treekeeper_model::model::{NAMED_MAX, SecretPaths, ZnodePath, listed, printable};
+use treekeeper_model::acl::{ADMIN, Acl, CREATE, Identity, READ};
+use treekeeper_model::backup::OriginalZnode;
+use treekeeper_model::{NAMED_MAX, SecretPaths, ZnodePath, listed, printable};
 
 use crate::operation::{Operation, Receipt, Restore};
 use crate::plan::acls::{AclChange, AclPlan, DeferredAcl, FoundAcl, SetAcl};

@@ -3,7 +3,7 @@
 //! It takes the same steps as a sync, with the same gates and the same lock; the plan made under the lock is only
 //! compared with the saved plan. Every difference is reported, and there is no replanning.
 
-use treekeeper_model::model::{LiveTree, printable};
+use treekeeper_model::{LiveTree, printable};
 
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;

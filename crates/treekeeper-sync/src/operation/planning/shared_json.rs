@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{
+use treekeeper_model::{
     DesiredTree, Intent, KeyMerge, NAMED_MAX, OnDrift, json_bytes, json_fault, json_object, listed, printable,
 };
 

@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::spring::{is_in_root, items_of, list_of};
-use treekeeper_model::model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, listed, printable};
+use treekeeper_model::protect::Glob;
+use treekeeper_model::spring::{is_in_root, items_of, list_of};
+use treekeeper_model::{DesiredTree, LiveTree, NAMED_REVIEW_MAX, listed, printable};
 
 use crate::plan::{Change, Plan};
 

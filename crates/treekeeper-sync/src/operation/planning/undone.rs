@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::{
+use treekeeper_model::{
     DesiredTree, Intent, LiveTree, NAMED_REVIEW_MAX, NodeId, RootScope, Subtrees, ZnodePath, decode, listed,
     printable,
 };

@@ -6,9 +6,9 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::model::cluster::{ClusterReading, HostsNode, LockStyle, StateNode, StateReading};
-use treekeeper_model::model::lock_queue::Queue;
-use treekeeper_model::model::{DataVersion, Observed, ZnodePath, Zxid};
+use treekeeper_model::cluster::{ClusterReading, HostsNode, LockStyle, StateNode, StateReading};
+use treekeeper_model::lock_queue::Queue;
+use treekeeper_model::{DataVersion, Observed, ZnodePath, Zxid};
 
 use crate::operation::evaluate::Subject;
 use crate::operation::lock::Lock;

@@ -2,9 +2,9 @@
 
 use std::mem::take;
 
+use treekeeper_model::Intent;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::Intent;
-use treekeeper_model::model::remedy::{Fix, Retry};
+use treekeeper_model::remedy::{Fix, Retry};
 
 use super::Progress;
 use crate::gate::TargetBranch;

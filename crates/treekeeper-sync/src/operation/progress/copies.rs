@@ -2,10 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::model::acl::{ALL, Acl};
-use treekeeper_model::model::backup::{self, BACKUPS_PATH, OriginalZnode, Part, Replaced};
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::{LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
+use treekeeper_model::acl::{ALL, Acl};
+use treekeeper_model::backup::{self, BACKUPS_PATH, OriginalZnode, Part, Replaced};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::{LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid};
 
 use super::Progress;
 use crate::gate::Blocker;

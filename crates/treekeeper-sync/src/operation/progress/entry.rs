@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::cluster::{ClusterReading, OWN_PATH};
-use treekeeper_model::model::history::{self, EDITS_PATH, HISTORY_PATH};
+use treekeeper_model::ZnodePath;
+use treekeeper_model::cluster::{ClusterReading, OWN_PATH};
+use treekeeper_model::history::{self, EDITS_PATH, HISTORY_PATH};
 
 use crate::operation::Op;
 

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::model::ZnodePath;
+use treekeeper_model::ZnodePath;
 
 use super::Progress;
 use crate::operation::{Commitment, Goal, Receipt};

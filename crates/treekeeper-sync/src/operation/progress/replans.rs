@@ -1,8 +1,8 @@
 //! The reasons for which an operation plans again, and their limit.
 
+use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::remedy::Retry;
+use treekeeper_model::remedy::Retry;
 
 use super::Progress;
 use crate::operation::run::End;
@@ -45,7 +45,7 @@ impl Progress<'_> {
         if self.replans.count <= REPLANS_MAX {
             return Ok(());
         }
-        let shown = treekeeper_model::model::printable(place).into_owned();
+        let shown = treekeeper_model::printable(place).into_owned();
         Err(End::Failed(
             Failure::new(format!(
                 "other clients kept changing the tree: {REPLANS_MAX} plans hit a conflict, the \

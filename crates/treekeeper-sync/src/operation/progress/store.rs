@@ -5,8 +5,8 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::backup::{PartName, pending_path};
+use treekeeper_model::ZnodePath;
+use treekeeper_model::backup::{PartName, pending_path};
 
 use super::Progress;
 use crate::operation::{Op, Store};

@@ -2,8 +2,8 @@
 
 pub mod unusable;
 
-use treekeeper_model::model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, ROOTS_PATH};
-use treekeeper_model::model::{ClusterVersion, DataVersion, Properties, Revision, Text, Value, encode, utc};
+use treekeeper_model::cluster::{ClusterReading, ClusterState, INITIAL_VERSION, ROOTS_PATH};
+use treekeeper_model::{ClusterVersion, DataVersion, Properties, Revision, Text, Value, encode, utc};
 
 use self::unusable::unusable;
 use super::run::{End, Run};
@@ -197,6 +197,6 @@ fn altered_by_hand(cluster: &ClusterReading) -> bool {
     };
     match cluster.version() {
         Ok(ClusterVersion::Stop | ClusterVersion::Paused) | Err(_) => false,
-        Ok(version) => !version.is(deployed) && state.phase == treekeeper_model::model::cluster::Phase::Clean,
+        Ok(version) => !version.is(deployed) && state.phase == treekeeper_model::cluster::Phase::Clean,
     }
 }

@@ -1,10 +1,10 @@
 //! The failures for a cluster whose own znodes are unusable.
 
+use treekeeper_model::cluster::{ClusterReading, HostsFault, OWN_NODE_BYTES_MAX, StateNode};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{ClusterReading, HostsFault, OWN_NODE_BYTES_MAX, StateNode};
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::remedy::Fix;
-use treekeeper_model::model::{Observed, quoted};
+use treekeeper_model::protect::Glob;
+use treekeeper_model::remedy::Fix;
+use treekeeper_model::{Observed, quoted};
 
 use crate::operation::Failure;
 

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::pauses::Pauses;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{DesiredTree, LiveTree, Observed, Revision, ZnodePath};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::pauses::Pauses;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{DesiredTree, LiveTree, Observed, Revision, ZnodePath};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sources::layer::validation::ValidationSummary;
 use treekeeper_sources::treefile::{Diagnostic, SourceFile};
@@ -47,7 +47,7 @@ pub enum Request {
         hosts: Option<Absent>,
         state: Option<Vec<u8>>,
     },
-    AcquireLock(Duration, Option<treekeeper_model::model::cluster::LockStyle>),
+    AcquireLock(Duration, Option<treekeeper_model::cluster::LockStyle>),
     Observe(Scope),
     ReadCollections(crate::solr::Reads),
     ReadIndexes(crate::solr::IndexQuery),

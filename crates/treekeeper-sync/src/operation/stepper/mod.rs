@@ -12,10 +12,10 @@ use std::time::Duration;
 
 use futures_util::FutureExt;
 use futures_util::future::LocalBoxFuture;
-use treekeeper_model::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_model::model::pauses::Pauses;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{LiveTree, Observed, Revision, ZnodePath};
+use treekeeper_model::cluster::{ClusterReading, LockStyle};
+use treekeeper_model::pauses::Pauses;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{LiveTree, Observed, Revision, ZnodePath};
 use treekeeper_sources::layer::validation::ValidationSummary;
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sources::treefile::SourceFile;

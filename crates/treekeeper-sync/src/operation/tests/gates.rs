@@ -1,7 +1,7 @@
 //! The gates and the requests before them: a gate that refuses leaves nothing behind.
 
-use treekeeper_model::model::Observed;
-use treekeeper_model::model::cluster::StateNode;
+use treekeeper_model::Observed;
+use treekeeper_model::cluster::StateNode;
 
 use super::*;
 

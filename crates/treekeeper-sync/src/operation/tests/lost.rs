@@ -1,7 +1,7 @@
 //! Refused transactions and lost replies: the outcome is read, never guessed, and reported.
 
-use treekeeper_model::model::Observed;
-use treekeeper_model::model::cluster::StateNode;
+use treekeeper_model::Observed;
+use treekeeper_model::cluster::StateNode;
 
 use super::*;
 

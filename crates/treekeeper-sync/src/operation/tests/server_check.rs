@@ -1,7 +1,7 @@
 //! The server-side dry run: its transactions, and the meaning of its answers.
 
-use treekeeper_model::model::Observed;
-use treekeeper_model::model::cluster::StateNode;
+use treekeeper_model::Observed;
+use treekeeper_model::cluster::StateNode;
 
 use super::*;
 

@@ -6,9 +6,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::cluster::OWN_PATH;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::acl::Acl;
+use treekeeper_model::cluster::OWN_PATH;
 
 use crate::operation::Op;
 use crate::plan::Plan;

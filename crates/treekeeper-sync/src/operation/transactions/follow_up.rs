@@ -2,9 +2,9 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::follow_up::{FollowUpStep, OWED_PREFIX, Owed};
-use treekeeper_model::model::history::Kind;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::follow_up::{FollowUpStep, OWED_PREFIX, Owed};
+use treekeeper_model::history::Kind;
 
 use super::Assembler;
 use crate::operation::Op;

@@ -5,9 +5,9 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::cluster::{ClusterState, OWN_PATH};
-use treekeeper_model::model::history::{self, EDITS_PATH, Entry, HISTORY_PATH, HISTORY_SCHEMA, Kind};
-use treekeeper_model::model::{DataVersion, Intent, utc};
+use treekeeper_model::cluster::{ClusterState, OWN_PATH};
+use treekeeper_model::history::{self, EDITS_PATH, Entry, HISTORY_PATH, HISTORY_SCHEMA, Kind};
+use treekeeper_model::{DataVersion, Intent, utc};
 
 use super::Assembler;
 use crate::operation::progress::entry::{entry_path, next_number};

@@ -13,12 +13,12 @@ mod store;
 use std::ops::Range;
 use std::sync::Arc;
 
-use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::{
+use treekeeper_model::cluster::{
     ClusterReading, ClusterState, HostsNode, ROLLOUT_PATH, ROOTS_PATH, STATE_PATH,
 };
-use treekeeper_model::model::remedy::{Fix, Retry};
-use treekeeper_model::model::{DataVersion, Text, Value, ZnodePath};
+use treekeeper_model::code::Code;
+use treekeeper_model::remedy::{Fix, Retry};
+use treekeeper_model::{DataVersion, Text, Value, ZnodePath};
 
 use self::acl_phase::{Steps, probe_ops};
 use super::evaluate::{Deployment, Subject};

@@ -3,9 +3,9 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::cluster::{ClusterState, HostsNode, KeptGrants, Phase, Pin, RanBefore};
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{Bump, Intent, Revision, RootScope, utc};
+use treekeeper_model::cluster::{ClusterState, HostsNode, KeptGrants, Phase, Pin, RanBefore};
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{Bump, Intent, Revision, RootScope, utc};
 
 use crate::operation::Timestamp;
 use crate::operation::evaluate::Deployment;
@@ -117,7 +117,7 @@ impl Deployment<'_> {
         if state.phase == Phase::Clean || names_a_commit() {
             state.from = hosts.properties.get("version").map(|version| {
                 let mut json = Vec::new();
-                treekeeper_model::model::write_json(version, &mut json);
+                treekeeper_model::write_json(version, &mut json);
                 String::from_utf8_lossy(&json).into_owned()
             });
         }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::ops::Range;
 use std::sync::Arc;
 
-use treekeeper_model::model::ZnodePath;
+use treekeeper_model::ZnodePath;
 
 use super::acl_phase::Steps;
 use super::{Assembler, op_bytes};

@@ -4,11 +4,11 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::acl::Identity;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::remedy::{Fix, Inspect, Remedy, Retry};
-use treekeeper_model::model::{DesiredTree, LiveTree, Revision, ZnodePath};
+use treekeeper_model::acl::Identity;
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::remedy::{Fix, Inspect, Remedy, Retry};
+use treekeeper_model::{DesiredTree, LiveTree, Revision, ZnodePath};
 use treekeeper_sources::layer::validation::ValidationSummary;
 use treekeeper_sources::treefile::Diagnostic;
 
@@ -77,7 +77,7 @@ pub enum CommitAnswer {
     /// All transactions were applied.
     Applied {
         /// The zxid of the last transaction, if the server returned it.
-        zxid: Option<treekeeper_model::model::Zxid>,
+        zxid: Option<treekeeper_model::Zxid>,
     },
     /// The server rejected a transaction. All earlier transactions were applied; this one and all later ones were not.
     Rejected {

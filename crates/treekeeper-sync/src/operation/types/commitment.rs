@@ -8,8 +8,8 @@ use std::iter::repeat_n;
 use std::ops::Range;
 use std::sync::Arc;
 
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::{DataVersion, ZnodePath};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::{DataVersion, ZnodePath};
 
 use crate::plan::acls::SetAcl;
 use crate::plan::{Change, Plan};

@@ -5,8 +5,8 @@ use std::fmt;
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use treekeeper_model::code::Code;
-use treekeeper_model::model::remedy::Fix;
-use treekeeper_model::model::{ZnodePath, listed, printable};
+use treekeeper_model::remedy::Fix;
+use treekeeper_model::{ZnodePath, listed, printable};
 
 use crate::operation::Failure;
 

@@ -4,9 +4,9 @@ use std::fmt;
 use std::time::Duration;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::lock_queue::Contender;
-use treekeeper_model::model::remedy::{CandidateRemedy, Remedy, Retry};
-use treekeeper_model::model::{printable, quoted};
+use treekeeper_model::lock_queue::Contender;
+use treekeeper_model::remedy::{CandidateRemedy, Remedy, Retry};
+use treekeeper_model::{printable, quoted};
 
 /// A treekeeper that holds the lock for longer than this may hang: most syncs take seconds.
 const OLD: Duration = Duration::from_secs(300);
@@ -96,8 +96,8 @@ impl fmt::Display for Span {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::Observed;
-    use treekeeper_model::model::lock_queue::{CandidateStat, Queue};
+    use treekeeper_model::Observed;
+    use treekeeper_model::lock_queue::{CandidateStat, Queue};
 
     use super::*;
 

@@ -2,8 +2,8 @@
 
 use std::time::Duration;
 
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::protect::Glob;
+use treekeeper_model::ZnodePath;
+use treekeeper_model::protect::Glob;
 
 use crate::operation::Receipt;
 use crate::plan::Plan;

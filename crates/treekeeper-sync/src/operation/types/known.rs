@@ -2,8 +2,8 @@
 //!
 //! This module only provides the facts: the shell decides whether a fetch can be skipped.
 
-use treekeeper_model::model::Revision;
-use treekeeper_model::model::cluster::{ClusterReading, Phase};
+use treekeeper_model::Revision;
+use treekeeper_model::cluster::{ClusterReading, Phase};
 
 /// The commits that are known from the cluster before the repository is fetched.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,12 +4,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_model::model::acl_rules::AclPolicy;
-use treekeeper_model::model::backup::OriginalZnode;
-use treekeeper_model::model::cluster::Meaning;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{AllowKind, Bump, OnDrift, Ownership, SharedBytes, ZnodePath};
+use treekeeper_model::acl_rules::AclPolicy;
+use treekeeper_model::backup::OriginalZnode;
+use treekeeper_model::cluster::Meaning;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{AllowKind, Bump, OnDrift, Ownership, SharedBytes, ZnodePath};
 use treekeeper_sources::layer::{Graft, Rules};
 
 use crate::gate::{Admission, HostRules, Policy};
@@ -157,7 +157,7 @@ pub enum Edit {
     /// `import`: these nodes below the base, and with `Trim::ByRoot` nothing else below them.
     Tree(Graft, Trim),
     /// `set` and `ln`: these properties of the base node; the others stay.
-    Properties(Vec<(treekeeper_model::model::Text, treekeeper_model::model::Value)>),
+    Properties(Vec<(treekeeper_model::Text, treekeeper_model::Value)>),
     /// `set --raw`: exactly these data of the base node.
     Bytes(SharedBytes),
     Restore(Arc<Restore>),

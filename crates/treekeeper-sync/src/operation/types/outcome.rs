@@ -6,10 +6,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::cluster::ClusterState;
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::{Allowed, ClusterVersion, Revision, RootScope, ZnodePath, Zxid, printable};
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::{Allowed, ClusterVersion, Revision, RootScope, ZnodePath, Zxid, printable};
 use treekeeper_sources::treefile::Diagnostic;
 
 use crate::action::{Step, SyncBody};
@@ -132,7 +132,7 @@ pub struct Receipt {
     pub roots: Arc<BTreeMap<Box<str>, RootScope>>,
     pub outcome: Outcome,
     /// The property names that every report of the operation masks.
-    pub secrets: treekeeper_model::model::secret::SecretNames,
+    pub secrets: treekeeper_model::secret::SecretNames,
     /// Whether the operation restored a backup.
     pub is_restore: bool,
     pub is_rollback: bool,
@@ -161,7 +161,7 @@ pub struct Receipt {
     /// The actual or expected backup of overwritten znodes that cannot be recovered from git.
     pub backup: Option<Backup>,
     /// The `on_drift` that the repository asks for, once a plan was made; flags and the machine configuration win.
-    pub repository_on_drift: treekeeper_model::model::OnDrift,
+    pub repository_on_drift: treekeeper_model::OnDrift,
     /// The origins of the plan's changes, if they are known.
     pub origins: Option<Origins>,
     /// Whether a sync would make none of these changes, since it does not compare the tree at an equal version

@@ -1,8 +1,8 @@
 //! The result of a server-side dry run of a plan.
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::remedy::Remedy;
-use treekeeper_model::model::{ZnodePath, printable};
+use treekeeper_model::remedy::Remedy;
+use treekeeper_model::{ZnodePath, printable};
 
 use super::denial;
 use crate::operation::{Denial, OpFault};

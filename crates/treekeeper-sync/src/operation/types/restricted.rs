@@ -4,7 +4,7 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::{listed, printable};
+use treekeeper_model::{listed, printable};
 
 /// The maximum number of identities named; more would bury the rest of the message.
 const READERS_SHOWN_MAX: usize = 3;

@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use smart_default::SmartDefault;
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::backup::{BACKUP_BYTES_MAX, BACKUPS_PATH, PartName, pending_number};
-use treekeeper_model::model::{Zxid, printable};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::backup::{BACKUP_BYTES_MAX, BACKUPS_PATH, PartName, pending_number};
+use treekeeper_model::{Zxid, printable};
 
 /// The backup settings.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, SmartDefault)]

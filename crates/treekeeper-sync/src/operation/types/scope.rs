@@ -2,7 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use treekeeper_model::model::{Ownership, ZnodePath};
+use treekeeper_model::{Ownership, ZnodePath};
 
 /// The part of the live tree to read.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

@@ -4,9 +4,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::LocalBoxFuture;
-use treekeeper_model::model::cluster::{ClusterReading, LockStyle};
-use treekeeper_model::model::pauses::Pauses;
-use treekeeper_model::model::{LiveTree, Observed, Revision, ZnodePath};
+use treekeeper_model::cluster::{ClusterReading, LockStyle};
+use treekeeper_model::pauses::Pauses;
+use treekeeper_model::{LiveTree, Observed, Revision, ZnodePath};
 use treekeeper_sources::layer::Rules;
 
 use crate::gate::{Blocker, Relation};

@@ -1,8 +1,8 @@
 //! Why a saved plan is not applied, as data and as a sentence.
 
+use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::ZnodePath;
-use treekeeper_model::model::remedy::{FileRemedy, Inspect, Remedy};
+use treekeeper_model::remedy::{FileRemedy, Inspect, Remedy};
 
 use crate::operation::OpFault;
 use crate::plan::saved::StaleItem;

@@ -1,9 +1,9 @@
 //! The reasons to refuse a plan's ACLs, or the destination of its decrypted data.
 
+use treekeeper_model::acl::letters;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::acl::letters;
-use treekeeper_model::model::remedy::LiftBlocker;
-use treekeeper_model::model::{NAMED_BRIEF_MAX, ZnodePath, listed, printable, quoted};
+use treekeeper_model::remedy::LiftBlocker;
+use treekeeper_model::{NAMED_BRIEF_MAX, ZnodePath, listed, printable, quoted};
 
 /// A reason to refuse a plan because of an ACL; `Display` is safe to print.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

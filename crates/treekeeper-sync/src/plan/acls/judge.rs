@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, Identity, READ, WRITE};
-use treekeeper_model::model::{DesiredTree, Plaintext, SecretPaths, ZnodePath};
+use treekeeper_model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, Identity, READ, WRITE};
+use treekeeper_model::{DesiredTree, Plaintext, SecretPaths, ZnodePath};
 
 use super::{AclChange, AclFault, AclPlan, FoundAcl, LiveAcl, Target};
 use crate::plan::{Change, DriftFingerprint, Plan};

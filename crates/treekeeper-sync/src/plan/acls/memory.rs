@@ -4,10 +4,10 @@
 use std::collections::{BTreeSet, HashMap};
 use std::sync::Arc;
 
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::cluster::StateReading;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{DataVersion, DesiredTree, LiveTree, ZnodePath};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::cluster::StateReading;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{DataVersion, DesiredTree, LiveTree, ZnodePath};
 
 use super::{AclMatcher, FoundAcl, LiveAcl, Target};
 

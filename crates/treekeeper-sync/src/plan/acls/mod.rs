@@ -16,8 +16,8 @@ pub use judge::{AclCheck, AclSelection};
 pub use memory::AclMemory;
 pub use reach::{AclMatcher, Target};
 
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::{ZnodePath, Zxid};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::{ZnodePath, Zxid};
 
 use super::DriftFingerprint;
 

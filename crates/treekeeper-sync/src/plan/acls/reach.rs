@@ -3,10 +3,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::backup::is_backup;
-use treekeeper_model::model::protect::Glob;
-use treekeeper_model::model::{DesiredTree, LiveTree, NodeId, Tree, ZnodePath, Zxid};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::backup::is_backup;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::{DesiredTree, LiveTree, NodeId, Tree, ZnodePath, Zxid};
 
 /// A znode and the ACL that it should have.
 #[derive(Clone, Debug)]

@@ -1,6 +1,6 @@
 //! Deletion of the znodes that the files do not define, and the lists of spared znodes and orphans.
 
-use treekeeper_model::model::{NodeId, Subtrees, ZnodePath};
+use treekeeper_model::{NodeId, Subtrees, ZnodePath};
 
 use super::{Differ, spell};
 use crate::plan::{Change, Orphan, OrphanReason, SpareReason, Spared};

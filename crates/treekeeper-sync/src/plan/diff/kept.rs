@@ -1,6 +1,6 @@
 //! The rules for sparing live znodes that no file defines.
 
-use treekeeper_model::model::{KEEP_FILE, NodeId, Share, ZnodePath};
+use treekeeper_model::{KEEP_FILE, NodeId, Share, ZnodePath};
 
 use super::{Differ, spell};
 use crate::plan::SpareReason;

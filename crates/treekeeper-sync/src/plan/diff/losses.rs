@@ -1,6 +1,6 @@
 //! Counting of each managed root's losses during the diff.
 
-use treekeeper_model::model::{NodeId, decode};
+use treekeeper_model::{NodeId, decode};
 
 use super::{DiffStep, Differ};
 use crate::plan::{Loss, ROOT_LOSSES_FREE};

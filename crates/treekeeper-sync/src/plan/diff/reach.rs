@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_model::model::{DesiredTree, NodeId, RootScope};
+use treekeeper_model::{DesiredTree, NodeId, RootScope};
 
 use super::{Differ, Trim};
 use crate::plan::reach::ManagedAs;

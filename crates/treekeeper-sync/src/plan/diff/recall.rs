@@ -1,6 +1,6 @@
 //! The diff's use of the cache: subtrees that an earlier plan found equal are skipped.
 
-use treekeeper_model::model::{DesiredTree, NodeId};
+use treekeeper_model::{DesiredTree, NodeId};
 
 use super::{DiffOptions, DiffStep, Differ, Trim};
 use crate::plan::Spared;

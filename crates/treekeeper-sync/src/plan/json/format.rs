@@ -120,7 +120,7 @@ impl Formatter for Layout {
             self.has_begun_lists |= text == FIRST_LIST;
             out.write_all(if self.has_begun_lists { b"\n\"" } else { b"\"" })?;
         }
-        if treekeeper_model::model::json::is_plain(text.as_bytes()) {
+        if treekeeper_model::json::is_plain(text.as_bytes()) {
             return out.write_all(text.as_bytes());
         }
         let mut ascii = String::new();

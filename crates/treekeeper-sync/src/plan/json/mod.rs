@@ -14,9 +14,9 @@ pub use value::write_data;
 pub(super) use value::{string, text, write_value};
 
 use format::{LazyList, RawJson};
-use treekeeper_model::model::protect::ProtectedBy;
-use treekeeper_model::model::secret::MASK;
-use treekeeper_model::model::{Value, decode};
+use treekeeper_model::protect::ProtectedBy;
+use treekeeper_model::secret::MASK;
+use treekeeper_model::{Value, decode};
 
 use super::acls::AclChange;
 use super::property::{PropertyChange, property_changes};

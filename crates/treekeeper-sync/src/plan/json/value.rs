@@ -4,7 +4,7 @@
 
 use std::fmt::{self, Write};
 
-use treekeeper_model::model::{Text, Value, ZnodePath, decode};
+use treekeeper_model::{Text, Value, ZnodePath, decode};
 
 use crate::plan::Secrets;
 
@@ -85,7 +85,7 @@ pub(in crate::plan) fn string(out: &mut impl Write, text: &str) -> fmt::Result {
 
 /// Writes the inside of a JSON string as plain ASCII.
 pub(super) fn escaped(out: &mut impl Write, text: &str) -> fmt::Result {
-    if treekeeper_model::model::json::is_plain(text.as_bytes()) {
+    if treekeeper_model::json::is_plain(text.as_bytes()) {
         return out.write_str(text);
     }
     for character in text.chars() {

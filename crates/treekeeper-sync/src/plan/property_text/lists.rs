@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use std::ops::Range;
 
 use similar::DiffOp;
-use treekeeper_model::model::Value;
+use treekeeper_model::Value;
 
 use super::PAIR_MAX;
 use crate::plan::alignment::align;
@@ -201,7 +201,7 @@ fn likeness(old: &Value, new: &Value) -> usize {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::model::json_value;
+    use treekeeper_model::json_value;
 
     use super::*;
 

@@ -1,7 +1,7 @@
 //! How values and their changes read.
 
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{HashKey, decode};
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{HashKey, decode};
 
 use super::*;
 

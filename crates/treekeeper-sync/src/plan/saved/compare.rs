@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt;
 
-use treekeeper_model::model::cluster::{ClusterReading, INITIAL_VERSION, Phase, STATE_PATH};
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{LiveNode, LiveTree, ZnodePath, Zxid, printable};
+use treekeeper_model::cluster::{ClusterReading, INITIAL_VERSION, Phase, STATE_PATH};
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{LiveNode, LiveTree, ZnodePath, Zxid, printable};
 
 use super::write::{saved_acls, write_properties, write_properties_as_first_release};
 use super::{HostsBase, SavedOperation, SavedPlan, StateBase, hosts_base, state_base};

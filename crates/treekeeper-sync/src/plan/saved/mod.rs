@@ -15,9 +15,9 @@ use sha2::{Digest, Sha256};
 pub use compare::{Remaining, StaleItem};
 pub use write::{SavedPlanMetadata, write};
 
-use treekeeper_model::model::cluster::{ClusterReading, StateNode};
-use treekeeper_model::model::remedy::{FileRemedy, Remedy};
-use treekeeper_model::model::{
+use treekeeper_model::cluster::{ClusterReading, StateNode};
+use treekeeper_model::remedy::{FileRemedy, Remedy};
+use treekeeper_model::{
     Bump, DataVersion, HashKey, Observed, OnDrift, Overlay, Revision, Zxid, hex, printable,
 };
 

@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
-use treekeeper_model::model::acl::Acl;
-use treekeeper_model::model::secret::{SecretNames, first_release};
-use treekeeper_model::model::{HashKey, OnDrift, Revision, Text, Value, ZnodePath, Zxid, decode};
+use treekeeper_model::acl::Acl;
+use treekeeper_model::secret::{SecretNames, first_release};
+use treekeeper_model::{HashKey, OnDrift, Revision, Text, Value, ZnodePath, Zxid, decode};
 
 use super::{Canonical, DIGEST, KIND, PlanBase, SCHEMA, SavedOptions};
 use crate::plan::json::{orphan, spared, string, text, write_item, write_value};

@@ -1,8 +1,8 @@
 //! The law of the cache: a plan that skips cached subtrees equals the full plan, after any edits between two plans.
 
 use proptest::prelude::*;
-use treekeeper_model::model::Mounted;
-use treekeeper_model::model::protect::{Glob, ProtectedBy, Protection};
+use treekeeper_model::Mounted;
+use treekeeper_model::protect::{Glob, ProtectedBy, Protection};
 
 use super::*;
 

@@ -1,7 +1,7 @@
 //! Laws of plans, tested on random trees.
 
 use proptest::prelude::*;
-use treekeeper_model::model::decode;
+use treekeeper_model::decode;
 
 use super::*;
 

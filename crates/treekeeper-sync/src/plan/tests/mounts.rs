@@ -1,6 +1,6 @@
 //! Mounts in plans: data are bytes, ancestors belong to others, and each mount is a managed root of its own.
 
-use treekeeper_model::model::Mounted;
+use treekeeper_model::Mounted;
 
 use super::*;
 

@@ -1,8 +1,8 @@
 //! Tests of saved plans: their text, refusals, and the detection of every later change.
 
-use treekeeper_model::model::cluster::{ClusterReading, ClusterState, HostsNode, LockStyle, StateNode};
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{Bump, HashKey, Observed, Overlay, Revision};
+use treekeeper_model::cluster::{ClusterReading, ClusterState, HostsNode, LockStyle, StateNode};
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{Bump, HashKey, Observed, Overlay, Revision};
 
 use super::*;
 use crate::plan::saved::{

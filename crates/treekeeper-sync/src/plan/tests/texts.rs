@@ -1,6 +1,6 @@
 //! Plans as people and programs read them, and rules that one example shows best.
 
-use treekeeper_model::model::secret::SecretNames;
+use treekeeper_model::secret::SecretNames;
 
 use super::*;
 use crate::plan::display::write_plan;
@@ -117,7 +117,7 @@ fn secrets_are_shown_only_when_asked_for() {
 
 #[test]
 fn changed_secrets_are_distinguished_by_hashes() {
-    let key = treekeeper_model::model::HashKey::new([9; 16]);
+    let key = treekeeper_model::HashKey::new([9; 16]);
     let reported = |old: &str, new: &str| {
         let hashed = Secrets::Hashed(SecretNames::built_in(), &key);
         let options = DisplayOptions {

@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::mem::take;
 
-use treekeeper_model::model::{SecretPaths, ZnodePath, listed, printable};
+use treekeeper_model::{SecretPaths, ZnodePath, listed, printable};
 
 use super::comparison::Comparison;
 use super::finding::{

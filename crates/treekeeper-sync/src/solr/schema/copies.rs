@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::model::listed;
+use treekeeper_model::listed;
 
 use super::definition::Schema;
 use super::field::{Family, Field};

@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::model::listed;
+use treekeeper_model::listed;
 
 use crate::solr::xml::Element;
 

@@ -6,7 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use serde_json::Value;
-use treekeeper_model::model::{Revision, printable};
+use treekeeper_model::{Revision, printable};
 
 use super::form::Form;
 use crate::solr::api::{COLLECTIONS, Nodes};

@@ -4,7 +4,7 @@ mod reading;
 mod rules;
 
 use serde_json::{Value, json};
-use treekeeper_model::model::{SecretPaths, ZnodePath};
+use treekeeper_model::{SecretPaths, ZnodePath};
 
 use super::index::Index;
 use super::{Indexes, SchemaCheck};

@@ -3,8 +3,8 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{DesiredTree, ZnodePath};
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{DesiredTree, ZnodePath};
 use treekeeper_sources::document::{Document, Format};
 use treekeeper_sources::layer::validation::Finding;
 

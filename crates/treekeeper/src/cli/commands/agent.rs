@@ -11,7 +11,7 @@ use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::Nothing;
 use treekeeper_daemon::agent::{self, Agent, Preview};
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use crate::cli::flags::LegacyAgentArgs;
 use crate::cli::foreground::{end_by, report_checked};

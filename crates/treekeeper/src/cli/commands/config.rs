@@ -11,7 +11,7 @@ use treekeeper_app::app::config::{self, ConfigReport, Origin, ValueReport};
 use treekeeper_app::app::service::check;
 use treekeeper_app::app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::report::exit::Exit;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use crate::cli::global::{Global, flag_of};
 use crate::cli::reply::{self, print_ok, print_script};

@@ -8,7 +8,7 @@ use std::time::{Duration, Instant};
 use clap::Args;
 use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
-use treekeeper_model::model::shell_word;
+use treekeeper_model::shell_word;
 
 #[cfg(feature = "serve")]
 use crate::cli::demo::dashboard::Dashboard;

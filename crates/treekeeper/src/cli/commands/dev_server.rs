@@ -19,7 +19,7 @@ use treekeeper_app::app::settings::Settings;
 use treekeeper_app::git;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::exit::Exit;
-use treekeeper_model::model::{DesiredTree, printable, quoted};
+use treekeeper_model::{DesiredTree, printable, quoted};
 
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;

@@ -8,7 +8,7 @@ use treekeeper_core::explain;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::page::{self, Catalogue, EntryReport, ExitPage};
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;

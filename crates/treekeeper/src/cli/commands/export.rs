@@ -22,7 +22,7 @@ use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{Layout, RESERVED_ROOTS, ZnodePath, listed, phrase, printable};
+use treekeeper_model::{Layout, RESERVED_ROOTS, ZnodePath, listed, phrase, printable};
 use treekeeper_sources::layer::{ExportedFiles, Rules};
 use treekeeper_sources::treefile::{Exported, LeftOut, PrintOptions, statements};
 use treekeeper_sync::operation::Timestamp;

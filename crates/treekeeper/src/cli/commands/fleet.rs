@@ -10,7 +10,7 @@ use treekeeper_app::app::service::fleet;
 use treekeeper_app::app::{Problem, duration};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet::FleetReport;
-use treekeeper_model::model::{Revision, listed, printable, quoted};
+use treekeeper_model::{Revision, listed, printable, quoted};
 
 use crate::cli::global::Global;
 use crate::cli::reply::print_ok;

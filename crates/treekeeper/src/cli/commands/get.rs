@@ -9,7 +9,7 @@ use treekeeper_app::app::session::on_session;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::absolute;
-use treekeeper_model::model::write_json;
+use treekeeper_model::write_json;
 
 use crate::cli::global::Global;
 use crate::cli::reply;

@@ -8,7 +8,7 @@ use treekeeper_app::app::inspect::children;
 use treekeeper_app::app::session::on_session;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::live_path;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use crate::cli::global::Global;
 use crate::cli::reply;

@@ -10,7 +10,7 @@ use serde::Serialize;
 use treekeeper_app::app::Problem;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
-use treekeeper_model::model::printable;
+use treekeeper_model::printable;
 
 use crate::cli::global::Global;
 use crate::cli::reply::{print_ok, print_script};

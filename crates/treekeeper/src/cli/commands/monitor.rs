@@ -13,7 +13,7 @@ use treekeeper_core::report::published::Published;
 use treekeeper_core::report::status::MonitorReport;
 #[cfg(feature = "agent")]
 use treekeeper_daemon::agent::wrong_file;
-use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_sync::convergence::monitor::{self, DeployThresholds, Finding, Level, Status};
 use treekeeper_sync::operation::{Depth, Timestamp};
 

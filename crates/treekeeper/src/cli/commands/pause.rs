@@ -5,7 +5,7 @@ use treekeeper_app::app::Problem;
 use treekeeper_app::app::duration::until;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
-use treekeeper_model::model::pauses::Hold;
+use treekeeper_model::pauses::Hold;
 use treekeeper_sync::action::{Action, PauseBody};
 use treekeeper_sync::operation::Timestamp;
 

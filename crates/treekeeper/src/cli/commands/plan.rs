@@ -13,7 +13,7 @@ use treekeeper_core::report::Line;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::hint::Scope;
-use treekeeper_model::model::phrase;
+use treekeeper_model::phrase;
 use treekeeper_sync::action::Overrides;
 
 use crate::cli::client::{call, show_with};

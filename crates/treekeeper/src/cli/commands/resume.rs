@@ -4,7 +4,7 @@ use clap::Args;
 use treekeeper_app::app::Problem;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
-use treekeeper_model::model::pauses::Hold;
+use treekeeper_model::pauses::Hold;
 use treekeeper_sync::action::{Action, PauseBody, ResumeBody};
 use treekeeper_sync::operation::Timestamp;
 

@@ -11,7 +11,7 @@ use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::code::Code;
-use treekeeper_model::model::remedy::Fix;
+use treekeeper_model::remedy::Fix;
 use treekeeper_sources::treefile::PrintOptions;
 
 use crate::cli::global::Global;

@@ -8,8 +8,8 @@ use treekeeper_app::app::Problem;
 use treekeeper_app::app::session::on_session;
 use treekeeper_app::zk;
 use treekeeper_core::report::exit::Exit;
-use treekeeper_model::model::cluster::{HOSTS_PATH, RosterEntry};
-use treekeeper_model::model::{Text, Value, ZnodePath};
+use treekeeper_model::cluster::{HOSTS_PATH, RosterEntry};
+use treekeeper_model::{Text, Value, ZnodePath};
 use treekeeper_sync::exchange::remember_host;
 
 use super::stage::{COMMIT_TIME, DemoEnvironment};

@@ -51,7 +51,7 @@ impl Fleet {
             environment.run(
                 &format!(
                     "treekeeper sync --zookeeper {}",
-                    treekeeper_model::model::shell_word(&connect)
+                    treekeeper_model::shell_word(&connect)
                 ),
                 "never",
             )?;

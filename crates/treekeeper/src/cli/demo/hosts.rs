@@ -8,8 +8,8 @@ use treekeeper_app::app::Problem;
 use treekeeper_app::app::settings::agent::AgentSettings;
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_daemon::agent::Agent;
-use treekeeper_model::model::ClusterVersion;
-use treekeeper_model::model::cluster::ClusterReading;
+use treekeeper_model::ClusterVersion;
+use treekeeper_model::cluster::ClusterReading;
 
 use crate::cli::runtime::block_on_to_the_end;
 

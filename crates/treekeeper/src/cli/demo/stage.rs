@@ -16,8 +16,8 @@ use treekeeper_app::app::settings::Settings;
 use treekeeper_app::app::settings::agent::AgentSettings;
 use treekeeper_app::git::GitError;
 use treekeeper_app::zk::{self, Playground, SessionOptions};
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::{printable, shell_word};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::{printable, shell_word};
 use treekeeper_sync::operation::Depth;
 
 use super::follower::DemoDaemon;

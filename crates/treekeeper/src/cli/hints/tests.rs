@@ -5,7 +5,7 @@ use std::path::Path;
 
 use clap::Parser;
 use clap::error::ErrorKind;
-use treekeeper_model::model::CommandLine;
+use treekeeper_model::CommandLine;
 
 use super::*;
 use crate::cli::arguments::Arguments;

@@ -1,6 +1,6 @@
 //! A live tree without a server.
 
-use treekeeper_model::model::{DataVersion, DesiredTree, LiveNode, LiveTree, Zxid};
+use treekeeper_model::{DataVersion, DesiredTree, LiveNode, LiveTree, Zxid};
 
 /// Returns the tree as it would be read from a server; every `step`-th node has other data.
 pub fn live_tree(desired: &DesiredTree, step: usize) -> LiveTree {

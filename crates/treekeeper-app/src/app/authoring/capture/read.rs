@@ -3,7 +3,7 @@
 use std::path::Path;
 use std::sync::Arc;
 
-use treekeeper_model::model::{Layout, SecretPaths, SharedBytes, file_path};
+use treekeeper_model::{Layout, SecretPaths, SharedBytes, file_path};
 use treekeeper_sources::capture::WorkingCopy;
 use treekeeper_sources::layer::{self, DeclaredMount, EncryptedFiles, Rules};
 use treekeeper_sources::treefile::{Diagnostic, FileValues, SourceFile};

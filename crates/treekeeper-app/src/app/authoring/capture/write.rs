@@ -9,7 +9,7 @@ use std::os::unix::fs::OpenOptionsExt;
 use std::path::{Path, PathBuf};
 
 use treekeeper_model::code::Code;
-use treekeeper_model::model::{SharedBytes, printable};
+use treekeeper_model::{SharedBytes, printable};
 
 use crate::app::files::file_error::FileError;
 use crate::app::problem::Problem;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use futures_util::stream::{self, StreamExt};
 use treekeeper_core::adoption::{AdoptedSubtree, Adopter, Skipped, Survey};
 use treekeeper_core::report::acl_rules::ExportedRules;
-use treekeeper_model::model::acl::Identity;
-use treekeeper_model::model::{
+use treekeeper_model::acl::Identity;
+use treekeeper_model::{
     LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, Subtrees, Tree,
     ZnodePath,
 };

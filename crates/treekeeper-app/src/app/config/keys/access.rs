@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
-use treekeeper_model::model::acl_rules::{AclMode, SELF};
+use treekeeper_model::acl_rules::{AclMode, SELF};
 
 use super::SecretPlace;
 

@@ -23,9 +23,9 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
-use treekeeper_model::model::cluster::LockStyle;
-use treekeeper_model::model::secret::SecretNames;
-use treekeeper_model::model::{AllowKind, Bump, Mount, OnDrift, Overlay};
+use treekeeper_model::cluster::LockStyle;
+use treekeeper_model::secret::SecretNames;
+use treekeeper_model::{AllowKind, Bump, Mount, OnDrift, Overlay};
 
 use crate::zk::SessionOptions;
 

@@ -5,8 +5,8 @@ use std::path::PathBuf;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
-use treekeeper_model::model::Layers;
-use treekeeper_model::model::backup::BACKUP_BYTES_MAX;
+use treekeeper_model::Layers;
+use treekeeper_model::backup::BACKUP_BYTES_MAX;
 use treekeeper_sources::treefile::ParseLimits;
 use treekeeper_sync::plan::{BatchLimits, DeleteBudget, JUTE_MAXBUFFER};
 

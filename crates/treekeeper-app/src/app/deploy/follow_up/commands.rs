@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 
 use treekeeper_core::controller::steps::commit_of;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::follow_up::StepResult;
-use treekeeper_model::model::{Revision, SecretPaths, ZnodePath, printable};
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::follow_up::StepResult;
+use treekeeper_model::{Revision, SecretPaths, ZnodePath, printable};
 use treekeeper_sync::operation::{Hook, Receipt};
 use treekeeper_sync::plan::Plan;
 

@@ -3,9 +3,9 @@
 mod commands;
 
 use treekeeper_core::controller::Round;
-use treekeeper_model::model::cluster::ClusterReading;
-use treekeeper_model::model::follow_up::{FollowUpStep, Owed};
-use treekeeper_model::model::skipped::SkippedReplicas;
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::follow_up::{FollowUpStep, Owed};
+use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::solr::{self, CatchUp};
 

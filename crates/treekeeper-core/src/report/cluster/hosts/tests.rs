@@ -1,7 +1,7 @@
 //! The table of hosts, as text.
 
-use treekeeper_model::model::cluster::{Drained, Fleet, HostsNode, Rollout};
-use treekeeper_model::model::{DataVersion, Observed, Text};
+use treekeeper_model::cluster::{Drained, Fleet, HostsNode, Rollout};
+use treekeeper_model::{DataVersion, Observed, Text};
 
 use super::*;
 use crate::observation::ClusterObservation;

@@ -1,7 +1,7 @@
 //! The one-sentence summary of a cluster's state.
 
-use treekeeper_model::model::cluster::{ClusterReading, Host, Phase};
-use treekeeper_model::model::{ClusterVersion, printable};
+use treekeeper_model::cluster::{ClusterReading, Host, Phase};
+use treekeeper_model::{ClusterVersion, printable};
 use treekeeper_sync::gate::{self, Blocker, HostConvergence, Policy};
 
 use crate::report::hosts::missing;

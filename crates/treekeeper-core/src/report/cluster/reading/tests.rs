@@ -1,7 +1,7 @@
 //! The sentence, the rows and the JSON of a reading.
 
-use treekeeper_model::model::cluster::{HostsNode, StateNode};
-use treekeeper_model::model::{DataVersion, Observed, Text};
+use treekeeper_model::cluster::{HostsNode, StateNode};
+use treekeeper_model::{DataVersion, Observed, Text};
 use treekeeper_sync::plan::Counts;
 
 use super::*;

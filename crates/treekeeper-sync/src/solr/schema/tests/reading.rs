@@ -1,7 +1,7 @@
 //! A field is found wherever Solr finds it, and only certain knowledge blocks.
 
 use insta::assert_snapshot;
-use treekeeper_model::model::{SecretPaths, ZnodePath};
+use treekeeper_model::{SecretPaths, ZnodePath};
 
 use super::{INT, Index, Indexes, SchemaCheck, TYPES, files, include, messages, price, status};
 use crate::solr::cloud::OwnFiles;

@@ -1,7 +1,7 @@
 //! Every change is judged by a rule, known to be harmless, or named as not checked.
 
 use insta::assert_snapshot;
-use treekeeper_model::model::SecretPaths;
+use treekeeper_model::SecretPaths;
 
 use super::{check, files, messages};
 use crate::solr::abridged;

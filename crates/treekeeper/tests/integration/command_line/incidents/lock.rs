@@ -2,7 +2,7 @@
 
 use insta::assert_snapshot;
 use treekeeper_app::zk::{CandidateRemoval, Session, SessionOptions, break_candidate, contenders};
-use treekeeper_model::model::cluster::LockStyle;
+use treekeeper_model::cluster::LockStyle;
 
 use crate::support::fixture::{Fixture, Frozen};
 use crate::support::locks::{OtherClientLock, Style};

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::model::{OnDrift, Ownership, OwnershipRule, RuleSource, Share};
+use treekeeper_model::{OnDrift, Ownership, OwnershipRule, RuleSource, Share};
 use treekeeper_sync::operation::{Mode, Outcome};
 use treekeeper_testkit::random::Random;
 

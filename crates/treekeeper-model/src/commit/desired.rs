@@ -1,0 +1,154 @@
+//! The desired tree: the znodes that the files of a commit define.
+//!
+//! A *managed root* is a subtree that treekeeper syncs: a top-level znode of a tree file, or the target of a mount.
+
+use std::collections::BTreeMap;
+use std::ops::Bound;
+use std::sync::Arc;
+
+use serde::{Deserialize, Serialize};
+
+use super::acl_rules::AclRule;
+use super::allowance::Allowance;
+use crate::{Encrypted, Ownership, SharedBytes, Tree, ZnodePath};
+
+/// The deletions that a sync may make in a managed root, depending on the kind of file that defines it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, Serialize, Deserialize)]
+pub enum RootScope {
+    /// A `.zk` file defines the root: znodes below it that no file defines are deleted.
+    Trim,
+    /// Only overlays define the root: no znode below it is ever deleted.
+    Keep,
+    /// As `Keep`, and the properties that the overlays don't set stay as well.
+    Add,
+}
+
+/// A node that the files define: its encoded data (`codec::encode`).
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct DesiredNode {
+    /// The bytes to store: canonical JSON or the raw bytes of a lone `string_value`.
+    pub data: SharedBytes,
+}
+
+/// The tree that a commit defines.
+#[derive(Clone, Debug)]
+pub struct DesiredTree {
+    /// The nodes; the root's data are empty and never written.
+    pub tree: Tree<DesiredNode>,
+    /// The scope of each managed root, by its path without the leading slash. A mount within a root is not listed.
+    /// Znodes of `tree` outside the roots are only ancestors of a mount.
+    pub roots: Arc<BTreeMap<Box<str>, RootScope>>,
+    /// The subtrees whose data are compared byte by byte, sorted by path.
+    pub mounted: Vec<Mounted>,
+    /// The rules for znodes that belong to applications; they take precedence over `tree`.
+    pub ownership: Ownership,
+    pub acl_rules: Arc<[AclRule]>,
+    pub allowances: Arc<[Allowance]>,
+    /// The znodes whose data come from encrypted files.
+    pub encrypted: Arc<BTreeMap<ZnodePath, Encrypted>>,
+    /// The strictest `on_drift` of the repository files.
+    pub on_drift: crate::OnDrift,
+}
+
+/// A mount as it is applied: a subtree whose znodes hold the bytes of the repository's files.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Mounted {
+    pub at: ZnodePath,
+    /// Whether znodes below it that no file defines are deleted.
+    pub trims: bool,
+    /// Whether ciphertext and conflict markers in the subtree cause a warning.
+    pub has_content_warnings: bool,
+    /// The first warnings about its files, each one line that is safe to print.
+    pub warnings: Vec<String>,
+    /// Likewise, but only for a plan that changes the subtree.
+    pub change_warnings: Vec<String>,
+}
+
+impl DesiredTree {
+    /// Returns the tree that tree files alone define.
+    pub fn new(tree: Tree<DesiredNode>, roots: Arc<BTreeMap<Box<str>, RootScope>>) -> DesiredTree {
+        DesiredTree {
+            tree,
+            roots,
+            mounted: Vec::new(),
+            ownership: Ownership::default(),
+            acl_rules: Arc::default(),
+            allowances: Arc::default(),
+            encrypted: Arc::default(),
+            on_drift: crate::OnDrift::default(),
+        }
+    }
+
+    /// Returns whether every encrypted file was decrypted.
+    pub fn is_decrypted(&self) -> bool {
+        self.encrypted.values().all(|it| it.plaintext.fault().is_none())
+    }
+
+    /// Registers a mount whose znodes are in the tree; mounts above it must be registered first.
+    pub fn add_mount(&mut self, mounted: Mounted) {
+        let trims = |root: &str| self.roots.get(root) == Some(&RootScope::Trim);
+        if !mounted.at.prefixes().any(trims) {
+            let scope = if mounted.trims {
+                RootScope::Trim
+            } else {
+                RootScope::Keep
+            };
+            Arc::make_mut(&mut self.roots).insert(mounted.at.as_str()[1..].into(), scope);
+        }
+        self.mounted.push(mounted);
+    }
+
+    /// Returns the name in `roots` under which a path is managed, the longest if there are several.
+    pub fn root_of<'a>(&self, path: &'a ZnodePath) -> Option<&'a str> {
+        let is_root = |name: &&str| self.roots.contains_key(*name);
+        if self.mounted.is_empty() {
+            path.names().next().filter(is_root)
+        } else {
+            path.prefixes().rev().find(is_root)
+        }
+    }
+
+    /// Returns whether a root of another commit, named as in `roots`, is a managed root or lies within one.
+    pub fn defines(&self, root: &str) -> bool {
+        self.roots.contains_key(root) || self.root_of(&ZnodePath::root().join(root)).is_some()
+    }
+
+    /// Returns the roots whose names start with the top-level name of `path`: all roots above or below it, and a few
+    /// others.
+    pub fn roots_near<'a>(&'a self, path: &'a ZnodePath) -> impl Iterator<Item = (&'a str, RootScope)> {
+        let top = path.names().next().unwrap_or_default();
+        let later = self
+            .roots
+            .range::<str, _>((Bound::Included(top), Bound::Unbounded));
+        later.map_while(move |(root, scope)| root.starts_with(top).then_some((&**root, *scope)))
+    }
+
+    /// Returns whether the data at a path come from a mount.
+    pub fn is_mounted(&self, path: &ZnodePath) -> bool {
+        self.mounted.iter().any(|mounted| path.is_within(&mounted.at))
+    }
+}
+
+/// One source's contribution to a znode.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Part {
+    /// No data: the znode is only an ancestor of a znode that the source defines.
+    AncestorOnly,
+    /// The properties of a tree file, as canonical JSON.
+    Properties(SharedBytes),
+    /// A lone `string_value` that is a byte string.
+    Bytes(SharedBytes),
+    /// Any other lone `string_value`, as a JSON object: the stored data depend on the other files.
+    Lone(SharedBytes),
+    /// A mounted directory, with the bytes of its data file if it has one.
+    Directory(Option<SharedBytes>),
+    /// A mounted file, or a key of one.
+    File(SharedBytes),
+}
+
+impl Part {
+    /// Returns whether a tree file defines the znode.
+    pub fn is_defined(&self) -> bool {
+        matches!(self, Part::Properties(_) | Part::Bytes(_) | Part::Lone(_))
+    }
+}

@@ -1,0 +1,469 @@
+//! The stored form of follow-ups: the steps that make an application load the data that an operation wrote.
+//!
+//! An operation creates a record of its steps in its first transaction, so no crash loses them. Records are only
+//! created under the lock, and only changed or deleted by the holder of the claim, so the two never conflict.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::fmt;
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::history::Kind;
+use super::skipped::SkippedReplicas;
+use crate::{NAMED_BRIEF_MAX, Observed, RecordFault, Revision, ZnodePath, listed, printable};
+
+/// The path prefix of all follow-up znodes.
+pub const FOLLOW_UP_PREFIX: &str = "/treekeeper/follow-up-";
+/// The path prefix of a record of pending steps.
+pub const OWED_PREFIX: &str = "/treekeeper/follow-up-owed-";
+/// The ephemeral znode of the process that runs the pending steps.
+pub const CLAIM_PATH: &str = "/treekeeper/follow-up-claim";
+/// The znode of the [`FailureLog`].
+pub const FAILURES_PATH: &str = "/treekeeper/follow-up-failures";
+
+/// The maximum size of the changed paths that a record keeps for one hook.
+const PATHS_BYTES_MAX: usize = 64 << 10;
+/// The maximum number of operations in a merged record; it only needs those that still wait for the result.
+const SYNC_IDS_MAX: usize = 8;
+/// The maximum number of failures, which equals the length of the history.
+const FAILURES_MAX: usize = 100;
+/// How often the steps of a rollback are refused before the daemon stops retrying them.
+const REFUSALS_MAX: u32 = 6;
+
+/// The pending steps of one or more operations.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Owed {
+    /// The operations, oldest first.
+    pub sync_ids: Vec<String>,
+    /// The kind of the newest operation.
+    pub kind: Kind,
+    /// Whether any of the operations deployed a new commit, which the steps then judge.
+    pub deploys: bool,
+    pub steps: Vec<FollowUpStep>,
+    /// The last attempt since the newest operation.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub attempt: Option<Attempt>,
+}
+
+/// One pending step.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(tag = "step", rename_all = "kebab-case")]
+pub enum FollowUpStep {
+    Reload(Reload),
+    /// The required `[[after_sync]]` commands with exactly these globs. Their `run` can be corrected while the step is
+    /// pending.
+    Hook {
+        globs: Vec<String>,
+        paths: BTreeSet<ZnodePath>,
+    },
+}
+
+/// The reload of the Solr collections that use a configset.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Reload {
+    pub configset: ZnodePath,
+    /// The cores that Solr could not load before the write.
+    #[serde(default)]
+    pub failed_before: BTreeSet<String>,
+    /// Whether a collection was down on live nodes before the write.
+    #[serde(default)]
+    pub was_down: bool,
+    /// The collections that an earlier attempt has reloaded.
+    #[serde(default)]
+    pub done: BTreeSet<String>,
+    /// The search handlers that must answer after the reload, each with the collection in which it answered before.
+    /// `None` cancels the check of an older record.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub handlers: BTreeMap<String, Option<String>>,
+    /// The handlers that could not be tried before the write, each with its collection.
+    #[serde(default, skip_serializing_if = "BTreeMap::is_empty")]
+    pub untried_handlers: BTreeMap<String, String>,
+    /// Whether the files are those of a new commit, which gets no verdict while `/select` or a ping fails.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub is_of_new_commit: bool,
+    /// The handlers that were seen to fail without proof against the commit, and have not answered since.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub doubted_handlers: BTreeSet<String>,
+    /// Whether an override has let the schema break the index, so that old documents can cause server errors.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub awaits_reindex: bool,
+    /// Whether Solr has refused the files, and no replica has loaded them.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub never_loaded: bool,
+}
+
+impl Reload {
+    /// Returns the plain reload for a configset.
+    pub fn new(configset: ZnodePath) -> Reload {
+        Reload {
+            configset,
+            failed_before: BTreeSet::new(),
+            was_down: false,
+            done: BTreeSet::new(),
+            handlers: BTreeMap::new(),
+            untried_handlers: BTreeMap::new(),
+            is_of_new_commit: false,
+            doubted_handlers: BTreeSet::new(),
+            awaits_reindex: false,
+            never_loaded: false,
+        }
+    }
+
+    /// Adds the reload that a later operation of this kind owes for the same configset.
+    fn add_newer(&mut self, newer: Reload, kind: Kind) {
+        // Collections that were reloaded before the newer write must be reloaded again.
+        self.done = newer.done;
+        self.never_loaded = newer.never_loaded;
+        self.awaits_reindex |= newer.awaits_reindex;
+        self.is_of_new_commit |= newer.is_of_new_commit;
+
+        // A heal or a restore keeps the commit, and so the doubts about it.
+        if kind == Kind::Rollback {
+            self.is_of_new_commit = newer.is_of_new_commit;
+            self.doubted_handlers.clear();
+        } else if kind.is_deployment() {
+            self.doubted_handlers
+                .retain(|name| !newer.handlers.contains_key(name));
+        }
+        self.doubted_handlers.extend(newer.doubted_handlers);
+
+        // For each handler, the newer record's entry wins.
+        self.untried_handlers
+            .retain(|name, _| !newer.handlers.contains_key(name));
+        self.untried_handlers.extend(newer.untried_handlers);
+        self.handlers.extend(newer.handlers);
+    }
+}
+
+/// An attempt that left steps pending.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Attempt {
+    pub at: Timestamp,
+    /// Safe to print.
+    pub reason: String,
+    /// The refused commit, if every remaining step was refused. The record stays so that the next commit, which may
+    /// change other files, cannot pass with the refused files.
+    #[serde(default)]
+    pub refused: Option<Revision>,
+    /// How often the steps have run since the newest operation.
+    #[serde(default)]
+    pub count: u32,
+    /// How many of these runs were refused after a rollback.
+    #[serde(default)]
+    pub refusals: u32,
+}
+
+/// The result of one step; every text is safe to print.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum StepResult {
+    Done,
+    /// The step failed, but it already failed before the write.
+    BrokenBefore(String),
+    /// There is no evidence for or against the change.
+    NoVerdict(String),
+    Refused(String),
+}
+
+/// The last steps that failed, oldest first.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct FailureLog {
+    pub failures: Vec<StepFailure>,
+}
+
+/// A reload or an `[[after_sync]]` command that failed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct StepFailure {
+    /// The operations that the step followed, oldest first.
+    pub sync_ids: Vec<String>,
+    /// The deployed commit.
+    pub commit: Option<Revision>,
+    pub step: String,
+    pub reason: String,
+    pub at: Timestamp,
+    /// False for an optional command, and for a collection that was broken before.
+    pub is_refusal: bool,
+    /// Whether the step has not succeeded since.
+    pub is_open: bool,
+}
+
+/// The follow-up records that a cluster stores.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct FollowUps {
+    /// The paths of the records, oldest first.
+    pub records: Vec<String>,
+    /// The records, merged.
+    pub owed: Observed<Option<Owed>>,
+    pub log: Observed<FailureLog>,
+    pub skipped: Observed<SkippedReplicas>,
+}
+
+impl Owed {
+    /// Returns the data to store.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("a record is plain JSON"))
+    }
+
+    /// Merges a newer record into this one. Failures from before the older write count for both records.
+    fn merged_with_newer(mut self, newer: Owed) -> Owed {
+        for step in newer.steps {
+            let same = self.steps.iter_mut().find(|it| it.name() == step.name());
+            match (same, step) {
+                (Some(FollowUpStep::Reload(older)), FollowUpStep::Reload(reload)) => {
+                    older.add_newer(reload, newer.kind);
+                }
+                (Some(FollowUpStep::Hook { paths, .. }), FollowUpStep::Hook { paths: newer, .. }) => {
+                    paths.extend(newer);
+                    // If the list is too large, the deepest paths are replaced by their parents.
+                    *paths = bounded(std::mem::take(paths));
+                }
+                (_, step) => self.steps.push(step),
+            }
+        }
+
+        self.sync_ids.retain(|id| !newer.sync_ids.contains(id));
+        self.sync_ids.extend(newer.sync_ids);
+        self.sync_ids
+            .drain(..self.sync_ids.len().saturating_sub(SYNC_IDS_MAX));
+
+        Owed {
+            kind: newer.kind,
+            deploys: self.deploys || newer.deploys,
+            attempt: newer.attempt,
+            ..self
+        }
+    }
+
+    /// Returns the steps that are reloads.
+    pub fn reloads(&self) -> Vec<&Reload> {
+        let reloads = self.steps.iter().filter_map(|step| match step {
+            FollowUpStep::Reload(reload) => Some(reload),
+            FollowUpStep::Hook { .. } => None,
+        });
+        reloads.collect()
+    }
+
+    /// Returns the refused commit, if every remaining step was refused.
+    pub fn refused(&self) -> Option<&Revision> {
+        self.attempt.as_ref()?.refused.as_ref()
+    }
+}
+
+impl Attempt {
+    /// Returns whether only an operator's command runs the steps again.
+    pub fn is_last_automatic(&self) -> bool {
+        self.refusals >= REFUSALS_MAX
+    }
+}
+
+impl FollowUpStep {
+    /// Returns the step of a hook. Paths that do not fit into a record are replaced by their ancestors.
+    pub fn hook(globs: Vec<String>, paths: BTreeSet<ZnodePath>) -> FollowUpStep {
+        let paths = bounded(paths);
+        FollowUpStep::Hook { globs, paths }
+    }
+
+    /// Returns the name that identifies the step; safe to print.
+    pub fn name(&self) -> String {
+        let name = match self {
+            FollowUpStep::Reload(reload) => format!("the reload for {}", reload.configset.as_str()),
+            FollowUpStep::Hook { globs, .. } => format!("the after_sync command for {}", globs.join(" ")),
+        };
+        printable(&name).into_owned()
+    }
+}
+
+fn bounded(mut paths: BTreeSet<ZnodePath>) -> BTreeSet<ZnodePath> {
+    let depth = |path: &ZnodePath| path.names().count();
+    while paths.iter().map(|path| path.as_str().len()).sum::<usize>() > PATHS_BYTES_MAX {
+        let deepest = paths.iter().map(depth).max();
+        let wider = |path: ZnodePath| match path.parent() {
+            Some(parent) if Some(depth(&path)) == deepest => parent,
+            _ => path,
+        };
+        paths = paths.into_iter().map(wider).collect();
+    }
+    paths
+}
+
+impl FailureLog {
+    /// Returns the data to store.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the log is plain JSON"))
+    }
+
+    /// Records that a step has succeeded.
+    pub fn close(&mut self, step: &str) {
+        for failure in &mut self.failures {
+            if failure.step == step {
+                failure.is_open = false;
+            }
+        }
+    }
+
+    /// Records a failure, replacing the failure of an earlier attempt for the same operations.
+    pub fn add(&mut self, failure: StepFailure) {
+        self.close(&failure.step);
+        self.failures.retain(|old| {
+            (&old.step, &old.sync_ids, &old.commit) != (&failure.step, &failure.sync_ids, &failure.commit)
+        });
+        self.failures.push(failure);
+        if self.failures.len() > FAILURES_MAX {
+            let oldest = self.failures.iter().position(|it| !it.is_open);
+            self.failures.remove(oldest.unwrap_or(0));
+        }
+    }
+
+    /// Returns the failures that followed an operation.
+    pub fn after<'a>(&'a self, sync_id: &'a str) -> impl Iterator<Item = &'a StepFailure> {
+        let is_last = move |it: &&StepFailure| it.sync_ids.last().is_some_and(|id| id == sync_id);
+        self.failures.iter().filter(is_last)
+    }
+}
+
+impl fmt::Display for StepFailure {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.write_str(&printable(&self.reason))
+    }
+}
+
+impl FollowUps {
+    /// Returns the follow-ups of a cluster that has no such znodes.
+    pub fn absent() -> FollowUps {
+        FollowUps {
+            records: Vec::new(),
+            owed: Observed::Known(None),
+            log: Observed::Known(FailureLog::default()),
+            skipped: Observed::Known(SkippedReplicas::default()),
+        }
+    }
+
+    /// Adds the data of a record that is newer than all records added so far.
+    pub fn add_record(&mut self, path: String, data: &[u8]) {
+        if let Observed::Known(older) = &mut self.owed {
+            self.owed = match (Observed::<Owed>::parse(&path, data), older.take()) {
+                (Observed::Known(newer), Some(older)) => {
+                    Observed::Known(Some(older.merged_with_newer(newer)))
+                }
+                (Observed::Known(first), None) => Observed::Known(Some(first)),
+                (Observed::Unreadable { fault, .. }, _) => fault.into(),
+            };
+        }
+        self.records.push(path);
+    }
+
+    /// Returns the steps that are known to be owed.
+    pub fn known_owed(&self) -> Option<&Owed> {
+        self.owed.known().ok()?.as_ref()
+    }
+
+    /// Returns the record of skipped replicas, if it is known to name any.
+    pub fn known_skipped(&self) -> Option<&SkippedReplicas> {
+        self.skipped
+            .known()
+            .ok()
+            .filter(|skipped| !skipped.configsets.is_empty())
+    }
+
+    /// Returns the faults of all these records.
+    pub fn faults(&self) -> impl Iterator<Item = &RecordFault> {
+        self.owed
+            .fault()
+            .into_iter()
+            .chain(self.log.fault())
+            .chain(self.skipped.fault())
+    }
+
+    /// Returns a sentence about the pending steps, unless only the refusal of the commit `failed` remains.
+    pub fn due(&self, failed: Option<&Revision>) -> Option<String> {
+        let owed = match self.owed.known() {
+            Ok(owed) => owed.as_ref()?,
+            Err(RecordFault::Damaged(path, _)) => {
+                let path = printable(path.as_str());
+                return Some(format!("{path} holds a step that this release does not know"));
+            }
+            Err(denied) => return Some(denied.to_string()),
+        };
+        if failed.is_some() && owed.refused() == failed {
+            return None;
+        }
+
+        let names: Vec<String> = owed.steps.iter().map(FollowUpStep::name).collect();
+        let verb = if names.len() == 1 { "is" } else { "are" };
+        let why = owed.attempt.as_ref().map(|attempt| {
+            let end = if attempt.is_last_automatic() {
+                "; automatic retries have ended, so repeat the rollback"
+            } else {
+                ""
+            };
+            format!(": {}{end}", printable(&attempt.reason))
+        });
+        Some(format!(
+            "{} {verb} owed{}",
+            listed(&names, NAMED_BRIEF_MAX),
+            why.unwrap_or_default()
+        ))
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn record(id: &str, kind: Kind, failed_before: &[&str]) -> Vec<u8> {
+        let reload = Reload {
+            failed_before: failed_before.iter().map(|core| (*core).to_owned()).collect(),
+            ..Reload::new(ZnodePath::fixed("/configs/shop"))
+        };
+        let paths = BTreeSet::from([ZnodePath::fixed("/app").join(id)]);
+        Owed {
+            sync_ids: vec![id.to_owned()],
+            kind,
+            deploys: kind == Kind::Sync,
+            steps: vec![
+                FollowUpStep::Reload(reload),
+                FollowUpStep::hook(vec!["/app/**".to_owned()], paths),
+            ],
+            attempt: None,
+        }
+        .to_bytes()
+    }
+
+    #[test]
+    fn a_newer_operation_takes_over_but_cannot_excuse_what_the_older_one_broke() {
+        let mut stored = FollowUps::absent();
+        stored.add_record("a".to_owned(), &record("a", Kind::Sync, &[]));
+        stored.add_record("b".to_owned(), &record("b", Kind::Heal, &["shop_1"]));
+        insta::assert_snapshot!(String::from_utf8(stored.known_owed().unwrap().to_bytes()).unwrap(), @r#"{"sync_ids":["a","b"],"kind":"heal","deploys":true,"steps":[{"step":"reload","configset":"/configs/shop","failed_before":[],"was_down":false,"done":[]},{"step":"hook","globs":["/app/**"],"paths":["/app/a","/app/b"]}]}"#);
+    }
+
+    #[test]
+    fn a_record_of_a_later_release_stays_owed() {
+        let mut stored = FollowUps::absent();
+        stored.add_record("/x".to_owned(), br#"{"steps":[{"step":"restart"}]}"#);
+        assert_eq!(
+            stored.due(None).as_deref(),
+            Some("/x holds a step that this release does not know")
+        );
+    }
+
+    #[test]
+    fn a_record_with_a_name_that_only_a_server_allows_is_read() {
+        let record = String::from_utf8(record("a", Kind::Sync, &[])).unwrap();
+        let mut stored = FollowUps::absent();
+        let record = record
+            .replace("/shop", "/\u{202e}")
+            .replace("/app/a", "/app/\u{202e}");
+        stored.add_record("a".to_owned(), record.as_bytes());
+        assert_eq!(stored.known_owed().unwrap().to_bytes(), record.as_bytes());
+    }
+
+    #[test]
+    fn too_many_paths_become_their_ancestors() {
+        let deep = (0..10_000).map(|number| ZnodePath::fixed("/app/keys").join(&number.to_string()));
+        let paths = bounded(deep.chain([ZnodePath::fixed("/app/one")]).collect());
+        assert_eq!(paths, ["/app/keys", "/app/one"].map(ZnodePath::fixed).into());
+    }
+}

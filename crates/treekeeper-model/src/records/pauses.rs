@@ -1,0 +1,385 @@
+//! Timed pauses. They are stored in the cluster, so that every daemon respects them, and expire automatically.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::iter;
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+
+use super::fleet_stop::FleetStop;
+use super::rewind::REWOUND;
+use crate::{ZnodePath, printable, utc};
+
+/// The znode that stores the pauses.
+pub const PAUSES_PATH: &str = "/treekeeper/pauses";
+/// The maximum number of pauses that operators can have set at once.
+pub const PAUSES_MAX: usize = 100;
+
+/// The end of a pause that lasts until an operator resumes, in the year 2200: every release needs a time there.
+pub const UNTIL_RESUMED: Timestamp = Timestamp::constant(7_258_118_400, 0);
+/// The prefix of the reason of a pause that a restore created.
+pub const RESTORED: &str = "restored from backup ";
+/// The limits on the number of restore pauses and on the size of their paths; beyond either, pauses are merged into
+/// wider ones.
+const RESTORED_MAX: usize = 50;
+const RESTORED_BYTES_MAX: usize = 64 << 10;
+
+/// The activity that a pause suspends, and the pause's end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(tag = "what", rename_all = "kebab-case")]
+pub enum Hold {
+    /// Host deploys, until the next sync.
+    Hosts,
+    /// Self-healing of this znode and its descendants, or of all znodes.
+    Heal {
+        path: Option<ZnodePath>,
+        until: Timestamp,
+    },
+    /// The deployment of new commits by daemons.
+    Sync { until: Timestamp },
+}
+
+/// A pause with an end.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct Pause {
+    #[serde(flatten)]
+    pub hold: Hold,
+    pub by: String,
+    pub reason: Option<String>,
+    /// When the pause began.
+    pub at: Timestamp,
+}
+
+/// The stored pauses of a cluster.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Pauses {
+    pauses: Vec<Pause>,
+    /// At most one record for each cluster of the fleet.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub stops: Vec<FleetStop>,
+}
+
+impl Hold {
+    /// Returns when the pause expires; a pause of the hosts lasts until the next sync instead.
+    pub fn until(&self) -> Option<Timestamp> {
+        match self {
+            Hold::Hosts => None,
+            Hold::Heal { until, .. } | Hold::Sync { until } => Some(*until),
+        }
+    }
+
+    /// Returns whether this pause suspends all the self-healing that `other` suspends.
+    pub fn covers(&self, other: &Hold) -> bool {
+        let Hold::Heal { path, .. } = self else {
+            return false;
+        };
+        let Hold::Heal { path: below, .. } = other else {
+            return false;
+        };
+        path.as_ref()
+            .is_none_or(|path| below.as_ref().is_some_and(|below| below.is_within(path)))
+    }
+
+    /// Returns whether both pauses suspend the same activity, regardless of their ends.
+    fn is_of(&self, other: &Hold) -> bool {
+        match (self, other) {
+            (Hold::Sync { .. }, Hold::Sync { .. }) => true,
+            (Hold::Heal { path, .. }, Hold::Heal { path: other, .. }) => path == other,
+            _ => false,
+        }
+    }
+}
+
+impl Pause {
+    /// Returns whether a daemon has set the pause after a restore of ZooKeeper.
+    pub fn is_of_a_rewind(&self) -> bool {
+        self.reason
+            .as_ref()
+            .is_some_and(|reason| reason.starts_with(REWOUND))
+    }
+
+    fn is_of_a_restore(&self) -> bool {
+        matches!(self.hold, Hold::Heal { .. })
+            && self.reason.as_ref().is_some_and(|it| it.starts_with(RESTORED))
+    }
+
+    /// Returns the subtree whose self-healing is paused.
+    fn path(&self) -> ZnodePath {
+        match &self.hold {
+            Hold::Heal { path: Some(path), .. } => path.clone(),
+            _ => ZnodePath::root(),
+        }
+    }
+
+    /// Returns a copy of this pause that suspends the self-healing of a subtree.
+    fn of_healing(&self, path: ZnodePath, until: Timestamp) -> Pause {
+        let path = Some(path).filter(|path| !path.is_root());
+        Pause {
+            hold: Hold::Heal { path, until },
+            ..self.clone()
+        }
+    }
+
+    /// Describes a pause that begins at `now` and may end an earlier pause; safe to print.
+    pub fn reported_at(&self, now: Timestamp) -> String {
+        let (what, are) = self.what();
+        match self.hold.until() {
+            Some(until) if until <= now => printable(&format!("{what} {are} no longer paused.")).into_owned(),
+            _ => self.reported(),
+        }
+    }
+
+    /// Describes the paused activity, the end, the author and the reason in one sentence; safe to print.
+    pub fn reported(&self) -> String {
+        let (what, are) = self.what();
+        let details = self.details();
+        printable(&format!("{what} {are} paused {details}.")).into_owned()
+    }
+
+    /// Describes the pause as a line of a list.
+    pub fn line(&self) -> String {
+        let (what, _) = self.what();
+        let details = self.details();
+        let (first, rest) = what.split_at(1);
+        printable(&format!("{}{rest} {details}", first.to_lowercase())).into_owned()
+    }
+
+    /// Returns the subject and the verb of the description.
+    fn what(&self) -> (String, &'static str) {
+        match &self.hold {
+            Hold::Hosts => ("The hosts".to_owned(), "are"),
+            Hold::Sync { .. } => ("Automatic syncs".to_owned(), "are"),
+            Hold::Heal { path: None, .. } => ("Self-healing".to_owned(), "is"),
+            Hold::Heal { path: Some(path), .. } => (format!("Self-healing of {path}"), "is"),
+        }
+    }
+
+    /// Describes the end and the origin of the pause; safe to print.
+    pub fn details(&self) -> String {
+        let until = match self.hold.until() {
+            Some(until) if until == UNTIL_RESUMED => "further notice".to_owned(),
+            Some(until) => utc(until),
+            None => "the next sync".to_owned(),
+        };
+        format!(
+            "until {until} {}",
+            super::cluster::hold_origin(&self.by, &utc(self.at), self.reason.as_deref())
+        )
+    }
+}
+
+impl Pauses {
+    /// Returns the data to store.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("it is plain JSON"))
+    }
+
+    /// Returns the pauses that have not expired.
+    pub fn lasting(&self, now: Timestamp) -> impl Iterator<Item = &Pause> {
+        let lasts = move |pause: &&Pause| pause.hold.until().is_some_and(|until| until > now);
+        self.pauses.iter().filter(lasts)
+    }
+
+    /// Returns the pauses with `pause` added, replacing an earlier pause of the same activity. Expired pauses are
+    /// dropped.
+    ///
+    /// Ending the pause of a path that has none ends the pauses below that path.
+    pub fn with(&self, pause: Pause, now: Timestamp) -> Pauses {
+        let is_end = pause.hold.until().is_some_and(|until| until <= now);
+        let ends_below = is_end && !self.lasting(now).any(|other| other.hold.is_of(&pause.hold));
+        let is_replaced =
+            |other: &Pause| other.hold.is_of(&pause.hold) || (ends_below && pause.hold.covers(&other.hold));
+        let others = self.lasting(now).filter(|other| !is_replaced(other));
+        let mut pauses: Vec<Pause> = others.cloned().collect();
+        pauses.push(pause);
+        Pauses {
+            pauses,
+            ..self.clone()
+        }
+    }
+
+    /// Returns the pauses with self-healing of `paths` paused like `pause`; a longer pause of the same path is kept.
+    ///
+    /// Where there are too many paths, their ancestors are paused instead.
+    pub fn with_healing_of(&self, paths: &[ZnodePath], pause: &Pause) -> Pauses {
+        // Drop expired pauses. Only those that restores of backups have set may be merged below.
+        let lasting = self.lasting(pause.at).cloned();
+        let (mut restored, mut pauses): (Vec<Pause>, Vec<Pause>) = lasting.partition(Pause::is_of_a_restore);
+
+        // A pause covers a subtree, so only the topmost paths need one.
+        let all: BTreeSet<&ZnodePath> = paths.iter().collect();
+        let is_top = |path: &&&ZnodePath| {
+            !iter::successors(path.parent(), ZnodePath::parent).any(|ancestor| all.contains(&ancestor))
+        };
+        let until = pause.hold.until().unwrap_or(pause.at);
+        restored.extend(
+            all.iter()
+                .filter(is_top)
+                .map(|path| pause.of_healing((*path).clone(), until)),
+        );
+
+        let bytes = |all: &[Pause]| all.iter().map(|it| it.path().as_str().len()).sum::<usize>();
+        let mut depth = restored
+            .iter()
+            .map(|it| it.path().names().count())
+            .max()
+            .unwrap_or(0);
+        while restored.len() > RESTORED_MAX || bytes(&restored) > RESTORED_BYTES_MAX {
+            restored = merged(restored, depth);
+            depth = depth.saturating_sub(1);
+        }
+
+        pauses.append(&mut restored);
+        Pauses {
+            pauses,
+            ..self.clone()
+        }
+    }
+
+    /// Returns the pauses without those that were added like `pause`.
+    pub fn without(&self, pause: &Pause) -> Pauses {
+        let others = self
+            .pauses
+            .iter()
+            .filter(|it| (it.at, &it.by) != (pause.at, &pause.by));
+        Pauses {
+            pauses: others.cloned().collect(),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the pauses with the record of a stop or resume of several clusters added.
+    pub fn with_stop(&self, stop: FleetStop) -> Pauses {
+        Pauses {
+            stops: stop.replacing(&self.stops),
+            ..self.clone()
+        }
+    }
+
+    /// Returns the number of pauses that operators have set.
+    pub fn operator_pause_count(&self) -> usize {
+        self.pauses.iter().filter(|it| !it.is_of_a_restore()).count()
+    }
+
+    /// Returns when the pause of automatic syncs ends, if there is one.
+    pub fn syncing_until(&self, now: Timestamp) -> Option<Timestamp> {
+        let syncing = |pause: &Pause| match pause.hold {
+            Hold::Sync { until } => Some(until),
+            _ => None,
+        };
+        self.lasting(now).filter_map(syncing).max()
+    }
+
+    /// Returns when the pause of all self-healing ends, if there is one.
+    pub fn healing_until(&self, now: Timestamp) -> Option<Timestamp> {
+        let healing = |pause: &Pause| match &pause.hold {
+            Hold::Heal { path: None, until } => Some(*until),
+            _ => None,
+        };
+        self.lasting(now).filter_map(healing).max()
+    }
+
+    /// Returns [`Pauses::heal_paused_paths`], and the root if all self-healing is paused.
+    pub fn unhealed_subtrees(&self, now: Timestamp) -> Vec<ZnodePath> {
+        let all = self.healing_until(now).map(|_| ZnodePath::root());
+        self.heal_paused_paths(now).into_iter().chain(all).collect()
+    }
+
+    /// Returns the roots of the subtrees whose self-healing is paused.
+    pub fn heal_paused_paths(&self, now: Timestamp) -> Vec<ZnodePath> {
+        let path = |pause: &Pause| match &pause.hold {
+            Hold::Heal { path, .. } => path.clone(),
+            _ => None,
+        };
+        self.lasting(now).filter_map(path).collect()
+    }
+}
+
+/// Merges the pauses into one for each subtree of at most this depth. A merged pause lasts as long as the longest pause
+/// that it replaces and belongs to the oldest, so that a restore that ends its own pause ends no other.
+fn merged(pauses: Vec<Pause>, depth: usize) -> Vec<Pause> {
+    let mut by_path: BTreeMap<ZnodePath, Pause> = BTreeMap::new();
+    for pause in pauses {
+        let path = pause
+            .path()
+            .names()
+            .take(depth)
+            .fold(ZnodePath::root(), |path, name| path.join(name));
+        let other = by_path.get(&path).unwrap_or(&pause);
+        let until = other.hold.until().max(pause.hold.until()).unwrap_or(pause.at);
+        let oldest = if other.at <= pause.at { other } else { &pause };
+        let merged = oldest.of_healing(path.clone(), until);
+        by_path.insert(path, merged);
+    }
+    by_path.into_values().collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn at(second: i64) -> Timestamp {
+        Timestamp::from_second(second).unwrap()
+    }
+
+    fn pause(hold: Hold) -> Pause {
+        Pause {
+            hold,
+            by: "jim".to_owned(),
+            reason: Some("a drill".to_owned()),
+            at: at(0),
+        }
+    }
+
+    #[test]
+    fn pauses_end_by_themselves_and_replace_each_other() {
+        let heal = |path: Option<&'static str>, until| {
+            pause(Hold::Heal {
+                path: path.map(ZnodePath::fixed),
+                until: at(until),
+            })
+        };
+        let pauses = Pauses::default()
+            .with(pause(Hold::Sync { until: at(500) }), at(0))
+            .with(pause(Hold::Sync { until: at(100) }), at(0))
+            .with(heal(Some("/a"), 50), at(0))
+            .with(heal(None, 70), at(0));
+        let pauses: Pauses = serde_json::from_slice(&pauses.to_bytes()).unwrap();
+        assert_eq!(pauses.syncing_until(at(99)), Some(at(100)));
+        assert_eq!(pauses.syncing_until(at(100)), None);
+        assert_eq!(pauses.healing_until(at(1)), Some(at(70)));
+        assert_eq!(pauses.heal_paused_paths(at(49)), [ZnodePath::fixed("/a")]);
+        assert_eq!(pauses.heal_paused_paths(at(50)), []);
+        assert_eq!(pauses.with(heal(None, 99), at(80)).operator_pause_count(), 2);
+        let said: Vec<String> = pauses.lasting(at(1)).map(Pause::reported).collect();
+        insta::assert_snapshot!(said.join("\n"), @"
+        Automatic syncs are paused until 1970-01-01T00:01:40Z by jim since 1970-01-01T00:00:00Z: a drill.
+        Self-healing of /a is paused until 1970-01-01T00:00:50Z by jim since 1970-01-01T00:00:00Z: a drill.
+        Self-healing is paused until 1970-01-01T00:01:10Z by jim since 1970-01-01T00:00:00Z: a drill.
+        ");
+    }
+
+    #[test]
+    fn any_number_of_restores_stays_paused_and_leaves_room_for_operators() {
+        let path = |number: i64| {
+            ZnodePath::fixed("/app")
+                .join(&format!("{}\u{200b}", number % 7))
+                .join(&number.to_string())
+        };
+        let mut pauses = Pauses::default();
+        for number in 0..500 {
+            let restore = Pause {
+                reason: Some(format!("{RESTORED}{number}")),
+                at: at(number),
+                ..pause(Hold::Sync { until: at(3_600) })
+            };
+            pauses = serde_json::from_slice(&pauses.with_healing_of(&[path(number)], &restore).to_bytes())
+                .unwrap();
+        }
+        let held = pauses.heal_paused_paths(at(600));
+        assert!((0..500).all(|number| held.iter().any(|held| path(number).is_within(held))));
+        assert!(held.len() <= RESTORED_MAX && !held.contains(&ZnodePath::fixed("/app")));
+        assert_eq!(pauses.operator_pause_count(), 0);
+    }
+}

@@ -1,0 +1,92 @@
+//! The record of the Solr replicas that a reload has skipped, and that may still run older files.
+//!
+//! A node that returns without a restart loads nothing. Unlike an owed reload, this record never blocks a commit.
+
+use std::collections::BTreeMap;
+
+use jiff::Timestamp;
+use serde::{Deserialize, Serialize};
+
+use crate::{NAMED_DETAILED_MAX, ZnodePath, listed, printable};
+
+/// The znode of [`SkippedReplicas`].
+pub const SKIPPED_PATH: &str = "/treekeeper/follow-up-skipped";
+
+/// The node of each core, by the name of the core.
+pub type Cores = BTreeMap<String, String>;
+
+/// The replicas that are not known to have loaded their configset.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+pub struct SkippedReplicas {
+    pub configsets: BTreeMap<ZnodePath, Cores>,
+    /// Counts the reloads that have skipped a replica, so that an older attempt never clears a newer entry.
+    pub generation: u64,
+    /// The last attempt, if it has left an active replica unloaded.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub failure: Option<CatchUpFailure>,
+}
+
+/// A failed attempt to reload the replicas that are active again.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct CatchUpFailure {
+    pub at: Timestamp,
+    /// The number of consecutive failed attempts.
+    pub count: u32,
+    /// Safe to print.
+    pub reason: String,
+}
+
+/// The effect of one attempt at a reload on [`SkippedReplicas`].
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct ReplicaChanges {
+    /// The cores that have loaded their configset, or no longer exist.
+    pub ended: Vec<(ZnodePath, String)>,
+    pub skipped: BTreeMap<ZnodePath, Cores>,
+}
+
+impl SkippedReplicas {
+    /// Returns the data to store.
+    pub fn to_bytes(&self) -> Vec<u8> {
+        serde_json::to_vec(self).unwrap_or_else(|_| unreachable!("the record is plain JSON"))
+    }
+
+    /// Records the result of a reload.
+    pub fn apply(&mut self, changes: &ReplicaChanges) {
+        for (configset, core) in &changes.ended {
+            if let Some(cores) = self.configsets.get_mut(configset) {
+                cores.remove(core);
+            }
+        }
+        for (configset, cores) in &changes.skipped {
+            self.configsets
+                .entry(configset.clone())
+                .or_default()
+                .extend(cores.clone());
+            self.generation = self.generation.wrapping_add(1);
+        }
+        self.configsets.retain(|_, cores| !cores.is_empty());
+        self.failure = None;
+    }
+
+    /// Returns a sentence for each configset; safe to print.
+    pub fn sentences(&self) -> Vec<String> {
+        let outlook = match &self.failure {
+            Some(failure) => format!("the last attempt failed: {}", failure.reason),
+            None => {
+                "the daemon or the next sync reloads a replica once it is active and not read-only".to_owned()
+            }
+        };
+        let sentence = |(configset, cores): (&ZnodePath, &Cores)| {
+            let names: Vec<String> = cores
+                .iter()
+                .map(|(core, node)| format!("{core} on {node}"))
+                .collect();
+            printable(&format!(
+                "{} missed the reload for {configset}; {outlook}",
+                listed(&names, NAMED_DETAILED_MAX)
+            ))
+            .into_owned()
+        };
+        self.configsets.iter().map(sentence).collect()
+    }
+}

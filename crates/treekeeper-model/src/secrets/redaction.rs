@@ -1,0 +1,178 @@
+//! Redaction of data: each value is replaced by its keyed hash, so that it can be compared and not read.
+//!
+//! Two trees under the same redaction differ exactly where the trees do.
+
+use super::secret::{MASK, first_release};
+use crate::{DesiredTree, HashKey, NodeData, Properties, Text, Tree, Value, decode, encode, write_json};
+
+/// A redaction's settings: the hash key, and the names that were configured as secret.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Redaction {
+    key: HashKey,
+    names: Vec<String>,
+    reach: RedactionScope,
+}
+
+/// Which values a redaction hashes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum RedactionScope {
+    EveryValue,
+    /// The values that release 0.1.0 treated as secrets.
+    NamedSecrets,
+}
+
+impl Redaction {
+    /// Returns a redaction under `key`; `names` look secret besides the built-in ones where clear values are shown.
+    pub fn new(key: HashKey, names: Vec<String>) -> Redaction {
+        let reach = RedactionScope::EveryValue;
+        Redaction { key, names, reach }
+    }
+
+    /// Returns the redaction of a snapshot of schema 1, which left all values but secrets in the clear.
+    pub fn of_named_secrets(key: HashKey, names: Vec<String>) -> Redaction {
+        let reach = RedactionScope::NamedSecrets;
+        Redaction { key, names, reach }
+    }
+
+    /// Returns the key.
+    pub fn key(&self) -> &HashKey {
+        &self.key
+    }
+
+    /// Returns the names that look secret beside the built-in ones.
+    pub fn names(&self) -> &[String] {
+        &self.names
+    }
+
+    /// Returns data with the same properties, each value hashed; raw data are the property `string_value`.
+    pub fn over(&self, data: &[u8]) -> Vec<u8> {
+        let meaning = decode(data);
+        if matches!(meaning, NodeData::Raw(_)) && !self.hides(&Text::from("string_value")) {
+            return data.to_vec();
+        }
+        let entries = meaning.into_properties().into_entries();
+        if entries.is_empty() {
+            return Vec::new();
+        }
+        let hashed = entries.into_iter().map(|(key, value)| {
+            let value = self.redacted(&key, &value);
+            (key, value)
+        });
+        let mut json = Vec::new();
+        write_json(&Value::Object(hashed.collect()), &mut json);
+        json
+    }
+
+    /// Prepares the redacted data `old` for a comparison with the unredacted data `new`: properties that are equal in
+    /// both get their clear values.
+    pub fn beside(&self, old: &[u8], new: &[u8]) -> Vec<u8> {
+        let new: Properties = decode(new).into_properties();
+        let clear = |(key, hash): (Text, Value)| {
+            let same = new
+                .get(&key.to_str_lossy())
+                .filter(|value| self.redacted(&key, value) == hash);
+            (key, same.cloned().unwrap_or(hash))
+        };
+        let entries = decode(old).into_properties().into_entries();
+        let old = Properties::from_entries(entries.into_iter().map(clear).collect());
+        // A lone `string_value` that is a hash can't be raw data.
+        encode(&old).unwrap_or_else(|_| {
+            let mut json = Vec::new();
+            write_json(&Value::Object(old.into_entries()), &mut json);
+            json
+        })
+    }
+
+    /// Returns the redacted tree.
+    pub fn redact_tree(&self, desired: &DesiredTree) -> DesiredTree {
+        let mut tree: Tree<_> = desired.tree.clone();
+        for id in desired.tree.walk() {
+            let content = tree.content_mut(id);
+            content.data = self.over(&content.data).into();
+        }
+        DesiredTree {
+            tree,
+            ..desired.clone()
+        }
+    }
+
+    fn hides(&self, key: &Text) -> bool {
+        self.reach == RedactionScope::EveryValue || first_release::is_secret(key, &self.names)
+    }
+
+    fn redacted(&self, key: &Text, value: &Value) -> Value {
+        if self.hides(key) {
+            return self.hashed(value);
+        }
+        first_release::without_nested(value, &self.names, &|secret| self.hashed(secret))
+    }
+
+    fn hashed(&self, value: &Value) -> Value {
+        let mut bytes = Vec::new();
+        match value {
+            Value::Bytes(raw) if self.reach == RedactionScope::NamedSecrets => bytes.extend(&raw[..]),
+            // JSON has no byte strings; they are other data than the same text.
+            Value::Bytes(raw) => bytes.extend([b"bytes ", &raw[..]].concat()),
+            value => write_json(value, &mut bytes),
+        }
+        let hash = self.key.short(&bytes);
+        Value::String(Text::from(format!("{MASK}{hash}").as_str()))
+    }
+}
+
+/// Returns whether a text is a redacted value.
+pub fn is_redacted(text: &Text) -> bool {
+    let hash = text.as_bytes().strip_prefix(MASK.as_bytes());
+    hash.is_some_and(|hash| hash.len() == 16 && hash.iter().all(u8::is_ascii_hexdigit))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn redaction() -> Redaction {
+        Redaction::new(HashKey::new([7; 16]), vec!["pin".to_owned()])
+    }
+
+    fn over(data: &str) -> String {
+        String::from_utf8(redaction().over(data.as_bytes())).unwrap()
+    }
+
+    #[test]
+    fn every_value_is_hashed_and_nothing_else_is_left() {
+        let hash = redaction().key().short(b"\"x\"");
+        let hashed = |hash: &str| format!("\\u2022\\u2022\\u2022{hash}");
+        assert_eq!(over(r#"{"a":"x"}"#), format!("{{\"a\":\"{}\"}}", hashed(&hash)));
+        for data in [
+            r#"{"a":["canary",{"b":"canary"}],"l ->":"/canary"}"#,
+            "canary",
+            "{\"canary",
+            "\"canary\"",
+        ] {
+            assert!(!over(data).contains("canary"), "{data}");
+        }
+        assert_eq!((over(""), over("{}")), (String::new(), String::new()));
+    }
+
+    #[test]
+    fn equal_values_are_equal_and_others_differ() {
+        assert_eq!(over(r#"{"pin": 1}"#), over(r#"{"pin":1}"#));
+        assert_ne!(over(r#"{"pin":1}"#), over(r#"{"pin":"1"}"#));
+        assert_ne!(over("x"), over(r#"{"string_value":"x"}"#));
+    }
+
+    #[test]
+    fn what_is_equal_is_clear_beside_clear_data() {
+        let beside = |old: &str, new: &str| {
+            let old = redaction().beside(&redaction().over(old.as_bytes()), new.as_bytes());
+            String::from_utf8(old).unwrap()
+        };
+        let old = beside(r#"{"a":1,"b":[2],"c":"canary"}"#, r#"{"a":1,"b":[3]}"#);
+        assert!(
+            old.starts_with(r#"{"a":1,"b":"\u2022"#) && !old.contains("canary"),
+            "{old}"
+        );
+        assert_eq!(beside("raw", "raw"), "raw");
+        assert!(beside("raw", "other").starts_with(r#"{"string_value":"\u2022"#));
+    }
+}

@@ -5,7 +5,7 @@ mod commit;
 mod options;
 mod records;
 pub mod remedy;
-mod secrets;
+pub mod secrets;
 mod strings;
 mod values;
 mod znodes;
@@ -24,7 +24,6 @@ pub use records::{
 pub use secrets::ciphertext::Ciphertext;
 pub use secrets::keyed_hash::{HashKey, hmac};
 pub use secrets::redaction::{Redaction, is_redacted};
-pub use secrets::secret;
 pub use strings::phrase::{CommandLine, CommandSpan, Phrase};
 pub use strings::printable::{printable, printable_json, quoted, unprintable, with_hidden};
 pub use strings::spelling::{
@@ -61,3 +60,5 @@ pub use znodes::{dubbo, spring};
 // The paths of earlier releases, which `tidy` forbids in this workspace.
 #[doc(hidden)]
 pub use crate as model;
+#[doc(hidden)]
+pub use crate::secrets as secret;

@@ -4,7 +4,7 @@ use std::fmt::Write;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Retry;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Failure, Outcome, Receipt};
 use treekeeper_sync::plan::{self, DisplayOptions, Secrets};

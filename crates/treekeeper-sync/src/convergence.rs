@@ -13,7 +13,7 @@ pub mod slot;
 use jiff::Timestamp;
 use monitor::Status;
 use treekeeper_model::cluster::{CarriedVersion, HostsNode};
-use treekeeper_model::secret::masked_text;
+use treekeeper_model::secrets::masked_text;
 use treekeeper_model::{ClusterVersion, DataVersion, Properties, Text, Value, encode, printable};
 
 use crate::convergence::restore::SeenWrites;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secret::{Neighbors, first_secret, has_secrets};
+use treekeeper_model::secrets::{Neighbors, first_secret, has_secrets};
 use treekeeper_model::{
     Layout, LiveTree, NODE_DATA_FILE, NodeData, NodeId, SharedBytes, ZnodePath, decode, dubbo, json_layout,
     spring,

@@ -16,7 +16,7 @@ use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning, Pin};
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::{Glob, ProtectedBy, Protection};
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
     ClusterVersion, Overlay, Ownership, OwnershipRule, Revision, RuleSource, Share, Text, Value, ZnodePath,
 };

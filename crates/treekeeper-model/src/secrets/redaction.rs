@@ -2,7 +2,7 @@
 //!
 //! Two trees under the same redaction differ exactly where the trees do.
 
-use super::secret::{MASK, first_release};
+use super::{MASK, first_release};
 use crate::{DesiredTree, HashKey, NodeData, Properties, Text, Tree, Value, decode, encode, write_json};
 
 /// A redaction's settings: the hash key, and the names that were configured as secret.

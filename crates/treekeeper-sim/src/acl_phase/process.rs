@@ -8,7 +8,7 @@ use treekeeper_model::acl::{ALL, Acl, Identity, READ};
 use treekeeper_model::acl_rules::{AclMode, AclPolicy, AclRule};
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sources::treefile::SourceFile;

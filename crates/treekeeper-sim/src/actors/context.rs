@@ -7,7 +7,7 @@ use std::time::Duration;
 use treekeeper_model::acl::Identity;
 use treekeeper_model::acl_rules::{AclMode, AclPolicy};
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_sync::gate::HostRules;
 use treekeeper_sync::operation::{BackupRules, Context, FollowUpRules, Hook};
 use treekeeper_sync::plan::{BatchLimits, DeleteBudget};

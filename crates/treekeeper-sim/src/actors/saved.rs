@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{HashKey, OnDrift, Overlay};
 use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::plan::saved::{SavedOptions, SavedPlan, SavedPlanMetadata, write};

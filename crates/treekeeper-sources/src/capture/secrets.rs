@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use treekeeper_model::secret::{SecretNames, has_secrets, secrets_in};
+use treekeeper_model::secrets::{SecretNames, has_secrets, secrets_in};
 use treekeeper_model::{
     Layout, NODE_DATA_FILE, Properties, SOLR_DATA_FILE, SharedBytes, ZnodePath, encode, file_path,
 };

@@ -24,7 +24,7 @@ use std::sync::Arc;
 
 use smart_default::SmartDefault;
 use treekeeper_model::code::Code;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, Layers, Mount, Overlay, RootScope, ZnodePath};
 
 use crate::treefile::{self, Diagnostic, FileTree, FileValues, ParseLimits, SourceFile};

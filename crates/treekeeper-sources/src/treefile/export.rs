@@ -5,7 +5,7 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{LiveTree, NodeId, Properties, SharedBytes, ZnodePath, decode, encode, file_path};
 
 use super::lines::{Line, read_back};

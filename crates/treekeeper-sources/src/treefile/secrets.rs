@@ -5,7 +5,7 @@
 use std::borrow::Cow;
 use std::ops::Range;
 
-use treekeeper_model::secret::{SecretNames, apart, holds_secrets, looks_secret, secrets_in};
+use treekeeper_model::secrets::{SecretNames, apart, holds_secrets, looks_secret, secrets_in};
 use treekeeper_model::text_file::text_start;
 
 use super::lines::{self, Line};

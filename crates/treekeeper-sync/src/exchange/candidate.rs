@@ -7,7 +7,7 @@
 use std::time::Duration;
 
 use treekeeper_model::lock_queue::{CandidateStat, Contender, Queue};
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Observed, RecordFault, SharedBytes, ZnodePath, printable};
 
 use super::{

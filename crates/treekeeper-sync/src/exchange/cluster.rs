@@ -9,7 +9,7 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::history::{self, EDITS_PATH, HISTORY_PATH};
 use treekeeper_model::links::{self, KnownZnodes, LinkError};
-use treekeeper_model::secret::{MASK, SecretNames};
+use treekeeper_model::secrets::{MASK, SecretNames};
 use treekeeper_model::{
     ClusterVersion, LiveTree, NodeData, Observed, RecordFault, SharedBytes, Text, Value, ZnodePath, Zxid,
     decode, printable, write_json,

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use treekeeper_model::links::{KnownZnodes, LinkError};
-use treekeeper_model::secret::without_hashes;
+use treekeeper_model::secrets::without_hashes;
 use treekeeper_model::{Properties, ZnodePath, decode};
 
 use super::{Exchange, ExchangeStep, Fault, Found, Read, ZkReply, ZkRequest};

@@ -5,7 +5,7 @@ use treekeeper_model::cluster::{
     CarriedVersion, ClusterReading, ClusterState, PauseNote, STATE_PATH, StateNode, StopNote,
 };
 use treekeeper_model::code::Code;
-use treekeeper_model::secret::masked_text;
+use treekeeper_model::secrets::masked_text;
 use treekeeper_model::{
     ClusterVersion, DataVersion, Observed, Properties, Revision, Text, Value, ZnodePath, encode, json_value,
     utc, write_json,

@@ -22,7 +22,7 @@ use treekeeper_model::cluster::{
 };
 use treekeeper_model::history::Entry;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
     Bump, ClusterVersion, DataVersion, Intent, LiveNode, LiveTree, Observed, Overlay, Revision, Text, Tree,
     ZnodePath, Zxid,

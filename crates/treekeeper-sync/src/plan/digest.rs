@@ -5,7 +5,7 @@
 //! that look secret are masked, so that a digest can't be used to guess passwords.
 
 use sha2::{Digest, Sha256};
-use treekeeper_model::secret::MASK;
+use treekeeper_model::secrets::MASK;
 use treekeeper_model::{LiveTree, ZnodePath, decode, hex};
 
 use super::json::{string, text, write_value};
@@ -81,7 +81,7 @@ fn spelled(action: &str, path: &ZnodePath, data: Option<&[u8]>, secrets: Secrets
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::secret::SecretNames;
+    use treekeeper_model::secrets::SecretNames;
     use treekeeper_model::{DataVersion, LiveNode, Tree, Zxid};
 
     use super::*;

@@ -14,7 +14,7 @@ use super::property::{PropertyChange, property_changes};
 pub use super::property_text::without_middle;
 use super::property_text::{PropertyLine, PropertyView};
 pub use super::spelling::escaped;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{NAMED_MAX, Text, Value, ZnodePath, decode, listed, utc};
 
 use super::{

@@ -258,7 +258,7 @@ fn numbered(text: &str, secrets: Secrets<'_>) -> (Vec<NumberedLine>, Vec<String>
 #[cfg(test)]
 mod tests {
     use treekeeper_model::HashKey;
-    use treekeeper_model::secret::SecretNames;
+    use treekeeper_model::secrets::SecretNames;
 
     use super::*;
 

@@ -38,7 +38,7 @@ mod unnamed;
 use std::cell::LazyCell;
 use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::secret::Neighbors;
+use treekeeper_model::secrets::Neighbors;
 use treekeeper_model::{
     DataVersion, DesiredTree, KeyConflicts, LiveTree, SecretPaths, SharedBytes, ZnodePath, Zxid,
 };

@@ -4,7 +4,7 @@
 
 use std::cmp::Ordering;
 
-use treekeeper_model::secret::can_mark_siblings;
+use treekeeper_model::secrets::can_mark_siblings;
 use treekeeper_model::{Properties, Text, Value, decode};
 
 /// A property that differs.

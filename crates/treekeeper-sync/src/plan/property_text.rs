@@ -13,7 +13,7 @@ mod texts;
 use sha2::{Digest, Sha256};
 
 pub use self::excerpt::without_middle;
-use treekeeper_model::secret::MASK;
+use treekeeper_model::secrets::MASK;
 use treekeeper_model::{Text, Value, is_redacted, json_value};
 
 use self::lists::{ItemChange, item_changes};

@@ -4,7 +4,7 @@
 
 use std::borrow::Cow;
 
-use treekeeper_model::secret::{
+use treekeeper_model::secrets::{
     MASK, Neighbors, SecretNames, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
     is_secret_if_named, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
 };

@@ -132,7 +132,7 @@ fn hidden(character: char) -> bool {
 
 #[cfg(test)]
 mod tests {
-    use treekeeper_model::secret::SecretNames;
+    use treekeeper_model::secrets::SecretNames;
 
     use super::*;
 

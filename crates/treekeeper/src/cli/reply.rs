@@ -7,7 +7,7 @@ use treekeeper_app::app::service::check::ConfigCheck;
 use treekeeper_core::report::diagnostics::{self, DiagnosticReport};
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
 use treekeeper_model::code::Code;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::remedies::{Command, sentences};
 

@@ -12,7 +12,7 @@ use std::fmt::Write;
 use std::process::Command;
 use std::sync::Arc;
 
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, LiveNode, LiveTree, Tree, ZnodePath};
 use treekeeper_sources::capture::{DriftedZnode, WorkingCopy, capture};
 use treekeeper_sources::layer::{self, DeclaredMount, Rules};

@@ -7,7 +7,7 @@ use treekeeper_model::cluster::HostsPath;
 use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::secret::{MASK, SecretNames, looks_secret};
+use treekeeper_model::secrets::{MASK, SecretNames, looks_secret};
 use treekeeper_model::{Overlay, RootScope, Text, Value, ZnodePath, printable, quoted};
 use treekeeper_sources::expression;
 use treekeeper_sources::layer::{self, Graft, Rules, merge_at};

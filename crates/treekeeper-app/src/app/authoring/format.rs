@@ -10,7 +10,7 @@ use std::sync::Arc;
 
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::{FileForm, FileReport, FormatReport};
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_sources::treefile::{self, Diagnostic, ParseLimits, SourceFile};
 
 use crate::app::files::file_error::FileError;

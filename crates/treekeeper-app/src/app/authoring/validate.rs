@@ -6,7 +6,7 @@ use std::sync::Arc;
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::files::ValidationReport;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, Layers, Ownership, printable};
 use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults};
 use treekeeper_sources::layer::{self, DeclaredMount, EncryptedFiles, Rules, Vault};

@@ -8,7 +8,7 @@ use std::path::PathBuf;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
-use treekeeper_model::secret::{MASK, masked_text};
+use treekeeper_model::secrets::{MASK, masked_text};
 
 use super::catalogue::{KeyEntry, keys, sections};
 use super::clusters::Sources;

@@ -8,7 +8,7 @@ use std::path::Path;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{FileRemedy, Retry};
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{LiveNode, RESERVED_ROOTS, Redaction, Tree, ZnodePath, printable, utc};
 use treekeeper_sync::operation::{Depth, Scope, Timestamp, unusable};
 use treekeeper_sync::snapshot::Snapshot;

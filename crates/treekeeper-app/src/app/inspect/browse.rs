@@ -6,7 +6,7 @@ use treekeeper_core::report::znode::{ChildReport, Hit, LevelReport, SearchReport
 use treekeeper_model::backup::is_backup;
 use treekeeper_model::cluster::{ClusterReading, ClusterState};
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secret::{MASK, Neighbors, SecretNames};
+use treekeeper_model::secrets::{MASK, Neighbors, SecretNames};
 use treekeeper_model::{
     LiveNode, LiveTree, NodeData, Ownership, Revision, SecretPaths, Tree, ZnodePath, decode, printable,
 };

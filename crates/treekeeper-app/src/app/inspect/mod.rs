@@ -16,7 +16,7 @@ use treekeeper_core::report::exposure::Exposure;
 use treekeeper_model::backup::FORMAT_2;
 use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
-use treekeeper_model::secret::{SecretNames, has_secrets, mask_tree, without_hashes};
+use treekeeper_model::secrets::{SecretNames, has_secrets, mask_tree, without_hashes};
 use treekeeper_model::{LiveTree, NodeId, SecretPaths, SharedBytes, Value, ZnodePath, printable};
 use treekeeper_sources::layer::{ExportedFiles, LayerLimits, export_files, print_leaves};
 use treekeeper_sources::treefile::{

@@ -3,7 +3,7 @@
 pub use treekeeper_core::controller::store::pauses::update;
 use treekeeper_core::report::counted;
 use treekeeper_model::pauses::Pause;
-use treekeeper_model::secret::masked_text;
+use treekeeper_model::secrets::masked_text;
 use treekeeper_sync::operation::Timestamp;
 
 use crate::app::problem::Problem;

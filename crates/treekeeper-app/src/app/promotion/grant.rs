@@ -9,7 +9,7 @@ use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::{Line, Word, counted};
 use treekeeper_model::code::Code;
-use treekeeper_model::secret::masked_text;
+use treekeeper_model::secrets::masked_text;
 use treekeeper_model::{NAMED_MAX, Revision, listed, phrase, quoted};
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;

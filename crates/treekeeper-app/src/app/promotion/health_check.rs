@@ -8,7 +8,7 @@ use hyper::Method;
 use tokio::sync::Mutex;
 use treekeeper_core::controller::Written;
 use treekeeper_core::promotion::{Stage, WatchRules};
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Revision, quoted};
 
 use crate::app::config::Config;

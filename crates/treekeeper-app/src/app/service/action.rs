@@ -238,7 +238,7 @@ impl ClusterService {
             syncer.policy.reason = request
                 .reason
                 .as_deref()
-                .map(treekeeper_model::secret::masked_text);
+                .map(treekeeper_model::secrets::masked_text);
             syncer.order = id.map(str::to_owned);
         }
         service

@@ -12,7 +12,7 @@ use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::fleet_action::{ClusterAction, FleetActionReport};
 use treekeeper_model::fleet_stop::FleetStop;
-use treekeeper_model::secret::masked_text;
+use treekeeper_model::secrets::masked_text;
 use treekeeper_sync::action::{Action, ActionRequest};
 use treekeeper_sync::operation::Timestamp;
 

@@ -24,7 +24,7 @@ use treekeeper_core::promotion::Stage;
 use treekeeper_model::cluster::{HostsPath, LockStyle, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Layers, Ownership, printable};
 use treekeeper_sources::layer::{LayerLimits, Rules};
 use treekeeper_sources::treefile::ParseLimits;

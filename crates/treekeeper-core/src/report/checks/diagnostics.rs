@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::code::Code;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_sources::treefile::Diagnostic;
 
 use crate::report::counted;

@@ -7,7 +7,7 @@ use serde::Serialize;
 use strum::IntoStaticStr;
 use treekeeper_model::acl::{ADMIN, Acl, CREATE, DELETE, READ, WRITE};
 use treekeeper_model::backup::is_part_without_data;
-use treekeeper_model::secret::{SecretNames, has_secrets};
+use treekeeper_model::secrets::{SecretNames, has_secrets};
 use treekeeper_model::{LiveTree, NodeId, SecretPaths, ZnodePath, printable};
 
 use crate::report::counted;

@@ -3,7 +3,7 @@
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::code::Code;
-use treekeeper_model::secret::masked_text;
+use treekeeper_model::secrets::masked_text;
 use treekeeper_model::{CommandSpan, Phrase, printable, utc};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;

@@ -3,7 +3,7 @@
 use std::fmt::{self, Write};
 use std::sync::Arc;
 
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{HashKey, ZnodePath};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Ciphertext, DesiredTree, SharedBytes, ZnodePath};
 
 use super::{Finding, content};

@@ -8,7 +8,7 @@ use jsonschema::error::ValidationErrorKind;
 use jsonschema::{ValidationError, Validator};
 use serde_json::Value;
 use treekeeper_model::code::Code;
-use treekeeper_model::secret::{
+use treekeeper_model::secrets::{
     MASK, SecretNames, apart, is_secret_place, looks_secret, masked_data, secret_in_broken_line, secrets_in,
 };
 use treekeeper_model::{Encrypted, SharedBytes, ZnodePath, printable};

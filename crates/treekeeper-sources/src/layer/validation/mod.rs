@@ -26,7 +26,7 @@ pub use wildcards::wildcard_warning;
 use treekeeper_model::code::Code;
 use treekeeper_model::dubbo::{RuleKind, is_center};
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{
     DesiredTree, Encrypted, NodeId, Ownership, SharedBytes, ZnodePath, file_path, json_fault, printable,
 };

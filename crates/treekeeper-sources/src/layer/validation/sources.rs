@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use treekeeper_model::secret::{MASK, has_secrets};
+use treekeeper_model::secrets::{MASK, has_secrets};
 use treekeeper_model::{Layout, Mount, file_path};
 
 use super::Finding;

@@ -1,7 +1,7 @@
 //! Tests of validation rules: the documents that pass, and the diagnostics for the others.
 
 use insta::assert_snapshot;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 
 use super::*;
 use crate::layer::{self, DeclaredMount, MountedFile, Rules};

@@ -6,7 +6,7 @@
 use std::iter;
 use std::ops::Range;
 
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::text_file::{readable, text_start};
 
 use crate::treefile::diagnostic::shown_line;

@@ -7,7 +7,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::secret::{MASK, SecretNames, apart, secret_in_broken_line};
+use treekeeper_model::secrets::{MASK, SecretNames, apart, secret_in_broken_line};
 use treekeeper_model::text_file::text_start;
 use treekeeper_model::unprintable;
 
@@ -361,7 +361,7 @@ impl<'a> ShownLine<'a> {
 mod tests {
     use std::sync::Arc;
 
-    use treekeeper_model::secret::SecretNames;
+    use treekeeper_model::secrets::SecretNames;
 
     use crate::treefile::{ParseLimits, SourceFile, parse};
 

@@ -1,7 +1,7 @@
 //! Applying saved plans: exactly the plan, or everything that has changed.
 
 use treekeeper_model::HashKey;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 
 use super::lost::{barrier_answered, lost, rejected};
 use super::*;

@@ -8,7 +8,7 @@ use treekeeper_model::acl_rules::AclPolicy;
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::cluster::Meaning;
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{AllowKind, Bump, OnDrift, Ownership, SharedBytes, ZnodePath};
 use treekeeper_sources::layer::{Graft, Rules};
 

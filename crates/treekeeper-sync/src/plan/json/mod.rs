@@ -15,7 +15,7 @@ pub(super) use value::{string, text, write_value};
 
 use format::{LazyList, RawJson};
 use treekeeper_model::protect::ProtectedBy;
-use treekeeper_model::secret::MASK;
+use treekeeper_model::secrets::MASK;
 use treekeeper_model::{Value, decode};
 
 use super::acls::AclChange;

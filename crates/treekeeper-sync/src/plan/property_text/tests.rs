@@ -1,6 +1,6 @@
 //! How values and their changes read.
 
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{HashKey, decode};
 
 use super::*;

@@ -1,7 +1,7 @@
 //! Verification of the properties in a plan saved by an earlier release, which may have masked different parts of them.
 
 use serde_json::{Value as Json, json};
-use treekeeper_model::secret::{MASK, SecretNames};
+use treekeeper_model::secrets::{MASK, SecretNames};
 use treekeeper_model::{HashKey, Text, Value, decode};
 
 use crate::plan::Secrets;

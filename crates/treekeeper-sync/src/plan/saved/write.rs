@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::fmt::{self, Write};
 
 use treekeeper_model::acl::Acl;
-use treekeeper_model::secret::{SecretNames, first_release};
+use treekeeper_model::secrets::{SecretNames, first_release};
 use treekeeper_model::{HashKey, OnDrift, Revision, Text, Value, ZnodePath, Zxid, decode};
 
 use super::{Canonical, DIGEST, KIND, PlanBase, SCHEMA, SavedOptions};

@@ -1,7 +1,7 @@
 //! Tests of saved plans: their text, refusals, and the detection of every later change.
 
 use treekeeper_model::cluster::{ClusterReading, ClusterState, HostsNode, LockStyle, StateNode};
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Bump, HashKey, Observed, Overlay, Revision};
 
 use super::*;

@@ -1,6 +1,6 @@
 //! Plans as people and programs read them, and rules that one example shows best.
 
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 
 use super::*;
 use crate::plan::display::write_plan;

@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, ZnodePath};
 use treekeeper_sources::document::{Document, Format};
 use treekeeper_sources::layer::validation::Finding;

@@ -20,7 +20,7 @@ use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{counted, diagnostics};
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::code::Code;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{SecretPaths, ZnodePath};
 use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::operation::Outcome;

@@ -9,7 +9,7 @@ use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{Line, counted, diagnostics};
 use treekeeper_model::printable;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_sources::treefile::{self, Diagnostic};
 
 use crate::cli::global::Global;

@@ -16,7 +16,7 @@ use treekeeper_core::adoption::{AdoptedSubtree, Form, Secret, Skipped, System, m
 use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
-use treekeeper_model::secret::is_unsearchable;
+use treekeeper_model::secrets::is_unsearchable;
 use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
 use treekeeper_sync::solr::is_essential;
 

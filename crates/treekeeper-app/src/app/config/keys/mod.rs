@@ -24,7 +24,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use smart_default::SmartDefault;
 use treekeeper_model::cluster::LockStyle;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{AllowKind, Bump, Mount, OnDrift, Overlay};
 
 use crate::zk::SessionOptions;

@@ -13,7 +13,7 @@ mod world;
 
 use std::sync::Arc;
 
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Bump, HashKey};
 use treekeeper_sync::operation::{Mode, Outcome, Receipt};
 use treekeeper_sync::plan::display::write_plan;

@@ -13,7 +13,7 @@ use treekeeper_app::engine::{self, ConnectionOptions, Job, RepositorySource, upd
 use treekeeper_app::git::ReadLimits;
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_model::cluster::LockStyle;
-use treekeeper_model::secret::SecretNames;
+use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{Intent, OnDrift, Overlay, Ownership};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::action::Overrides;

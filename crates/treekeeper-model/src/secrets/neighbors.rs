@@ -3,7 +3,7 @@
 use super::harmless::is_harmless;
 use super::keys::NAMES;
 use super::siblings::{VALUES, is_one_of, secret_argument_indexes, secret_sibling_keys};
-use crate::secret::SecretNames;
+use crate::secrets::SecretNames;
 use crate::{Text, Value, ZnodePath, decode};
 
 /// The longest data that can be the name of a secret, or an option.

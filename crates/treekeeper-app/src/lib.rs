@@ -6,15 +6,37 @@
 // Only the command line prints.
 #![deny(clippy::print_stdout, clippy::print_stderr)]
 
-pub mod app;
+pub mod actor;
+pub mod authoring;
+pub mod config;
+pub mod deploy;
+pub mod doctor;
+pub mod duration;
 pub mod engine;
+pub mod files;
 pub mod git;
 pub mod http;
+pub mod inspect;
+pub mod operate;
 pub mod plaintext;
+pub mod problem;
 pub mod process;
 pub mod program;
 pub mod progress;
+pub mod promotion;
+pub mod remote;
+pub mod repository;
 pub mod runtime;
+pub mod service;
+pub mod session;
+pub mod settings;
 pub mod solr;
 pub mod system;
+mod worker;
 pub mod zk;
+
+pub use problem::{Kind, Problem};
+
+// The paths of earlier releases, which `tidy` forbids in this workspace.
+#[doc(hidden)]
+pub use crate as app;

@@ -8,7 +8,7 @@ use std::path::{Path, PathBuf};
 
 use rustix::fs::{Access, access};
 use rustix::process::{getegid, geteuid, getgroups};
-use treekeeper_app::app::files::private_file::NewFile;
+use treekeeper_app::files::private_file::NewFile;
 use treekeeper_app::system::{is_mount_point, may_change_owners};
 
 /// The marker in the names of staged files.

@@ -5,8 +5,8 @@ use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::{Path, PathBuf};
 
-use treekeeper_app::app::files::private_file::replace;
-use treekeeper_app::app::settings::agent_file::FileSettings;
+use treekeeper_app::files::private_file::replace;
+use treekeeper_app::settings::agent_file::FileSettings;
 use treekeeper_model::printable;
 use treekeeper_sync::convergence::Failed;
 use treekeeper_sync::convergence::content::Subtree;

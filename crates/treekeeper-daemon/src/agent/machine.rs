@@ -3,9 +3,9 @@
 use std::time::Duration;
 
 use tokio::task::spawn_blocking;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::operate::audit;
+use treekeeper_app::Problem;
 use treekeeper_app::engine::intervene_on;
+use treekeeper_app::operate::audit;
 use treekeeper_app::progress::NOTE;
 use treekeeper_app::zk::{Session, ZkError};
 use treekeeper_core::report::audit::AuditEntry;

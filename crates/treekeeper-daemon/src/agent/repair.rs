@@ -4,9 +4,9 @@ use std::fs;
 use std::io::ErrorKind;
 use std::time::{Duration, Instant};
 
-use treekeeper_app::app::settings::agent::AgentSettings;
-use treekeeper_app::app::settings::agent_file::FileSettings;
 use treekeeper_app::progress::NOTE;
+use treekeeper_app::settings::agent::AgentSettings;
+use treekeeper_app::settings::agent_file::FileSettings;
 use treekeeper_app::zk::{Session, ZkError};
 use treekeeper_model::cluster::STATE_PATH;
 use treekeeper_model::{DataVersion, Value};

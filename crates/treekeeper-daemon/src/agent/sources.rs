@@ -6,8 +6,8 @@ use std::fs;
 use std::path::Path;
 
 use serde::{Deserialize, Serialize};
-use treekeeper_app::app::files::private_file::replace;
-use treekeeper_app::app::settings::agent_file::FileSettings;
+use treekeeper_app::files::private_file::replace;
+use treekeeper_app::settings::agent_file::FileSettings;
 use treekeeper_app::zk::{self, ReadMethod, Session, ZkError};
 use treekeeper_model::cluster::STATE_PATH;
 use treekeeper_model::links::KnownZnodes;

@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use tokio::sync::{oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::app::{Problem, settings};
 use treekeeper_app::engine::CacheClient;
+use treekeeper_app::{Problem, settings};
 
 use super::Log;
 use crate::notifier::{NotifierSettings, notify};

@@ -4,12 +4,12 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
-use treekeeper_app::app::actor::actor;
-use treekeeper_app::app::repository::Repository;
-use treekeeper_app::app::settings::fleet_settings::FleetSettings;
-use treekeeper_app::app::settings::serve::ServeSettings;
-use treekeeper_app::app::{Problem, settings};
+use treekeeper_app::actor::actor;
+use treekeeper_app::repository::Repository;
+use treekeeper_app::settings::fleet_settings::FleetSettings;
+use treekeeper_app::settings::serve::ServeSettings;
 use treekeeper_app::zk::SessionOptions;
+use treekeeper_app::{Problem, settings};
 use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_model::OnDrift;
 use treekeeper_sync::access::Tokens;

@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use tokio::signal::unix::Signal;
 use tokio::sync::watch;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::files::changed_files::ChangedFiles;
-use treekeeper_app::app::settings::Settings;
-use treekeeper_app::app::settings::notify::Recipient;
-use treekeeper_app::app::settings::principals::Principals;
+use treekeeper_app::Problem;
+use treekeeper_app::files::changed_files::ChangedFiles;
+use treekeeper_app::settings::Settings;
+use treekeeper_app::settings::notify::Recipient;
+use treekeeper_app::settings::principals::Principals;
 use treekeeper_core::report::activity::ActivityKind;
 
 use super::Log;

@@ -7,9 +7,9 @@ use hyper::body::Bytes;
 use hyper::header::{ACCEPT, AUTHORIZATION, CONTENT_TYPE, HeaderMap, HeaderName, HeaderValue};
 use serde_json::{Value, json};
 use sha2::{Digest, Sha256};
-use treekeeper_app::app::config::ForgeKey;
-use treekeeper_app::app::settings::notify::Forge;
+use treekeeper_app::config::ForgeKey;
 use treekeeper_app::http::Call;
+use treekeeper_app::settings::notify::Forge;
 use treekeeper_core::notification::{CommitStatus, DeliveryOutcome, Progress};
 use treekeeper_model::hex;
 

@@ -16,9 +16,9 @@ use store::Store;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::app::settings::notify::{Channel, Recipient};
 use treekeeper_app::http::{Authorities, Client};
 use treekeeper_app::progress::NOTE;
+use treekeeper_app::settings::notify::{Channel, Recipient};
 use treekeeper_app::zk::{SessionOptions, ZkError};
 use treekeeper_core::notification::{
     CommitStatus, Content, DeliveryAttempts, DeliveryOutcome, Message, Observed, Sink,

@@ -3,7 +3,7 @@
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
-use treekeeper_app::app::{Kind, Problem};
+use treekeeper_app::{Kind, Problem};
 use treekeeper_core::report::audit::{ActionReport, AuditEntry};
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
 use treekeeper_model::printable_json;

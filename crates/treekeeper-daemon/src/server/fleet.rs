@@ -11,12 +11,12 @@ use axum::response::Response;
 use schemars::JsonSchema;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
-use treekeeper_app::app::promotion::grant::{
+use treekeeper_app::promotion::grant::{
     UnresolvedCommitRequest, check_reason, check_stages, ruling, stage_named, warnings,
 };
-use treekeeper_app::app::service::SyncPreview;
-use treekeeper_app::app::service::several::FleetAction;
-use treekeeper_app::app::{Kind, Problem};
+use treekeeper_app::service::SyncPreview;
+use treekeeper_app::service::several::FleetAction;
+use treekeeper_app::{Kind, Problem};
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts, StageView};
 use treekeeper_core::report::conclusion::ActionState;
 use treekeeper_core::report::exit::Exit;

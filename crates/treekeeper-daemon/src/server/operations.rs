@@ -10,7 +10,7 @@ use axum::routing::{MethodRouter, get, post};
 use schemars::JsonSchema;
 use serde_json::{Map, Value};
 use strum::VariantArray;
-use treekeeper_app::app::service::{Printed, WithCommits};
+use treekeeper_app::service::{Printed, WithCommits};
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::{ActionReport, AuditReport};
 use treekeeper_core::report::blame::BlameReport;

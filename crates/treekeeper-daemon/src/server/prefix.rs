@@ -10,7 +10,7 @@ use axum::extract::{Request, State};
 use axum::http::{HeaderValue, StatusCode, header};
 use axum::middleware::Next;
 use axum::response::{IntoResponse, Response};
-use treekeeper_app::app::settings::serve::base_path;
+use treekeeper_app::settings::serve::base_path;
 use treekeeper_sync::access::is_fleet_name;
 
 use super::{RequestContext, Server};

@@ -143,7 +143,7 @@ async fn nothing(uri: Uri) -> Response {
         let hint = "`treekeeper fleet` lists the clusters";
         return answer::refusal(
             StatusCode::NOT_FOUND,
-            treekeeper_app::app::remote::NO_SUCH_CLUSTER,
+            treekeeper_app::remote::NO_SUCH_CLUSTER,
             Some(hint),
         );
     }

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 
 use tokio::sync::{mpsc, oneshot, watch};
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::operate::audit;
-use treekeeper_app::app::service::ClusterService;
+use treekeeper_app::Problem;
+use treekeeper_app::operate::audit;
 use treekeeper_app::progress::NOTE;
+use treekeeper_app::service::ClusterService;
 use treekeeper_core::controller::changes::Changes;
 use treekeeper_core::controller::daemon::Controls;
 use treekeeper_core::controller::signal::Receiver;

@@ -9,7 +9,7 @@ use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
-use treekeeper_app::app::service::ClusterService;
+use treekeeper_app::service::ClusterService;
 use treekeeper_core::controller::Service;
 use treekeeper_core::report::reading::Reading;
 use treekeeper_model::Revision;

@@ -23,7 +23,7 @@ use process::{ObserverThreads, ThisProcess};
 use tokio::sync::mpsc::{self, Receiver};
 use tokio::sync::{Mutex, oneshot, watch};
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_app::engine::{CacheClient, CacheRequest};
 use treekeeper_core::controller::daemon::{self, Controls};
 use treekeeper_core::report::audit::AuditEntry;

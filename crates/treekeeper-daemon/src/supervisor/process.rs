@@ -5,8 +5,8 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use tokio::sync::{Mutex, mpsc, watch};
-use treekeeper_app::app::service::ClusterService;
 use treekeeper_app::engine::{CacheRequest, Connection};
+use treekeeper_app::service::ClusterService;
 use treekeeper_app::zk::Session;
 use treekeeper_core::controller::Promoter;
 use treekeeper_core::controller::changes::Topic;

@@ -5,12 +5,12 @@ use std::sync::Arc;
 
 use futures_util::future::LocalBoxFuture;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::deploy::syncer::Syncer;
-use treekeeper_app::app::promotion::health_check::HealthCheck;
-use treekeeper_app::app::repository::Repository;
-use treekeeper_app::app::service::{ClusterService, FleetFacts, FleetGates};
+use treekeeper_app::Problem;
+use treekeeper_app::deploy::syncer::Syncer;
+use treekeeper_app::promotion::health_check::HealthCheck;
+use treekeeper_app::repository::Repository;
 use treekeeper_app::runtime::Tokio;
+use treekeeper_app::service::{ClusterService, FleetFacts, FleetGates};
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::controller::{Membership, daemon};
 use treekeeper_core::promotion::{Facts, Member};

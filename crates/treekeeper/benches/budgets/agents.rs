@@ -12,7 +12,7 @@ use tokio::task::LocalSet;
 use tokio_util::sync::CancellationToken;
 use tracing::{Event, Metadata, Subscriber};
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
-use treekeeper_app::app::settings::agent::{AgentSettings, OnFailure};
+use treekeeper_app::settings::agent::{AgentSettings, OnFailure};
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_daemon::agent::{Agent, BEGUN};
 use treekeeper_model::secrets::SecretNames;

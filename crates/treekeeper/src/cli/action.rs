@@ -1,8 +1,8 @@
 //! The options that all actions share, and the call that runs an action locally or through a daemon.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::check_action;
+use treekeeper_app::Problem;
+use treekeeper_app::service::check_action;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_sync::action::Action;
 

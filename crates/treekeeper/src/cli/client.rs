@@ -1,10 +1,10 @@
 //! Calls the cluster service: in this process, or through a daemon with `--server`.
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::files::private_file::random_key;
-use treekeeper_app::app::service::{ActionResult, ClusterService, Query, View};
+use treekeeper_app::Problem;
 use treekeeper_app::engine::{Job, Updates};
+use treekeeper_app::files::private_file::random_key;
+use treekeeper_app::service::{ActionResult, ClusterService, Query, View};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::plan::write_changes;
 use treekeeper_sync::action::Action;

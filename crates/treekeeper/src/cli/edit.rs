@@ -1,11 +1,11 @@
 //! The code that `import`, `set` and `ln` share to run an edit and report its outcome.
 
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::authoring::edit::{EditTarget, PropertyAssignment, place, set, set_host, set_raw};
-use treekeeper_app::app::service::ClusterService;
-use treekeeper_app::app::session::on_writing_session;
-use treekeeper_app::app::settings::Settings;
+use treekeeper_app::Problem;
+use treekeeper_app::authoring::edit::{EditTarget, PropertyAssignment, place, set, set_host, set_raw};
 use treekeeper_app::engine::Job;
+use treekeeper_app::service::ClusterService;
+use treekeeper_app::session::on_writing_session;
+use treekeeper_app::settings::Settings;
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};

@@ -8,7 +8,7 @@ use clap::builder::{PossibleValue, PossibleValuesParser, TypedValueParser};
 use schemars::{JsonSchema, schema_for};
 use serde::de::DeserializeOwned;
 use serde_json::Value;
-use treekeeper_app::app::duration;
+use treekeeper_app::duration;
 use treekeeper_model::OnDrift;
 
 /// `--on-drift`, which every command that plans a commit takes.

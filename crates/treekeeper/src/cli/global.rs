@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 
 use clap::{ArgAction, Args, ValueEnum};
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::config::Overrides;
-use treekeeper_app::app::service::{ClusterService, Format, View};
-use treekeeper_app::app::settings::Settings;
-use treekeeper_app::app::settings::fleet_settings::FleetSettings;
+use treekeeper_app::Problem;
+use treekeeper_app::config::Overrides;
+use treekeeper_app::service::{ClusterService, Format, View};
+use treekeeper_app::settings::Settings;
+use treekeeper_app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_core::report::summary::CHANGES_SHOWN_MAX;
 use treekeeper_model::cluster::LockStyle;

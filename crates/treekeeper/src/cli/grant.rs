@@ -3,14 +3,14 @@
 use std::io::{IsTerminal, stderr, stdin, stdout};
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::actor::actor;
-use treekeeper_app::app::promotion::grant::{
+use treekeeper_app::Problem;
+use treekeeper_app::actor::actor;
+use treekeeper_app::promotion::grant::{
     UnresolvedCommitRequest, check_reason, check_stages, refusal, ruling, stage_named, store_decision,
     warnings,
 };
-use treekeeper_app::app::service::{SyncPreview, fleet};
-use treekeeper_app::app::settings::fleet_settings::FleetSettings;
+use treekeeper_app::service::{SyncPreview, fleet};
+use treekeeper_app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_plan::FleetPlan;

@@ -4,7 +4,7 @@ use std::sync::mpsc::{self, Receiver, RecvTimeoutError};
 use std::time::Duration;
 
 use tokio::signal::unix::{SignalKind, signal};
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::exit::Exit;
 
 /// The user pressed Ctrl-C or closed the terminal, or the process was asked to end.

@@ -2,8 +2,8 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::check::ConfigCheck;
+use treekeeper_app::Problem;
+use treekeeper_app::service::check::ConfigCheck;
 use treekeeper_core::report::diagnostics::{self, DiagnosticReport};
 use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
 use treekeeper_model::code::Code;

@@ -7,7 +7,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use anstyle::Style;
 use jiff::Timestamp;
-use treekeeper_app::app::{Kind, Problem};
+use treekeeper_app::{Kind, Problem};
 use treekeeper_core::report::{Line, Word};
 use treekeeper_model::Phrase;
 use treekeeper_model::code::Code;

@@ -1,10 +1,10 @@
 //! `--stage` and `--all`: one action on several clusters.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::actor::actor;
-use treekeeper_app::app::promotion::grant::stage_named;
-use treekeeper_app::app::service::{Query, check_action, several};
+use treekeeper_app::Problem;
+use treekeeper_app::actor::actor;
+use treekeeper_app::promotion::grant::stage_named;
+use treekeeper_app::service::{Query, check_action, several};
 use treekeeper_core::problem::Kind;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::exit::Exit;

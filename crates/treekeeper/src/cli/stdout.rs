@@ -5,7 +5,7 @@ use std::io::Write;
 
 use anstream::adapter::StripStr;
 use serde::Serialize;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::Line;
 use treekeeper_model::printable_json;
 

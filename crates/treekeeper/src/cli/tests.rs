@@ -7,7 +7,7 @@ use std::fs;
 use schemars::generate::SchemaSettings;
 use schemars::{JsonSchema, Schema, SchemaGenerator, json_schema};
 use serde_json::{Map, Value};
-use treekeeper_app::app::config;
+use treekeeper_app::config;
 use treekeeper_core::notification::Notification;
 use treekeeper_core::report::reply::{Messages, Nothing, Reply};
 use treekeeper_core::report::shapes::{Maybe, Node, WithProperties};

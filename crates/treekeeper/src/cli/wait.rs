@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use clap::Args;
-use treekeeper_app::app::promotion::wait::Wait;
-use treekeeper_app::app::{Problem, duration};
+use treekeeper_app::promotion::wait::Wait;
+use treekeeper_app::{Problem, duration};
 use treekeeper_core::report::Line;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;

@@ -259,9 +259,7 @@ fn front_ends_do_not_reach_past_the_service() {
             continue;
         }
         let text = source.production();
-        let paths = ["treekeeper_app::app::", "treekeeper_app::engine::"]
-            .iter()
-            .flat_map(|root| text.split(root).skip(1));
+        let paths = text.split("treekeeper_app::").skip(1);
         let paths: String = paths
             .filter_map(|rest| rest.split([';', '(']).next())
             .collect::<Vec<_>>()

@@ -15,7 +15,7 @@ use issuer::{Endpoints, Issuer, endpoint, invalid, request};
 pub(super) use issuer::{Rejection, shown};
 use serde::{Deserialize, Serialize};
 use sha2::{Digest, Sha256};
-use treekeeper_app::app::settings::oidc::OidcSettings;
+use treekeeper_app::settings::oidc::OidcSettings;
 use treekeeper_model::hmac;
 use treekeeper_sync::access::TokenHolder;
 use treekeeper_sync::access::claims::{self, Claims};

@@ -9,7 +9,7 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
-use treekeeper_app::app::service::{Answer, Query as ClusterQuery};
+use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::Line;
 use treekeeper_core::report::activity::{Activity, ActivityKind};
 use treekeeper_core::report::audit::AuditEntry;

@@ -2,7 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use treekeeper_app::app::inspect::places::SourceLines;
+use treekeeper_app::inspect::places::SourceLines;
 use treekeeper_core::report::masked_plan::{ListedChange, MaskedPlan, PlanKind};
 use treekeeper_model::{ZnodePath, printable};
 use treekeeper_sync::plan::Origin;

@@ -9,7 +9,7 @@ use axum::extract::rejection::QueryRejection;
 use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::future::join_all;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::promotion::{Facts, Member};
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::{ClusterProgress, CommitState};

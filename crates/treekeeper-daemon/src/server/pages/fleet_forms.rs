@@ -9,9 +9,9 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Redirect, Response};
 use serde::Deserialize;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::promotion::grant::{UnresolvedCommitRequest, ruling, stage_named, warnings};
-use treekeeper_app::app::service::SyncPreview;
+use treekeeper_app::Problem;
+use treekeeper_app::promotion::grant::{UnresolvedCommitRequest, ruling, stage_named, warnings};
+use treekeeper_app::service::SyncPreview;
 use treekeeper_core::promotion::{ClusterBlocker, Facts, Member};
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_model::{CommandLine, NAMED_MAX, Revision, listed};
@@ -150,7 +150,7 @@ async fn page(
             // Decide the request without storing the result, to learn whether it would be refused.
             judged = ruling(&request, &facts).map(drop);
             if judged.is_ok()
-                && let Some(why) = treekeeper_app::app::promotion::grant::idle_promotion(&request, &facts)
+                && let Some(why) = treekeeper_app::promotion::grant::idle_promotion(&request, &facts)
             {
                 page.warnings.clear();
                 judged = Err(Problem::error(why));

@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use futures_util::future::join_all;
 use serde::Deserialize;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_action::{ClusterAction, FleetActionReport};

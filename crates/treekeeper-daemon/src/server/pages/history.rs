@@ -9,7 +9,7 @@ use axum::extract::{Path, Query};
 use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
-use treekeeper_app::app::service::{Answer, Query as ClusterQuery};
+use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::history::{Commits, Deployment, KnownDeployment, SavedZnode, took};
 use treekeeper_core::report::status::ClusterStatus;
 use treekeeper_model::{Revision, printable};

@@ -10,7 +10,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use strum::VariantArray;
-use treekeeper_app::app::service::{Answer, Query as ClusterQuery};
+use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::hosts::{HostRow, HostState, HostsReport};
 use treekeeper_sync::operation::Timestamp;
 

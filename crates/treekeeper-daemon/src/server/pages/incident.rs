@@ -1,6 +1,6 @@
 //! The incident summary for a failed commit: the commit, its changes, and the cause.
 
-use treekeeper_app::app::service::{Answer, Query};
+use treekeeper_app::service::{Answer, Query};
 use treekeeper_core::promotion::FailedChange;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::status::ClusterStatus;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use serde_json::{Value, json};
-use treekeeper_app::app::service::{Answer, Query};
+use treekeeper_app::service::{Answer, Query};
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_model::{CommandLine, Revision, printable_json};
 use treekeeper_sync::access::Role;

@@ -1,7 +1,7 @@
 //! The tree beside a znode: its ancestors are expanded, and every other znode is a link that expands it.
 
 use futures_util::future::join_all;
-use treekeeper_app::app::service::{Answer, Query};
+use treekeeper_app::service::{Answer, Query};
 use treekeeper_model::ZnodePath;
 
 use crate::server::RequestContext;

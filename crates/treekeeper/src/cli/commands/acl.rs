@@ -1,11 +1,11 @@
 //! `acl audit` and `acl harden`: the exposure of the live tree, and the ACLs of treekeeper's own znodes.
 
 use clap::{Args, Subcommand};
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::actor::actor;
-use treekeeper_app::app::inspect::Subtree;
-use treekeeper_app::app::operate::harden::{Hardener, failure};
-use treekeeper_app::app::session::{on_session, on_writing_session};
+use treekeeper_app::Problem;
+use treekeeper_app::actor::actor;
+use treekeeper_app::inspect::Subtree;
+use treekeeper_app::operate::harden::{Hardener, failure};
+use treekeeper_app::session::{on_session, on_writing_session};
 use treekeeper_core::report::Line;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::live_path;

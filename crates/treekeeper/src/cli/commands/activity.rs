@@ -1,7 +1,7 @@
 //! `activity`: the daemon's recent events.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::exit::Exit;
 
 use crate::cli::global::Global;

@@ -1,8 +1,8 @@
 //! `audit`: the audit log, with each action's author, time, reason and outcome.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::Query;
+use treekeeper_app::Problem;
+use treekeeper_app::service::Query;
 use treekeeper_core::report::exit::Exit;
 
 use crate::cli::client::show;

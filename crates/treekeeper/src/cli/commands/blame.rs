@@ -1,8 +1,8 @@
 //! `blame`: the file, line and commit behind a znode or property.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::Query;
+use treekeeper_app::Problem;
+use treekeeper_app::service::Query;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 

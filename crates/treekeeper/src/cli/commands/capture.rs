@@ -5,13 +5,12 @@
 use std::collections::BTreeSet;
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::authoring::capture::{self, Checkout, Winner, Writing};
-use treekeeper_app::app::deploy::sync;
-use treekeeper_app::app::operate::status;
-use treekeeper_app::app::service::ClusterService;
-use treekeeper_app::app::session::on_session;
-use treekeeper_app::git;
+use treekeeper_app::authoring::capture::{self, Checkout, Winner, Writing};
+use treekeeper_app::deploy::sync;
+use treekeeper_app::operate::status;
+use treekeeper_app::service::ClusterService;
+use treekeeper_app::session::on_session;
+use treekeeper_app::{Problem, git};
 use treekeeper_core::report::capture::CaptureReport;
 use treekeeper_core::report::drift::Compared;
 use treekeeper_core::report::exit::Exit;

@@ -4,12 +4,12 @@ use std::io::{IsTerminal, stderr, stdin};
 use std::time::Duration;
 
 use clap::Args;
-use treekeeper_app::app::actor::actor;
-use treekeeper_app::app::inspect::inventory::{self, Inventory};
-use treekeeper_app::app::operate::create::{Creation, settled_cluster};
-use treekeeper_app::app::session::{on_session, on_writing_session};
-use treekeeper_app::app::settings::Settings;
-use treekeeper_app::app::{Problem, duration};
+use treekeeper_app::actor::actor;
+use treekeeper_app::inspect::inventory::{self, Inventory};
+use treekeeper_app::operate::create::{Creation, settled_cluster};
+use treekeeper_app::session::{on_session, on_writing_session};
+use treekeeper_app::settings::Settings;
+use treekeeper_app::{Problem, duration};
 use treekeeper_core::report::collections::{CollectionRow, CollectionState, CollectionsReport};
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use clap_complete::Shell;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::exit::Exit;
 
 use crate::cli::global::Global;

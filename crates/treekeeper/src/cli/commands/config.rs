@@ -6,10 +6,10 @@ use std::path::Path;
 
 use clap::{Args, Subcommand};
 use toml::Value;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::config::{self, ConfigReport, Origin, ValueReport};
-use treekeeper_app::app::service::check;
-use treekeeper_app::app::settings::fleet_settings::FleetSettings;
+use treekeeper_app::Problem;
+use treekeeper_app::config::{self, ConfigReport, Origin, ValueReport};
+use treekeeper_app::service::check;
+use treekeeper_app::settings::fleet_settings::FleetSettings;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_model::printable;
 

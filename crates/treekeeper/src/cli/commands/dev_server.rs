@@ -13,10 +13,9 @@ use memkeeper::database::{
 use memkeeper::{Exposure, Server, ServerOptions};
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::authoring::validate::TreeFiles;
-use treekeeper_app::app::settings::Settings;
-use treekeeper_app::git;
+use treekeeper_app::authoring::validate::TreeFiles;
+use treekeeper_app::settings::Settings;
+use treekeeper_app::{Problem, git};
 use treekeeper_core::report::diagnostics;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_model::{DesiredTree, printable, quoted};

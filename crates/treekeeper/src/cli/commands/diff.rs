@@ -3,8 +3,8 @@
 //! It plans that commit again, with the same function as `plan`, `status` and `sync`.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::{Query, View};
+use treekeeper_app::Problem;
+use treekeeper_app::service::{Query, View};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 

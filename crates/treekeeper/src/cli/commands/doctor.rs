@@ -1,8 +1,8 @@
 //! `doctor`: checks the prerequisites of a sync, and suggests fixes.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::doctor::{DoctorOptions, repository, zookeeper};
+use treekeeper_app::Problem;
+use treekeeper_app::doctor::{DoctorOptions, repository, zookeeper};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::findings::{FindingsReport, Level};
 use treekeeper_core::report::reply::{OutcomeWord, Reply};

@@ -3,7 +3,7 @@
 //! The texts and their layout are in the core.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::explain;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::page::{self, Catalogue, EntryReport, ExitPage};

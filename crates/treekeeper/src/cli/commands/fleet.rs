@@ -4,10 +4,10 @@ use std::time::Duration;
 
 use clap::Args;
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::app::promotion::wait::for_stage;
-use treekeeper_app::app::remote::parsed;
-use treekeeper_app::app::service::fleet;
-use treekeeper_app::app::{Problem, duration};
+use treekeeper_app::promotion::wait::for_stage;
+use treekeeper_app::remote::parsed;
+use treekeeper_app::service::fleet;
+use treekeeper_app::{Problem, duration};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_model::{Revision, listed, printable, quoted};

@@ -3,8 +3,8 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::authoring::format::{self, CheckedFile, FormatResult, check_files};
+use treekeeper_app::Problem;
+use treekeeper_app::authoring::format::{self, CheckedFile, FormatResult, check_files};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{Line, counted, diagnostics};

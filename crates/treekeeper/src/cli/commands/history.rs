@@ -1,8 +1,8 @@
 //! `history`: the last deployments, newest first, or the changes of one deployment.
 
 use clap::{Args, Subcommand};
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::{Query, View};
+use treekeeper_app::Problem;
+use treekeeper_app::service::{Query, View};
 use treekeeper_core::report::exit::Exit;
 
 use crate::cli::client::show;

@@ -1,8 +1,8 @@
 //! `hosts`: lists the present and the missing hosts; `drain` and `remove` take a host out of service.
 
 use clap::{Args, Subcommand};
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::Query;
+use treekeeper_app::Problem;
+use treekeeper_app::service::Query;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_sync::action::{Action, DrainBody, HostBody};
 

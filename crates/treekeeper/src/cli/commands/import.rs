@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::authoring::edit::{ImportRequest, graft, import, import_place};
-use treekeeper_app::app::files::source_file::{rules_for, source_file};
-use treekeeper_app::app::service::ClusterService;
+use treekeeper_app::Problem;
+use treekeeper_app::authoring::edit::{ImportRequest, graft, import, import_place};
+use treekeeper_app::files::source_file::{rules_for, source_file};
+use treekeeper_app::service::ClusterService;
 use treekeeper_core::report::diagnostics::{self, NOTHING_WRITTEN};
 use treekeeper_core::report::exit::Exit;
 

@@ -1,8 +1,8 @@
 //! `ln`: sets a symbolic link.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::authoring::edit::link;
+use treekeeper_app::Problem;
+use treekeeper_app::authoring::edit::link;
 use treekeeper_core::report::exit::Exit;
 
 use crate::cli::edit::change;

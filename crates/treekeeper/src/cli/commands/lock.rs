@@ -1,8 +1,8 @@
 //! `lock show` and `lock break`: list the holder and the waiters of the cluster lock, or remove a stale candidate.
 
 use clap::{Args, Subcommand};
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::Query;
+use treekeeper_app::Problem;
+use treekeeper_app::service::Query;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_sync::action::{Action, LockBody};
 

@@ -7,7 +7,7 @@ use clap::{Args, Command};
 use clap_mangen::Man;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::counted;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_model::printable;

@@ -55,7 +55,7 @@ pub mod unpin;
 pub mod validate;
 
 use clap::Subcommand;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::exit::Exit;
 
 use crate::cli::global::Global;

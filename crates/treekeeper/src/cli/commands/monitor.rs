@@ -4,10 +4,9 @@ use std::fs;
 use std::time::Duration;
 
 use clap::Args;
-use treekeeper_app::app::service::{Format, Query, View};
-use treekeeper_app::app::session::on_session;
-use treekeeper_app::app::{Problem, duration};
-use treekeeper_app::zk;
+use treekeeper_app::service::{Format, Query, View};
+use treekeeper_app::session::on_session;
+use treekeeper_app::{Problem, duration, zk};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::published::Published;
 use treekeeper_core::report::status::MonitorReport;
@@ -71,7 +70,7 @@ pub fn run(global: &Global, options: &MonitorArgs) -> Result<Exit, Problem> {
             },
         ) {
             // An unreachable daemon is critical, like an unreachable ZooKeeper.
-            Err(problem) if options.server.is_set() && problem.kind != treekeeper_app::app::Kind::Usage => {
+            Err(problem) if options.server.is_set() && problem.kind != treekeeper_app::Kind::Usage => {
                 Finding::unknown(problem.message())
             }
             shown => return shown,
@@ -143,6 +142,6 @@ fn this_host(global: &Global, options: &MonitorArgs) -> Result<Finding, Problem>
 
 /// A build without the agent renders no files.
 #[cfg(not(feature = "agent"))]
-fn wrong_file(_: &treekeeper_app::app::settings::agent::AgentSettings) -> Option<String> {
+fn wrong_file(_: &treekeeper_app::settings::agent::AgentSettings) -> Option<String> {
     None
 }

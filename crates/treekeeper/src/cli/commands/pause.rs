@@ -1,8 +1,8 @@
 //! `pause`: suspends host deploys until the next sync, or automatic syncs or self-healing until a given time.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::duration::until;
+use treekeeper_app::Problem;
+use treekeeper_app::duration::until;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::pauses::Hold;

@@ -3,12 +3,10 @@
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::authoring::worktree::Worktree;
-use treekeeper_app::app::deploy::snapshot;
-use treekeeper_app::app::service::{
-    Answer, ClusterService, Format, Preview, Query, SyncPreview, View, fleet,
-};
+use treekeeper_app::Problem;
+use treekeeper_app::authoring::worktree::Worktree;
+use treekeeper_app::deploy::snapshot;
+use treekeeper_app::service::{Answer, ClusterService, Format, Preview, Query, SyncPreview, View, fleet};
 use treekeeper_core::report::Line;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet_plan::FleetPlan;

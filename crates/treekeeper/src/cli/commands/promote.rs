@@ -1,7 +1,7 @@
 //! `promote`: sends a commit to a stage, bypassing the stage's gates.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_sync::action::Action;
 

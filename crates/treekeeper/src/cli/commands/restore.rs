@@ -1,8 +1,8 @@
 //! `restore`: restores the znodes that an operation overwrote, from its backup.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::{Preview, Query};
+use treekeeper_app::Problem;
+use treekeeper_app::service::{Preview, Query};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::live_path;
 use treekeeper_sync::action::{Action, RestoreBody};

@@ -1,7 +1,7 @@
 //! `resume`: ends a stop or a pause.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::pauses::Hold;

@@ -1,7 +1,7 @@
 //! `retry`: gives a failed or rejected commit another chance.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_sync::action::Action;
 

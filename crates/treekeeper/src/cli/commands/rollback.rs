@@ -1,8 +1,8 @@
 //! `rollback`: goes back to an earlier commit and pins the cluster there.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::{Preview, Query};
+use treekeeper_app::Problem;
+use treekeeper_app::service::{Preview, Query};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_sync::action::{Action, Deployer, RollbackBody};

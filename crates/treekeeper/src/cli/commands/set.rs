@@ -5,11 +5,11 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::authoring::edit::{settable, setting};
-use treekeeper_app::app::files::file_error::FileError;
-use treekeeper_app::app::inspect::resolve;
-use treekeeper_app::app::session::on_session;
+use treekeeper_app::Problem;
+use treekeeper_app::authoring::edit::{settable, setting};
+use treekeeper_app::files::file_error::FileError;
+use treekeeper_app::inspect::resolve;
+use treekeeper_app::session::on_session;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::absolute;
 

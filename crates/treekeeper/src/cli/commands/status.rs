@@ -1,8 +1,8 @@
 //! `status`: the sync status and the health, then versions, hosts and the lock.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::{Query, View};
+use treekeeper_app::Problem;
+use treekeeper_app::service::{Query, View};
 use treekeeper_core::report::exit::Exit;
 
 use crate::cli::client::show;

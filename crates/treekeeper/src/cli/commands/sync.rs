@@ -1,8 +1,8 @@
 //! `sync`: makes the live tree match the newest commit.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::service::{Preview, Query, SyncPreview};
+use treekeeper_app::Problem;
+use treekeeper_app::service::{Preview, Query, SyncPreview};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_sync::action::{Action, Deployer, SyncBody};

@@ -1,8 +1,8 @@
 //! `token new`: creates an access token for the daemon.
 
 use clap::{Args, Subcommand};
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::settings::tokens;
+use treekeeper_app::Problem;
+use treekeeper_app::settings::tokens;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_sync::access::{Role, TokenHolder};
 

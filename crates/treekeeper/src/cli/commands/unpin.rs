@@ -1,7 +1,7 @@
 //! `unpin`: lets syncs follow the newest commit again.
 
 use clap::Args;
-use treekeeper_app::app::Problem;
+use treekeeper_app::Problem;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_sync::action::Action;
 

@@ -3,9 +3,9 @@
 use std::path::{Path, PathBuf};
 
 use clap::{Args, ValueEnum};
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::authoring::validate::TreeFiles;
-use treekeeper_app::app::authoring::worktree::nearest_tree;
+use treekeeper_app::Problem;
+use treekeeper_app::authoring::validate::TreeFiles;
+use treekeeper_app::authoring::worktree::nearest_tree;
 use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{OutcomeWord, Reply};
 use treekeeper_core::report::{diagnostics, sarif};

@@ -4,9 +4,8 @@ use std::io::{BufRead, BufReader};
 use std::process::{Child, Stdio};
 use std::time::Duration;
 
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::session::on_session;
-use treekeeper_app::zk;
+use treekeeper_app::session::on_session;
+use treekeeper_app::{Problem, zk};
 use treekeeper_core::report::exit::Exit;
 use treekeeper_model::cluster::{HOSTS_PATH, RosterEntry};
 use treekeeper_model::{Text, Value, ZnodePath};

@@ -4,8 +4,8 @@ use std::thread::{Builder, JoinHandle};
 
 use tokio_util::sync::CancellationToken;
 use tracing::subscriber::{NoSubscriber, set_default};
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::settings::agent::AgentSettings;
+use treekeeper_app::Problem;
+use treekeeper_app::settings::agent::AgentSettings;
 use treekeeper_app::zk::SessionOptions;
 use treekeeper_daemon::agent::Agent;
 use treekeeper_model::ClusterVersion;

@@ -9,12 +9,12 @@ use std::os::unix::fs::DirBuilderExt;
 use std::path::{Path, PathBuf};
 use std::process::{Command, Stdio};
 
-use treekeeper_app::app::Problem;
-use treekeeper_app::app::config::{self, Environment, Overrides};
-use treekeeper_app::app::session::on_session;
-use treekeeper_app::app::settings::Settings;
-use treekeeper_app::app::settings::agent::AgentSettings;
+use treekeeper_app::Problem;
+use treekeeper_app::config::{self, Environment, Overrides};
 use treekeeper_app::git::GitError;
+use treekeeper_app::session::on_session;
+use treekeeper_app::settings::Settings;
+use treekeeper_app::settings::agent::AgentSettings;
 use treekeeper_app::zk::{self, Playground, SessionOptions};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::{printable, shell_word};

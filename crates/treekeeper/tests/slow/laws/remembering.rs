@@ -7,11 +7,11 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use tokio_util::sync::CancellationToken;
-use treekeeper_app::app::deploy::sync::{drift, sync};
-use treekeeper_app::app::deploy::syncer::Syncer;
-use treekeeper_app::app::operate::status;
-use treekeeper_app::app::repository::Repository;
+use treekeeper_app::deploy::sync::{drift, sync};
+use treekeeper_app::deploy::syncer::Syncer;
 use treekeeper_app::engine::{CacheClient, Connection, Job, drive, updates};
+use treekeeper_app::operate::status;
+use treekeeper_app::repository::Repository;
 use treekeeper_core::admission::{Clearance, SyncRequest};
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::Plan;

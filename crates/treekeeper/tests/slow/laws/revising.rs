@@ -7,10 +7,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use treekeeper_app::app::repository::Repository as Source;
 use treekeeper_app::engine::{Decrypter, Decrypters};
 use treekeeper_app::git::{GitOptions, ReadLimits};
 use treekeeper_app::progress::Progress;
+use treekeeper_app::repository::Repository as Source;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{DesiredTree, Layers, Revision};
 use treekeeper_sources::layer::{Destination, Rules};

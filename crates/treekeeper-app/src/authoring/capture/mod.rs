@@ -1,0 +1,188 @@
+//! Writes drift into the working copy of a clone.
+//!
+//! The core decides which edits express the drift. Nothing here writes to ZooKeeper, to git's index or to a commit.
+
+mod read;
+mod write;
+
+use std::collections::BTreeMap;
+use std::path::{Path, PathBuf};
+
+use treekeeper_core::report::capture::CaptureReport;
+use treekeeper_core::report::drift::Compared;
+use treekeeper_model::code::Code;
+use treekeeper_model::file_path::spelled;
+use treekeeper_model::{Layers, SecretPaths, SharedBytes, ZnodePath, printable};
+use treekeeper_sources::capture::{self, DriftedZnode};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sources::treefile::Diagnostic;
+use treekeeper_sync::operation::Scope;
+use treekeeper_sync::plan::Change;
+
+use crate::git::{self, ReadLimits};
+use crate::problem::Problem;
+use crate::repository::Repository;
+use crate::zk::{self, ReadMethod, Session};
+
+/// Whether the files are written.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Writing {
+    Files,
+    Nothing,
+}
+
+/// The side that wins when both the working copy and another client changed a znode.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Winner {
+    WorkingCopy,
+    Live,
+}
+
+/// A clone of the repository, with the settings that locate the deployed commit's files in it.
+pub struct Checkout {
+    top: PathBuf,
+    /// The directory that file names are relative to, as in the mirror.
+    directory: String,
+    /// The directories of the tree files, relative to `directory`, the lowest layer first.
+    layers: Vec<String>,
+    rules: Rules,
+    limits: ReadLimits,
+    repository: Repository,
+    deployed: Compared,
+}
+
+/// Returns the root of the clone that contains the working directory.
+///
+/// # Errors
+/// Fails if the working directory is not in a clone.
+pub fn top_of_clone() -> Result<PathBuf, Problem> {
+    let here = Path::new(".").canonicalize().unwrap_or_default();
+    git::top_of_clone(&here).map(Path::to_owned).ok_or_else(|| {
+        Problem::error(format!(
+            "{} is not in a clone of a git repository",
+            printable(&here.to_string_lossy())
+        ))
+        .with_code(Code::NO_CLONE)
+        .with_hint("clone the repository, and run the command there")
+    })
+}
+
+/// Returns the drift that these changes would repair, with the live data of the znodes that they delete, by path.
+///
+/// # Errors
+/// Fails on NoAuth or a lost session.
+pub async fn drifted(session: &Session, changes: &[Change]) -> Result<Vec<DriftedZnode>, Problem> {
+    let extra = changes.iter().filter(|change| change.data().is_none());
+    let scope = Scope::new(Vec::new(), extra.map(|change| change.path().clone()).collect());
+    let tree = zk::observe(session, &scope, ReadMethod::Batched).await?;
+    let drifted = |change: &Change| {
+        let path = change.path().clone();
+        let (deployed, live) = match change {
+            Change::Create { data, .. } => (Some(data.clone()), None),
+            Change::Set { data, old, .. } => (Some(data.clone()), Some(old.clone())),
+            // A znode that has been deleted in the meantime is no longer drift.
+            Change::Delete { .. } => {
+                let node = Some(tree.content(tree.find(&path)?)).filter(|node| !node.is_unread())?;
+                (None, Some(node.data.clone()))
+            }
+        };
+        Some((path.clone(), DriftedZnode { path, deployed, live }))
+    };
+    let by_path: BTreeMap<ZnodePath, DriftedZnode> = changes.iter().filter_map(drifted).collect();
+    Ok(by_path.into_values().collect())
+}
+
+impl Checkout {
+    /// Returns the clone at `top`, which is read with the settings of the deployed commit.
+    pub fn new(
+        top: PathBuf,
+        mut repository: Repository,
+        mut rules: Rules,
+        limits: ReadLimits,
+        deployed: Compared,
+    ) -> Checkout {
+        // `meaning` holds the directory, overlay mode and mounts with which the commit was deployed.
+        if let Some(meaning) = &deployed.meaning {
+            repository = repository.at(&meaning.path);
+            rules.overlay = meaning.overlay;
+            rules.mounts = meaning.mounts.clone();
+        }
+        rules.layers = Layers::of_path(repository.path());
+
+        // File names are relative to the only layer, or to the top of the clone if there are several.
+        let mut layers: Vec<String> = repository.path().split(':').map(spelled).collect();
+        let directory = match layers.as_mut_slice() {
+            [only] => std::mem::replace(only, ".".to_owned()),
+            _ => ".".to_owned(),
+        };
+
+        Checkout {
+            top,
+            directory,
+            layers,
+            rules,
+            limits,
+            repository,
+            deployed,
+        }
+    }
+
+    /// Edits the files so that they describe the live state of these znodes, or returns the errors in the files.
+    ///
+    /// # Errors
+    /// Fails if files can't be read or written, or were modified concurrently.
+    pub fn capture(
+        &self,
+        drift: &[DriftedZnode],
+        secret: &SecretPaths,
+        writing: Writing,
+        winner: Winner,
+        before_writing: impl FnOnce(),
+    ) -> Result<Result<CaptureReport, Vec<Diagnostic>>, Problem> {
+        let base = self.top.join(&self.directory);
+        let copy = match read::working_copy(&base, &self.layers, &self.rules, secret, &self.limits)? {
+            Ok(copy) => copy,
+            Err(found) => return Ok(Err(found)),
+        };
+
+        let mut source = self.repository.source(None);
+        let mut known = BTreeMap::new();
+        // A file that can't be read counts as empty, which protects every line of the working copy's version.
+        let mut read = |name: &str| {
+            source
+                .mounted_file(&self.deployed.source, name)
+                .map(|file| file.bytes)
+        };
+        let mut read_deployed = |name: &str| {
+            let file = known.entry(name.to_owned());
+            SharedBytes::clone(file.or_insert_with(|| read(name).unwrap_or_default().into()))
+        };
+
+        // `winner` decides about znodes that changed both live and in the working copy. Drift that is
+        // expressed relative to the working copy replaces its edits.
+        let wanted = match winner {
+            Winner::WorkingCopy => Ok(drift.to_vec()),
+            Winner::Live => capture::relative_to_working_copy(&copy, drift),
+        };
+        let capture = match wanted.and_then(|it| capture::capture(&copy, &it, &mut read_deployed)) {
+            Ok(capture) => capture,
+            Err(found) => return Ok(Err(found)),
+        };
+
+        // The command line defers signals from here on, so that they do not interrupt the writes.
+        before_writing();
+        if writing == Writing::Files {
+            write::files(&base, &copy.files, &capture.files)?;
+        }
+
+        let mut report = CaptureReport::new(&capture, drift, &self.directory, self.deployed.revision.clone());
+        report.dry_run = writing == Writing::Nothing;
+        // Flag the files that git ignores, because a commit would leave them out.
+        let written = report.files.iter().filter(|it| !it.deleted);
+        let ignored = git::ignored(&self.top, written.map(|it| it.file.as_str()));
+        for file in &mut report.files {
+            file.ignored = ignored.contains(&file.file);
+        }
+        Ok(Ok(report))
+    }
+}

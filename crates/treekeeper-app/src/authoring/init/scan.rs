@@ -1,0 +1,209 @@
+//! Reads a cluster for `init`, without the runtime state of known applications, which can be most of it.
+
+use std::collections::BTreeMap;
+
+use futures_util::stream::{self, StreamExt};
+use treekeeper_core::adoption::{AdoptedSubtree, Adopter, Skipped, Survey};
+use treekeeper_core::report::acl_rules::ExportedRules;
+use treekeeper_model::acl::Identity;
+use treekeeper_model::{
+    LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, Subtrees, Tree,
+    ZnodePath,
+};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::operation::Scope;
+use treekeeper_sync::plan::acls::FoundAcl;
+
+use crate::engine::Updates;
+use crate::problem::Problem;
+use crate::zk::{self, ExpectedChildren, ReadMethod, Session, SessionOptions, ZkError};
+
+/// How many znodes are listed at once.
+const LISTINGS_IN_FLIGHT: usize = 64;
+/// How many znodes and levels are listed before the rest is read. Applications below that are still recognized.
+const LISTINGS_MAX: usize = 3_000;
+const LEVELS_MAX: usize = 10;
+/// The children of a znode with more than this are not listed.
+const CHILDREN_MAX: usize = 100;
+
+/// The contents of a cluster.
+#[derive(Debug, Default)]
+pub struct ClusterScan {
+    pub roots: Vec<AdoptedSubtree>,
+    pub skipped: Vec<Skipped>,
+    /// The names of the top-level znodes.
+    pub tops: Vec<String>,
+    /// The ACLs of the adopted znodes and of their parents.
+    acls: BTreeMap<ZnodePath, FoundAcl>,
+    identities: Vec<Identity>,
+}
+
+impl ClusterScan {
+    /// Returns the rules that keep the ACLs of the adopted znodes, where those differ from their parents'.
+    pub fn acl_rules(&self) -> ExportedRules {
+        let mut adopted = Subtrees::default();
+        for root in &self.roots {
+            adopted.insert(root.path.clone());
+        }
+        ExportedRules::of_exceptions(&self.acls, &adopted, &self.identities)
+    }
+}
+
+/// Reads everything but known runtime state, and turns it into files.
+///
+/// # Errors
+/// Fails if the root may not be listed, the state cannot be read, or the session is lost.
+pub async fn inspect(
+    session: &Session,
+    connection: &SessionOptions,
+    rules: &Rules,
+    updates: &Updates,
+) -> Result<ClusterScan, Problem> {
+    let tops = zk::top_level(session).await?;
+    let mut survey = Survey::default();
+    let state = known_state(session, &tops, &mut survey).await?;
+
+    let paths = tops.iter().map(|name| ZnodePath::root().join(name));
+    let (unread, read): (Vec<_>, Vec<_>) = paths.partition(|path| path.is_reserved() || state.contains(path));
+    // Ignore rules keep the read out of nested runtime state. They are globs, so a path with a star gets no
+    // rule: it would match its siblings too.
+    let literal = state
+        .iter()
+        .map(ZnodePath::as_str)
+        .filter(|path| !path.contains('*'));
+    let ignored =
+        literal.filter_map(|path| OwnershipRule::parse(path, Share::Ignore, RuleSource::Configuration).ok());
+    let scope = Scope::new(read, Vec::new()).ignoring(&Ownership::new(ignored.collect()));
+
+    let empty = Tree::new(LiveNode::unread());
+    let expected = ExpectedChildren::default();
+    let reading = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected);
+    let mut tree = updates.while_reading(session, reading).await?;
+    // Add the skipped top-level znodes by name, so that the survey still sees them.
+    for path in unread {
+        tree.child_or(tree.root(), path.name(), LiveNode::unread());
+    }
+
+    // The list of decrypted znodes is read last, because a sync adds a znode to it before writing the data.
+    let decrypted = decrypted(session, connection).await?;
+    // A treekeeper with a shorter chroot may have decrypted data into this tree. Each list comes with the
+    // path that our root has in it.
+    let is_decrypted = |path: &ZnodePath| {
+        let within = |chroot: &ZnodePath| path.names().fold(chroot.clone(), |path, name| path.join(name));
+        decrypted.iter().any(|(chroot, paths)| paths.has(&within(chroot)))
+    };
+    let adopter = Adopter {
+        rules,
+        is_decrypted: &is_decrypted,
+    };
+
+    // Split the tree into subtrees that can become files, and subtrees that are skipped with a reason.
+    let division = survey.roles(&tree).divide();
+    let mut roots = Vec::new();
+    let mut skipped = division.skipped;
+    for candidate in division.candidates {
+        match adopter.adopt(&mut tree, candidate) {
+            Ok(root) => roots.push(root),
+            Err(reason) => skipped.push(reason),
+        }
+    }
+    skipped.sort_by(|left, right| left.path.cmp(&right.path));
+    let mut managed = Vec::new();
+    for root in roots.iter().filter(|root| !root.files.is_empty()) {
+        managed.extend(root.path.parent());
+        managed.extend(
+            tree.find(&root.path)
+                .into_iter()
+                .flat_map(|top| tree.walk_from(top))
+                .map(|id| tree.path(id)),
+        );
+    }
+    let found = zk::found_acls(session, &managed).await?;
+    let identities = zk::survey(session, Scope::default())
+        .await?
+        .session
+        .unwrap_or_default();
+    Ok(ClusterScan {
+        roots,
+        skipped,
+        tops,
+        acls: managed.into_iter().zip(found).collect(),
+        identities,
+    })
+}
+
+/// Lists the upper levels of the tree, and returns the subtrees that their names show to be runtime state.
+async fn known_state(
+    session: &Session,
+    tops: &[String],
+    survey: &mut Survey,
+) -> Result<Vec<ZnodePath>, ZkError> {
+    let mut tree: LiveTree = Tree::new(LiveNode::unread());
+    let add = |tree: &mut LiveTree, parent, names: &[String]| -> Vec<NodeId> {
+        names
+            .iter()
+            .map(|name| tree.add(parent, name, LiveNode::unread()))
+            .collect()
+    };
+
+    let root = tree.root();
+    let mut room = LISTINGS_MAX;
+    let mut level = add(&mut tree, root, tops);
+    for _ in 0..LEVELS_MAX {
+        let roles = survey.roles(&tree);
+        let above =
+            |id: NodeId| std::iter::successors(Some(id), |id| (*id != root).then(|| tree.parent(*id)));
+        // Do not descend into a subtree whose role is already final. A nested `treekeeper` znode is the
+        // exception: its children show whether its parent is a chroot that treekeeper manages.
+        level.retain(|id| {
+            tree.name(*id) == "treekeeper" && tree.parent(*id) != root
+                || !above(*id).any(|id| roles.is_settled(id))
+        });
+        level.truncate(room);
+        room -= level.len();
+
+        let paths: Vec<ZnodePath> = level.iter().map(|id| tree.path(*id)).collect();
+        let listings = stream::iter(&paths).map(|path| zk::child_names(session, path));
+        let listed: Vec<_> = listings.buffered(LISTINGS_IN_FLIGHT).collect().await;
+        for (parent, names) in std::mem::take(&mut level).into_iter().zip(listed) {
+            match names {
+                // This pass only saves reads, so it can skip a znode that is gone or may not be listed.
+                Err(ZkError::NoNode(_) | ZkError::Denied { .. }) => {}
+                names => {
+                    let children = add(&mut tree, parent, &names?);
+                    if children.len() <= CHILDREN_MAX {
+                        level.extend(children);
+                    }
+                }
+            }
+        }
+    }
+
+    Ok(survey.roles(&tree).state().collect())
+}
+
+/// Returns the lists of decrypted znodes of this cluster and of those with a shorter chroot, each with the path that
+/// our root has in it.
+async fn decrypted(
+    session: &Session,
+    connection: &SessionOptions,
+) -> Result<Vec<(ZnodePath, SecretPaths)>, Problem> {
+    let own = zk::decrypted_below(session, "").await?.ok_or_else(|| {
+        Problem::error(
+            "cannot read /treekeeper/state, which lists the znodes with decrypted data; nothing was written",
+        )
+        .with_hint("run init with the credentials and the release that sync this cluster")
+    })?;
+    let mut all = vec![(ZnodePath::root(), own)];
+    let chroot = session.chroot();
+    if !chroot.is_empty() {
+        let above = Session::open(&connection.without_chroot().for_reading()).await?;
+        for (end, _) in chroot.match_indices('/') {
+            let paths = zk::decrypted_below(&above, &chroot[..end]).await?;
+            all.extend(ZnodePath::of_server(&chroot[end..]).zip(paths));
+        }
+        above.close().await;
+    }
+    all.retain(|(_, paths)| !paths.is_empty());
+    Ok(all)
+}

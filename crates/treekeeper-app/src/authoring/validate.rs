@@ -1,0 +1,408 @@
+//! Parses and merges tree files without a server, and reports all their errors and warnings.
+
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use treekeeper_core::report::diagnostics;
+use treekeeper_core::report::files::ValidationReport;
+use treekeeper_model::protect::Glob;
+use treekeeper_model::secrets::SecretNames;
+use treekeeper_model::{DesiredTree, Layers, Ownership, printable};
+use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults};
+use treekeeper_sources::layer::{self, DeclaredMount, EncryptedFiles, Rules, Vault};
+use treekeeper_sources::treefile::{self, Diagnostic, Label, SourceFile, directory_of};
+use treekeeper_sync::solr;
+
+use super::schemas;
+use crate::engine::{self, Decrypters, SettingsFault};
+use crate::git::{self, AsCommitted, Committed, DirectoryFiles, GitError, ReadLimits, SETTINGS_FILE};
+use crate::problem::Problem;
+
+/// Tree files, each named by the path that the user knows it by.
+pub struct TreeFiles {
+    files: Vec<Arc<SourceFile>>,
+    /// The `treekeeper.toml` files, which a sync also reads, each with its directory relative to `directory`.
+    settings: Vec<(Arc<SourceFile>, String)>,
+    /// Files whose names resemble those of tree files, but that a sync doesn't read.
+    unread: Vec<PathBuf>,
+    /// The directory of the files, if directories were named. Mounts are read from below it.
+    directory: Option<PathBuf>,
+    layers: Layers,
+    limits: ReadLimits,
+    /// The rules by which git would ignore or convert the files.
+    committed: Committed,
+}
+
+impl TreeFiles {
+    /// Reads the named files, or the files of the named directories. Each directory is a layer over the earlier ones.
+    ///
+    /// # Errors
+    /// Fails if a file cannot be read or is not allowed in a commit, or if a directory has no tree files.
+    pub fn read(paths: &[PathBuf], limits: &ReadLimits) -> Result<TreeFiles, Problem> {
+        let mut read = TreeFiles {
+            files: Vec::new(),
+            settings: Vec::new(),
+            unread: Vec::new(),
+            directory: None,
+            layers: Layers::default(),
+            limits: limits.clone(),
+            committed: Committed::default(),
+        };
+        match paths.iter().filter(|path| path.is_dir()).count() {
+            0 => {
+                let files = git::read_files(paths, limits)?;
+                for (path, file) in paths.iter().zip(files) {
+                    read.add(path, ".", file);
+                }
+            }
+            directories if directories == paths.len() => {
+                let common_root = common(paths);
+                // Ask git which files it ignores or filters, so that they are validated as committed.
+                read.committed = Committed::of(&common_root);
+                for directory in paths {
+                    let layer_directory = directory.strip_prefix(&common_root).unwrap_or(Path::new(""));
+                    read.add_directory(directory, &layer_directory.to_string_lossy())?;
+                }
+                read.layers = Layers::of(paths.iter().map(|path| name_of(path)).collect());
+                read.directory = Some(common_root);
+            }
+            _ => {
+                return Err(Problem::usage(
+                    "pass either files, or directories, which are layered in order",
+                ));
+            }
+        }
+        Ok(read)
+    }
+
+    fn add_directory(&mut self, directory: &Path, layer_directory: &str) -> Result<(), Problem> {
+        let limits = self.limits.clone();
+        let mut settings = git::read_settings(directory, &limits)?;
+        if settings.is_some() && self.committed.ignores(&directory.join(SETTINGS_FILE)) {
+            settings = None;
+        }
+        let files = match git::read_committed(directory, &limits, &self.committed) {
+            // A repository of mounts alone has no tree files.
+            Err(GitError::NoTreeFiles { .. }) if mounts_anything(settings.as_ref()) => Vec::new(),
+            files => files?,
+        };
+        let names = git::unread_files(directory)?;
+        self.unread.extend(names.iter().map(|name| directory.join(name)));
+        for file in files.into_iter().chain(settings) {
+            self.add(&directory.join(&file.name), layer_directory, file);
+        }
+        Ok(())
+    }
+
+    /// Adds a file, named by the path that the user knows it by.
+    fn add(&mut self, path: &Path, layer_directory: &str, file: SourceFile) {
+        let is_settings = file.name == SETTINGS_FILE;
+        let name = path.to_string_lossy().into_owned();
+        let file = Arc::new(SourceFile { name, ..file });
+        if is_settings {
+            self.settings.push((file, layer_directory.to_owned()))
+        } else {
+            self.files.push(file)
+        }
+    }
+
+    /// Parses, merges and validates the files, including their mounts.
+    ///
+    /// # Errors
+    /// Fails if mounted files cannot be read.
+    pub fn judge(&self, rules: &Rules, decrypters: &Decrypters) -> Result<ValidationResult, Problem> {
+        let mut rules = rules.clone();
+        rules.layers = self.layers.clone();
+        let (settings, mut diagnostics) = self.merged_settings();
+        let MergedSettings {
+            protect,
+            mut mounts,
+            validate,
+            owners,
+            collections,
+            encrypted,
+            mut warnings,
+        } = settings;
+
+        let mut source = self.below(Path::new(""));
+        // The names of tree files are relative to the working directory, and so are the names of their value files.
+        let files = self.files.iter().map(|file| &**file);
+        let mut with_values = engine::with_file_values(&rules, files, &mut source)?;
+        // The vault replaces encrypted files with placeholders, and decrypts them once the tree is built. Its
+        // rules need paths from the working directory for value files, and then the original paths for
+        // mounted files.
+        let of_values = encrypted
+            .iter()
+            .map(|it| it.clone().below(directory_of(&it.declared.source.name)));
+        let mut vault = decrypters.vault(&of_values.collect::<Vec<_>>());
+        if let Some(rules) = &mut with_values {
+            vault.replace_encrypted_values(&mut rules.files);
+        }
+        vault.rules = encrypted.into();
+        let rules = &with_values.unwrap_or(rules);
+
+        // Build the desired tree from the tree files, and then add the mounts.
+        let (desired, found) = layer::read(&self.files, rules);
+        diagnostics.splice(0..0, found);
+        mounts.extend(rules.mounts.iter().map(DeclaredMount::configured));
+        let mounted = mounts.len();
+        warnings.extend(self.files.iter().flat_map(treefile::warnings));
+        let desired = match desired {
+            Some(desired) => match self.mount(desired, mounts.clone(), rules, vault)? {
+                Ok((desired, found)) => {
+                    warnings.extend(found);
+                    Some(desired)
+                }
+                Err(found) => {
+                    diagnostics.extend(found);
+                    None
+                }
+            },
+            None => None,
+        };
+
+        // Links, ownership and `[[validate]]` rules are checked only on a tree without errors.
+        if let Some(desired) = &desired
+            && diagnostics.is_empty()
+        {
+            if self.directory.is_some() {
+                warnings.extend(collections.warnings(desired));
+            }
+            warnings.extend(layer::dangling_links(&self.files, desired, rules));
+            warnings.extend(
+                owners
+                    .iter()
+                    .flat_map(|(file, ownership)| layer::ignored_znodes(file, ownership, desired)),
+            );
+            let faults = owners
+                .iter()
+                .flat_map(|(_, ownership)| json_faults(desired, ownership, &rules.secret_names));
+            let found = self
+                .validate(desired, faults.collect(), validate, &mounts, rules)
+                .into_iter();
+            let (warned, wrong): (Vec<_>, Vec<_>) = found.partition(|it| it.code.is_warning());
+            warnings.extend(warned);
+            diagnostics.extend(wrong);
+        }
+
+        let shown = |path: &PathBuf| printable(&path.to_string_lossy()).into_owned();
+        let from: Vec<&str> = mounts
+            .iter()
+            .map(|declared| declared.mount.from.as_str())
+            .collect();
+        Ok(ValidationResult {
+            unmounted: layer::unmounted_warning(&from, self.committed.files.iter().map(String::as_str)),
+            files: self.files.len(),
+            mounted,
+            has_settings: !self.settings.is_empty(),
+            skips_mounts: mounted > 0 && self.directory.is_none(),
+            desired,
+            protect,
+            diagnostics,
+            warnings,
+            unread: self.unread.iter().map(shown).collect(),
+        })
+    }
+
+    /// Returns the files below a directory, as a commit would hold them.
+    fn below<'a>(&'a self, directory: &'a Path) -> AsCommitted<'a> {
+        let limits = &self.limits;
+        AsCommitted(DirectoryFiles { directory, limits }, &self.committed)
+    }
+
+    /// Returns `findings` and the other diagnostics about the data of znodes; each rule comes with its directory.
+    fn validate(
+        &self,
+        desired: &DesiredTree,
+        mut findings: Vec<Finding>,
+        validate: Vec<(Rule, PathBuf)>,
+        mounts: &[DeclaredMount],
+        rules: &Rules,
+    ) -> Vec<Diagnostic> {
+        let layer_directory = validate
+            .first()
+            .map(|(_, layer_directory)| layer_directory.clone());
+        let directory = &self.directory.clone().or(layer_directory).unwrap_or_default();
+        let checks = match schemas::compile(validate, directory, &self.limits, &self.committed) {
+            Ok(checks) => checks,
+            Err(wrong) => return wrong,
+        };
+
+        findings.extend(checks.violations(desired, None, &rules.secret_names));
+        let mut warnings = checks.content_warnings(desired, &rules.secret_names);
+        warnings.retain(|warning| !findings.iter().any(|error| warning.repeats(error)));
+        findings.extend(warnings);
+        findings.extend(solr::contradictions(desired, &rules.secret_names));
+
+        // The findings name znodes, while a diagnostic must point into a file.
+        let sources = Sources {
+            tree_files: self.files.clone(),
+            mounts,
+            rules,
+            read: &mut |path| {
+                let file = engine::regular_file(path, u64::MAX, &mut self.below(directory));
+                let name = directory.join(path).to_string_lossy().into_owned();
+                Some(SourceFile {
+                    name,
+                    ..file.ok()?.ok()?
+                })
+            },
+        };
+        let mut found = sources.diagnostics(findings);
+        // Warn about rules that check no znode, unless the mounts were skipped because single files were
+        // named: a rule may be for the mounted znodes.
+        if self.directory.is_some() || mounts.is_empty() {
+            found.extend(checks.idle(desired));
+        }
+        found
+    }
+
+    /// Returns the tree with these mounts added, if their directory is known, and with its encrypted files decrypted.
+    fn mount(
+        &self,
+        desired: DesiredTree,
+        mounts: Vec<DeclaredMount>,
+        rules: &Rules,
+        mut vault: Vault,
+    ) -> Result<engine::MountResult, Problem> {
+        let mounted = match &self.directory {
+            Some(directory) if !mounts.is_empty() => {
+                let mut files = self.below(directory);
+                engine::mounted(desired, mounts, rules, &mut files, &mut vault)?
+            }
+            _ => Ok((desired, Vec::new())),
+        };
+        let encrypted = Arc::clone(&vault.rules);
+        Ok(mounted.and_then(|(desired, mut warnings)| {
+            let desired = vault.open(desired, &rules.layer_limits)?;
+            warnings.extend(EncryptedFiles::not_compared(&encrypted, &desired));
+            Ok((desired, warnings))
+        }))
+    }
+
+    /// Returns the merged settings of all repository files, and their errors.
+    fn merged_settings(&self) -> (MergedSettings<'_>, Vec<Diagnostic>) {
+        let mut all = MergedSettings::default();
+        let mut diagnostics = Vec::new();
+        for (file, layer_directory) in &self.settings {
+            let settings = match engine::repository_settings(file) {
+                Ok(settings) => settings,
+                Err(fault) => {
+                    diagnostics.push(settings_diagnostic(file, fault));
+                    continue;
+                }
+            };
+
+            all.owners.push((file, settings.ownership));
+            all.protect.extend(settings.protect);
+            all.collections.add_layer(settings.collections);
+            all.warnings.extend(settings.warnings);
+            let directory = Path::new(&file.name).parent().unwrap_or(Path::new(""));
+            all.validate.extend(
+                settings
+                    .validate
+                    .into_iter()
+                    .map(|rule| (rule, directory.to_owned())),
+            );
+            all.mounts.extend(
+                settings
+                    .mounts
+                    .into_iter()
+                    .map(|declared| match layer_directory.as_str() {
+                        "" | "." => declared,
+                        layer_directory => declared.below(layer_directory),
+                    }),
+            );
+            all.encrypted
+                .extend(settings.encrypted.into_iter().map(|it| it.below(layer_directory)));
+        }
+        (all, diagnostics)
+    }
+}
+
+/// The merged settings of all repository files.
+#[derive(Default)]
+struct MergedSettings<'a> {
+    collections: engine::Collections,
+    protect: Vec<Glob>,
+    mounts: Vec<DeclaredMount>,
+    /// Each rule with its directory.
+    validate: Vec<(Rule, PathBuf)>,
+    owners: Vec<(&'a Arc<SourceFile>, Ownership)>,
+    encrypted: Vec<EncryptedFiles>,
+    warnings: Vec<Diagnostic>,
+}
+
+/// Returns the deepest common ancestor of these directories, which may be one of them.
+fn common(paths: &[PathBuf]) -> PathBuf {
+    let (first, others) = paths
+        .split_first()
+        .map_or((Path::new("."), paths), |(first, others)| (first, others));
+    let holds_all = |above: &&Path| others.iter().all(|path| path.starts_with(above));
+    first.ancestors().find(holds_all).unwrap_or(first).to_owned()
+}
+
+/// Returns a directory as it is spelled in the names of its files.
+fn name_of(directory: &Path) -> String {
+    let file = directory.join("x").to_string_lossy().into_owned();
+    file.trim_end_matches("/x").to_owned()
+}
+
+/// Returns whether a settings file mounts anything, if it can be read.
+fn mounts_anything(settings: Option<&SourceFile>) -> bool {
+    let settings = settings.map(|file| engine::repository_settings(&Arc::new(file.clone())));
+    settings.is_some_and(|settings| settings.map_or(true, |settings| !settings.mounts.is_empty()))
+}
+
+/// The result of validating a set of files.
+pub struct ValidationResult {
+    files: usize,
+    /// The number of mounts.
+    mounted: usize,
+    has_settings: bool,
+    /// Whether there are mounts and no directory to read their files from.
+    pub skips_mounts: bool,
+    /// The desired tree. If there are diagnostics, it is good only for counting.
+    pub desired: Option<DesiredTree>,
+    /// The globs that the repository's settings protect.
+    protect: Vec<Glob>,
+    pub diagnostics: Vec<Diagnostic>,
+    /// Constructs that are valid but probably unintended.
+    pub warnings: Vec<Diagnostic>,
+    /// Files whose names resemble those of tree files, but that a sync doesn't read.
+    pub unread: Vec<String>,
+    /// Names the files beside mounted ones that no mount covers, which may be intended.
+    pub unmounted: Option<String>,
+}
+
+impl ValidationResult {
+    /// Returns the result as a report. Values of properties that look secret, including the names in `secrets`, are
+    /// masked.
+    pub fn report(&self, secrets: &SecretNames) -> ValidationReport {
+        ValidationReport {
+            files: self.files,
+            mounts: self.mounted,
+            znodes: self.desired.as_ref().map_or(0, |desired| desired.tree.len()),
+            protect: self.protect.iter().map(|glob| glob.as_str().to_owned()).collect(),
+            diagnostics: diagnostics::reports(&self.diagnostics, secrets),
+            warnings: diagnostics::reports(&self.warnings, secrets),
+            unread: self.unread.clone(),
+            settings: self.has_settings.then(|| SETTINGS_FILE.to_owned()),
+        }
+    }
+}
+
+/// Converts an error in a repository file into a diagnostic.
+pub(crate) fn settings_diagnostic(file: &Arc<SourceFile>, fault: SettingsFault) -> Diagnostic {
+    Diagnostic {
+        code: SettingsFault::CODE,
+        help: Some(fault.hint().to_owned()),
+        message: fault.message,
+        primary: Label {
+            source: file.readable(),
+            span: fault.span.unwrap_or(0..0),
+            text: String::new(),
+        },
+        secondary: None,
+    }
+}

@@ -1,0 +1,121 @@
+//! Lets a plan use a working tree in place of the repository.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+use treekeeper_model::code::Code;
+use treekeeper_model::printable;
+
+use crate::engine;
+use crate::files::file_error::FileError;
+use crate::git::{self, SETTINGS_FILE, Snapshot};
+use crate::problem::Problem;
+use crate::settings::Settings;
+
+/// A snapshot of the files in a directory.
+pub struct Worktree {
+    /// The directory whose files are planned; with layers, the top of the clone.
+    pub directory: PathBuf,
+    _snapshot: Snapshot,
+}
+
+impl Worktree {
+    /// Takes a snapshot of the clone that `directory` is in, or of `directory` alone, and points `settings` at it.
+    ///
+    /// The configured `git.path` applies, unless `directory` has tree files that are not among its layers.
+    ///
+    /// # Errors
+    /// Fails if the directory cannot be read or has no tree files, or if git fails.
+    pub fn replace_repository(settings: &mut Settings, directory: &Path) -> Result<Worktree, Problem> {
+        let absolute = fs::read_dir(directory).and_then(|_| directory.canonicalize());
+        let absolute = absolute.map_err(|error| FileError::reading(directory, error))?;
+        let top = git::top_of_clone(&absolute).unwrap_or(&absolute);
+
+        let configured = settings.meaning().path;
+        let layers: Vec<PathBuf> = configured
+            .split(':')
+            .map(|layer| top.join(layer).components().collect())
+            .collect();
+        // `own` is the nearest directory with tree files or a repository file, if it replaces `git.path`. The
+        // top of the clone never replaces a configured subdirectory.
+        let own = nearest_tree(&absolute)
+            .filter(|own| !layers.iter().any(|layer| layer == own) && (*own != top || configured == "."));
+
+        let shown = |path: &Path| printable(&path.to_string_lossy()).into_owned();
+        if own.is_none() && !layers.iter().any(|layer| has_tree(layer)) {
+            return Err(Problem::error(format!(
+                "{} has no {SETTINGS_FILE} and no tree files",
+                shown(&layers[0])
+            ))
+            .with_code(Code::CONFIGURATION)
+            .with_hint("run it in a clone of the repository, or create one with `treekeeper init`"));
+        }
+
+        let snapshot = Snapshot::of(top)
+            .map_err(|error| Problem::error(format!("cannot read {}: {error}", shown(top))))?;
+        for layer in own.map_or(layers, |own| vec![own.to_owned()]) {
+            check_is_complete(&snapshot, top, &layer, settings)?;
+        }
+        let path = own.and_then(|own| own.strip_prefix(top).ok());
+        let path = path.map(|path| path.to_string_lossy().into_owned());
+        settings.replace_repository(&snapshot, path);
+        Ok(Worktree {
+            directory: own.unwrap_or(top).to_owned(),
+            _snapshot: snapshot,
+        })
+    }
+}
+
+/// Refuses a sparse checkout that lacks files of a layer or its mounts, since the plan would delete their znodes.
+fn check_is_complete(
+    snapshot: &Snapshot,
+    top: &Path,
+    layer: &Path,
+    settings: &Settings,
+) -> Result<(), Problem> {
+    if snapshot.omitted.is_empty() {
+        return Ok(());
+    }
+    // The plan reports a repository file that cannot be read.
+    let file = git::read_settings(layer, &settings.read_limits()).ok().flatten();
+    let declared = file.and_then(|file| engine::repository_settings(&Arc::new(file)).ok());
+    let mut mounts = settings.rules().mounts;
+    mounts.extend(declared.into_iter().flat_map(|it| it.mounts).map(|it| it.mount));
+
+    let is_needed = |file: &&PathBuf| {
+        let file = top.join(file);
+        let name = file.file_name().unwrap_or_default();
+        let is_tree = file.parent() == Some(layer)
+            && (name == SETTINGS_FILE || git::is_tree_file(name.as_encoded_bytes()));
+        is_tree
+            || mounts
+                .iter()
+                .any(|mount| file.starts_with(layer.join(&mount.from)))
+    };
+    match snapshot.omitted.iter().find(is_needed) {
+        Some(file) => Err(Problem::error(format!(
+            "the sparse checkout lacks {}",
+            printable(&file.to_string_lossy())
+        ))
+        .with_hint("add its directory with `git sparse-checkout add`")),
+        None => Ok(()),
+    }
+}
+
+/// Returns an absolute directory, or its nearest ancestor in the same clone, that has a repository file or tree files.
+pub fn nearest_tree(directory: &Path) -> Option<&Path> {
+    let top = git::top_of_clone(directory).unwrap_or(directory);
+    let mut above = directory.ancestors().take_while(|above| above.starts_with(top));
+    above.find(|above| has_tree(above))
+}
+
+/// Returns whether a directory has a repository file or tree files.
+fn has_tree(directory: &Path) -> bool {
+    let mut names = fs::read_dir(directory)
+        .into_iter()
+        .flatten()
+        .flatten()
+        .map(|entry| entry.file_name());
+    names.any(|name| name == SETTINGS_FILE || git::is_tree_file(name.as_encoded_bytes()))
+}

@@ -1,0 +1,93 @@
+//! Restores the znodes of a backup, as an edit under the lock.
+
+use treekeeper_model::backup::{BackupIndexEntry, Replaced};
+use treekeeper_model::code::Code;
+use treekeeper_model::{Ownership, ZnodePath, phrase, printable};
+use treekeeper_sync::operation::{Edit, EditOptions, Operation, Restore};
+
+use super::syncer::Syncer;
+use crate::engine::Job;
+use crate::problem::Problem;
+use crate::zk::{self, BackupFault, Session};
+
+impl From<BackupFault> for Problem {
+    fn from(fault: BackupFault) -> Problem {
+        match fault {
+            BackupFault::Zk(error) => error.into(),
+            BackupFault::Damaged(_) => Problem::error(fault.to_string()).with_code(Code::NO_WAY_BACK),
+        }
+    }
+}
+
+/// Whether a restore writes the znodes or only plans that.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RestoreMode {
+    Apply,
+    DryRun,
+}
+
+/// Reads the znodes of a backup that are at or below `paths`; without paths, all of them.
+///
+/// # Errors
+/// Fails if the backup does not exist, lacks a path or is damaged, and on NoAuth or a lost session.
+pub async fn originals(session: &Session, number: u64, paths: &[ZnodePath]) -> Result<Restore, Problem> {
+    let stored = zk::list_backups(session).await?.unwrap_or_default();
+    let mut located = zk::read_index(session, &stored, number).await?;
+    if located.is_empty() {
+        let message = format!(
+            "there is no backup {number}: that operation saved nothing, or newer backups have replaced it"
+        );
+        return Err(Problem::absent(message)
+            .with_code(Code::NO_WAY_BACK)
+            .with_hint("`treekeeper history` shows which operations saved znodes"));
+    }
+
+    let is_within = |entry: &BackupIndexEntry, path: &ZnodePath| {
+        ZnodePath::of_server(&entry.path).is_some_and(|saved| saved.is_within(path))
+    };
+    if let Some(path) = paths
+        .iter()
+        .find(|path| !located.iter().any(|it| is_within(it, path)))
+    {
+        return Err(Problem::absent(format!(
+            "backup {number} has no znode at or below {}",
+            printable(path.as_str())
+        ))
+        .with_code(Code::NO_NODE)
+        .with_hint(phrase!("`treekeeper history show {}` lists its znodes", number)));
+    }
+
+    // Saved ancestors of the requested paths are read too; they are restored only if they are absent.
+    let is_requested =
+        |path: &ZnodePath| paths.is_empty() || paths.iter().any(|requested| path.is_within(requested));
+    let is_needed =
+        |path: ZnodePath| is_requested(&path) || paths.iter().any(|requested| requested.is_within(&path));
+    located.retain(|it| ZnodePath::of_server(&it.path).is_none_or(is_needed));
+    let originals = zk::read_backup(session, &stored, number, &located).await?;
+    // A valid backup holds at most the ACL of a reserved znode, such as one below `/treekeeper`.
+    if originals
+        .iter()
+        .any(|original| original.path.is_reserved() && original.replaced != Replaced::Acl)
+    {
+        return Err(BackupFault::Damaged(number).into());
+    }
+
+    let (znodes, parents): (Vec<_>, _) = originals.into_iter().partition(|it| is_requested(&it.path));
+    Ok(Restore {
+        number,
+        znodes,
+        parents,
+        ownership: Ok(Ownership::default()),
+    })
+}
+
+/// Returns the job that restores the znodes, or only plans that.
+pub fn restore(syncer: &Syncer, restore: Restore, mode: RestoreMode) -> Job {
+    let edit = EditOptions {
+        dry_run: mode == RestoreMode::DryRun,
+        policy: syncer.policy.of_edit(None),
+        base: ZnodePath::root(),
+        edit: Edit::Restore(restore.into()),
+    };
+    syncer.job(Operation::edit(edit, syncer.context()), None)
+}

@@ -1,0 +1,70 @@
+//! The syncer bundles the connection options, the policy and the actor of a cluster's operations.
+
+use treekeeper_core::promotion::OnFailure;
+use treekeeper_sync::operation::{Context, Hook, Operation, Outcome, Receipt};
+
+use super::hooks::HookEnvironment;
+use super::policy::SyncPolicy;
+use crate::engine::{ConnectionOptions, Job, RepositorySource};
+use crate::repository::memory::{GenerationOrigin, GenerationRecord};
+use crate::solr::Solr;
+use crate::zk::SessionOptions;
+
+/// The settings that all operations on a cluster share.
+#[derive(Clone)]
+pub struct Syncer {
+    pub connection: SessionOptions,
+    pub policy: SyncPolicy,
+    /// Such as `user@machine`.
+    pub actor: String,
+    /// The id of the action that is being run. It is the prefix of the ids of its syncs.
+    pub order: Option<String>,
+    /// The `[[after_sync]]` commands that are not required.
+    pub optional_hooks: Vec<Hook>,
+    pub solr: Option<Solr>,
+    /// The configured response to a commit that a reload or a required command refuses.
+    pub on_refusal: Option<OnFailure>,
+    /// Whether a commit that passes here is promoted.
+    pub is_in_stage: bool,
+    pub hook_environment: HookEnvironment,
+    /// The local record of the cluster's last seen generation, if a repository is configured.
+    pub memory: Option<GenerationRecord>,
+}
+
+impl Syncer {
+    /// Returns the options for connecting to the cluster.
+    pub fn connection_options(&self) -> ConnectionOptions {
+        ConnectionOptions::new(self.connection.clone(), self.policy.lock, &self.actor)
+    }
+
+    /// Returns the identity and limits of one operation.
+    pub fn context(&self) -> Context {
+        let mut context = self.policy.context(&self.actor);
+        if let Some(order) = &self.order {
+            context.sync_id = format!("{order}-{}", context.sync_id);
+        }
+        context
+    }
+
+    /// Returns the job of an operation.
+    pub fn job(&self, operation: Operation, repository: Option<RepositorySource>) -> Job {
+        Job {
+            operation,
+            repository,
+            solr: self.solr.clone(),
+        }
+    }
+
+    /// Records the receipt's generation, and adds a warning if the cluster was rewound since an earlier command.
+    pub fn remember(&self, receipt: &mut Receipt) {
+        let origin = match receipt.outcome {
+            Outcome::Applied => GenerationOrigin::Written,
+            _ => GenerationOrigin::Read,
+        };
+        if let (Some(memory), Some(generation)) = (&self.memory, receipt.generation) {
+            receipt
+                .warnings
+                .extend(memory.note_generation(generation, origin));
+        }
+    }
+}

@@ -1,0 +1,109 @@
+//! Checks the ACLs of treekeeper's own znodes, the hosts' znode and the locks.
+
+use treekeeper_core::report::findings::Finding;
+use treekeeper_model::acl::{CREATE, DELETE, READ, WRITE};
+use treekeeper_model::cluster::{LockStyle, OWN_PATH};
+use treekeeper_model::hardening::{Hardening, HardeningArea};
+use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
+
+use crate::operate::harden::Hardener;
+use crate::zk::{OwnZnode, Session, ZkError};
+
+const SUBJECT: &str = "hardening";
+
+/// Adds the topmost znodes that anyone can change, unless one above them is listed.
+pub(super) fn add_open(open: &mut Vec<ZnodePath>, own: &[OwnZnode]) {
+    for znode in own.iter().filter(|it| is_open(it, CREATE | DELETE | WRITE)) {
+        let is_listed = |above: &ZnodePath| znode.path.is_within(above);
+        if !open.iter().any(is_listed) {
+            open.push(znode.path.clone());
+        }
+    }
+}
+
+/// Compares the ACLs with `[acl.hardening]`. Without that section, it checks that a cluster whose `/treekeeper` is closed
+/// has no gaps.
+pub(super) async fn findings(
+    hardening: Option<&Hardening>,
+    lock: LockStyle,
+    session: &Session,
+    own: &[OwnZnode],
+) -> Result<Vec<Finding>, ZkError> {
+    let Some(hardening) = hardening else {
+        return Ok(Vec::from_iter(gaps(own)));
+    };
+
+    let report = match Hardener::new(session, hardening.clone(), lock).await {
+        Ok(hardener) => hardener.compare().await?,
+        Err(problem) => {
+            return Ok(vec![Finding::fail(
+                SUBJECT,
+                problem.message(),
+                "`treekeeper acl harden` says more",
+            )]);
+        }
+    };
+
+    let finding = if report.is_hardened() {
+        Finding::ok(SUBJECT, format!("all {} znodes have their ACLs", own.len()))
+    } else {
+        Finding::fail(
+            SUBJECT,
+            format!("not as [acl.hardening] says: {}", report.unhardened()),
+            "`treekeeper acl harden` shows the differences, and `treekeeper acl harden --apply` corrects \
+             them",
+        )
+    };
+    let advice = |text: &String| {
+        Finding::warning(
+            SUBJECT,
+            text,
+            "\"Harden a cluster\" in the manual describes the steps",
+        )
+    };
+    Ok([finding]
+        .into_iter()
+        .chain(report.advice.iter().map(advice))
+        .collect())
+}
+
+/// Returns the finding about the permissions of an agent or a reader of a hardened cluster.
+pub(super) fn not_a_syncer() -> Finding {
+    Finding::warning(
+        "access",
+        "this identity is not a syncer of this hardened cluster: it cannot sync, or check the hardening",
+        "none for an agent or a reader; otherwise add it to `syncers` in [acl.hardening], and let a \
+         syncer apply that",
+    )
+}
+
+fn gaps(own: &[OwnZnode]) -> Option<Finding> {
+    own.iter()
+        .find(|it| it.path.as_str() == OWN_PATH && !is_open(it, READ))?;
+    // Monitors without credentials may be meant to read the hosts.
+    let is_gap = |it: &&OwnZnode| {
+        is_open(it, CREATE | DELETE | WRITE) || (it.area != HardeningArea::Hosts && is_open(it, READ))
+    };
+    let gaps: Vec<_> = own
+        .iter()
+        .filter(is_gap)
+        .map(|it| printable(it.path.as_str()))
+        .collect();
+    (!gaps.is_empty()).then(|| {
+        Finding::warning(
+            SUBJECT,
+            format!(
+                "/treekeeper is closed, but anyone can read or change {}",
+                listed(&gaps, NAMED_MAX)
+            ),
+            "configure [acl.hardening], and run `treekeeper acl harden --apply`",
+        )
+    })
+}
+
+fn is_open(znode: &OwnZnode, permissions: i32) -> bool {
+    znode
+        .acl
+        .as_ref()
+        .is_some_and(|acl| acl.anonymous_permissions() & permissions != 0)
+}

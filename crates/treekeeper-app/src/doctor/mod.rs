@@ -1,0 +1,354 @@
+//! `doctor`: checks the prerequisites of a sync, and reports a finding for each, with a fix if it fails.
+//!
+//! The checks change nothing, and every request has a deadline: a server that does not respond causes a finding, never
+//! a hang. `verdict` and `cluster` interpret the responses.
+
+mod cluster;
+mod hardening;
+mod verdict;
+
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use treekeeper_core::admission::ServiceRules;
+use treekeeper_core::controller::store::status;
+use treekeeper_core::report::counted;
+use treekeeper_core::report::findings::{Finding, Level};
+use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH, STATE_PATH};
+use treekeeper_model::hardening::Hardening;
+use treekeeper_model::lock_queue::Queue;
+use treekeeper_model::remedy::Fix;
+use treekeeper_model::{DesiredTree, ZnodePath, printable};
+use treekeeper_sources::layer::{self, Rules};
+use treekeeper_sync::operation::{KnownCommits, Scope, Timestamp};
+use treekeeper_sync::remedies::{Command, sentence, sentences};
+
+use self::verdict::Product;
+use super::problem::Problem;
+use super::repository::Repository;
+use crate::git;
+use crate::repository::memory::{GenerationOrigin, GenerationRecord};
+use crate::solr::{self, Solr};
+use crate::zk::{self, Session, SessionOptions, ZkError};
+
+/// Timeout of one ZooKeeper request.
+const REQUEST_MAX: Duration = Duration::from_secs(5);
+
+/// The settings that ZooKeeper is checked against.
+pub struct DoctorOptions<'a> {
+    pub connection: &'a SessionOptions,
+    /// The configured lock.
+    pub lock: LockStyle,
+    pub transaction_bytes_max: usize,
+    /// The subtrees that the newest commit manages.
+    pub scope: Scope,
+    /// The local record of the cluster's last seen generation.
+    pub memory: Option<GenerationRecord>,
+    pub solr: Option<Solr>,
+    pub hardening: Option<Hardening>,
+    /// This machine's clock, read once the servers have reported the newest write.
+    pub clock: fn() -> Timestamp,
+}
+
+/// Returns an error as a finding.
+fn finding_of(subject: &'static str, problem: &Problem) -> Finding {
+    Finding {
+        subject,
+        level: Level::Fail,
+        text: problem.message().to_owned(),
+        fix: sentences(problem.remedies(), Command::Sync),
+    }
+}
+
+/// Checks git and the repository, if one is configured; also returns the subtrees that its newest commit manages.
+pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules) -> (Vec<Finding>, Scope) {
+    let git = match git::version() {
+        Ok(version) => verdict::git(&version),
+        Err(error) => finding_of("git", &error.into()),
+    };
+    let Some(repository) = repository else {
+        let missing = Finding::warning(
+            "repository",
+            "not configured: sync, plan and drift detection need a repository",
+            sentence(&Fix::ConfigureRepository.into(), Command::Sync),
+        );
+        return (vec![git, missing], Scope::default());
+    };
+
+    let mut scope = Scope::default();
+    // This becomes a warning if a file cannot be decrypted here, and then replaces the usual finding.
+    let mut sealed = None;
+    let inspected = repository.and_then(|repository| {
+        let mut source = repository.source(None).with_quick_fetch();
+        let started = Instant::now();
+        let (revision, _) = source.fetch(&KnownCommits::default())?;
+        let took = started.elapsed();
+
+        let (files, settings) = source.read(&revision)?;
+        let files: Vec<_> = files.into_iter().map(Arc::new).collect();
+        let mut with_values = source.with_file_values(&revision, files.iter().map(|file| &**file), rules)?;
+        // A vault without decryption programs is enough, because parsing needs only placeholders.
+        let mut vault = layer::Vault::new((), &settings.encrypted);
+        if let Some(rules) = &mut with_values {
+            vault.replace_encrypted_values(&mut rules.files);
+        }
+        let (desired, errors) = layer::read(&files, with_values.as_ref().unwrap_or(rules));
+
+        let defined = desired.iter().flat_map(|desired| desired.roots.keys());
+        scope
+            .subtrees
+            .extend(defined.map(|root| ZnodePath::root().join(root)));
+        scope
+            .subtrees
+            .extend(settings.mounts.iter().map(|declared| declared.mount.at.clone()));
+        scope.ignored = settings.ownership.with(&rules.ownership);
+        if !settings.encrypted.is_empty() {
+            sealed = not_decrypted(source.tree_in_mirror(&revision, &Arc::new(rules.clone()))?);
+        }
+        Ok((revision, took, (files.len(), settings.mounts.len()), errors.len()))
+    });
+
+    let repository = sealed.unwrap_or_else(|| match inspected {
+        Err(problem) => finding_of("repository", &problem),
+        Ok((revision, _, (0, 0), _)) => Finding::warning(
+            "repository",
+            format!("{revision:.12} has no tree files (*.zk, *.zkx)"),
+            "set their directory with --path DIR, or `path` in [git]; subdirectories are not \
+             searched",
+        ),
+        Ok((revision, _, _, errors @ 1..)) => Finding::fail(
+            "repository",
+            format!(
+                "the tree files of {revision:.12} have {}",
+                counted(errors, "error")
+            ),
+            "`treekeeper validate DIR` shows them",
+        ),
+        Ok((revision, took, (files, mounts), _)) => Finding::ok(
+            "repository",
+            format!(
+                "fetched {revision:.12} in {}; it has {}{}",
+                verdict::time(took),
+                counted(files, "tree file"),
+                match mounts {
+                    0 => String::new(),
+                    mounts => format!(" and {}", counted(mounts, "mount")),
+                }
+            ),
+        ),
+    });
+    (vec![git, repository], scope)
+}
+
+/// Returns a warning if this machine cannot decrypt a file: it can review commits, but not sync them.
+fn not_decrypted(desired: Option<DesiredTree>) -> Option<Finding> {
+    let desired = desired?;
+    let (file, why) = desired
+        .encrypted
+        .values()
+        .find_map(|it| Some((&it.file, it.plaintext.fault()?)))?;
+    let text = format!(
+        "{} cannot be decrypted, so a sync would fail: {why}",
+        printable(file)
+    );
+    Some(Finding::warning(
+        "repository",
+        text,
+        "`treekeeper explain TK1140` says what to check",
+    ))
+}
+
+/// Checks ZooKeeper; stops at the first failure to connect.
+pub async fn zookeeper(subject: &DoctorOptions<'_>) -> Vec<Finding> {
+    let options = SessionOptions {
+        request_timeout: subject.connection.request_timeout.min(REQUEST_MAX),
+        ..subject.connection.clone()
+    };
+    let servers = zk::servers(&options).await;
+    let started = Instant::now();
+    let opened = Session::open(&options).await;
+    let product = if opened.as_ref().is_ok_and(Session::is_keeper) {
+        Product::Keeper
+    } else {
+        Product::ZooKeeper
+    };
+    let mut findings: Vec<Finding> = servers
+        .iter()
+        .map(|(address, answer)| verdict::server(address, answer, options.tls.is_some(), product))
+        .collect();
+
+    let session = match opened {
+        Ok(session) => session,
+        Err(error) => {
+            findings.push(finding_of("session", &error.into()));
+            return findings;
+        }
+    };
+    findings.push(verdict::session(
+        started.elapsed(),
+        options.session_timeout,
+        session.timeout(),
+        product,
+    ));
+
+    if let Err(problem) = check_on_session(subject, &options, &session, &mut findings).await {
+        findings.push(finding_of("session", &problem));
+    }
+    session.close().await;
+
+    // This probe opens its own session, because the server may drop the connection.
+    findings.push(large_requests(subject.transaction_bytes_max, &options, product).await);
+    findings
+}
+
+/// Runs the checks that need only this session.
+async fn check_on_session(
+    subject: &DoctorOptions<'_>,
+    options: &SessionOptions,
+    session: &Session,
+    findings: &mut Vec<Finding>,
+) -> Result<(), Problem> {
+    if options.is_authenticated() {
+        findings.push(verdict::identity(zk::identities(session).await));
+    }
+    findings.push(verdict::round_trip(zk::round_trip(session).await?));
+    if session.is_keeper() {
+        findings.push(Finding::ok(
+            "features",
+            "on ClickHouse Keeper, `serve` detects drift at each rescan",
+        ));
+    } else {
+        findings.push(verdict::features(
+            zk::supports_multi_read(session).await?,
+            zk::persistent_watches(session).await?,
+        ));
+    }
+    match zk::check_ephemerals(session).await {
+        Err(error @ ZkError::LocalSessions) => findings.push(finding_of("ephemerals", &error.into())),
+        other => other?,
+    }
+
+    let rules = ServiceRules {
+        lock: subject.lock,
+        ..ServiceRules::default()
+    };
+    let mut observation = status::observe(session, &rules).await?;
+    // `memory` is this machine's record of the last state that it saw. It reveals a state that was deleted
+    // or, below, one that went back to an earlier generation.
+    if let Some(memory) = &subject.memory {
+        memory.compare(&mut observation.cluster);
+    }
+    let cluster = &observation.cluster;
+    findings.push(cluster::state(cluster));
+    for fault in observation.record_faults() {
+        findings.push(finding_of("records", &fault.into()));
+    }
+
+    if let Some(memory) = &subject.memory
+        && let Some(state) = cluster.state.state()
+        && let Some(warning) = memory.note_generation(state.generation, GenerationOrigin::Read)
+    {
+        findings.push(cluster::rewound(warning));
+    }
+
+    // Check the roots that are managed now, and those that the newest commit defines.
+    let mut managed = cluster::managed(cluster);
+    managed.extend(subject.scope.subtrees.iter().cloned());
+    managed.sort();
+    managed.dedup();
+    findings.extend(permissions(subject, session, cluster, &managed).await?);
+    let places = [&[ZnodePath::root()][..], &managed].concat();
+    findings.push(cluster::new_acls(zk::restricted_in(session, &places).await));
+    if !session.is_keeper() {
+        findings.push(quotas(options, session.chroot(), &managed).await);
+    }
+
+    let contenders = zk::contenders(session, LockStyle::Both).await?;
+    findings.push(cluster::lock_style(cluster, subject.lock));
+    findings.push(cluster::syncers(
+        subject.lock,
+        &contenders,
+        zk::lock_nodes(session).await?,
+    ));
+
+    let newest = zk::newest_write_ms(session).await?;
+    findings.push(verdict::clock(newest, (subject.clock)().as_millisecond()));
+    if let Some(solr) = &subject.solr {
+        findings.extend(solr::findings(solr, session).await?);
+    }
+    Ok(())
+}
+
+/// Checks this identity's permissions, the open znodes and the hardening.
+async fn permissions(
+    subject: &DoctorOptions<'_>,
+    session: &Session,
+    cluster: &ClusterReading,
+    managed: &[ZnodePath],
+) -> Result<Vec<Finding>, ZkError> {
+    let mut findings = Vec::new();
+    let mut nodes = managed.to_vec();
+    nodes.extend([
+        ZnodePath::root(),
+        cluster.hosts_path.path().clone(),
+        ZnodePath::fixed(OWN_PATH),
+        ZnodePath::fixed(STATE_PATH),
+    ]);
+    nodes.extend(
+        Queue::of(subject.lock)
+            .iter()
+            .map(|queue| ZnodePath::fixed(queue.directory())),
+    );
+
+    // `reach` has our permissions on the znodes that a sync writes, and lists those open to anyone.
+    let mut reach = zk::reach(session, &nodes).await?;
+    let own = zk::own_znodes(session, cluster.hosts_path.path()).await?;
+    hardening::add_open(&mut reach.open, &own);
+    // In a hardened cluster, an identity that is not a syncer is expected to lack write permission.
+    let is_reader = zk::is_reader(session).await;
+    findings.push(if is_reader {
+        hardening::not_a_syncer()
+    } else {
+        cluster::reach(&reach, &cluster.hosts_path, managed.len())
+    });
+    findings.extend(cluster::unreadable_hosts(cluster));
+    let roots = subject.scope.subtrees.iter().map(|path| &path.as_str()[1..]);
+    let scope = Scope::of_roots(roots).ignoring(&subject.scope.ignored);
+    findings.extend(cluster::unreadable_znodes(
+        &zk::observe_past_denials(session, &scope).await?,
+        &scope,
+    ));
+    findings.push(cluster::open_acls(&reach, subject.connection.is_authenticated()));
+
+    // Only a syncer can read every ACL.
+    let configured = if is_reader {
+        None
+    } else {
+        subject.hardening.as_ref()
+    };
+    findings.extend(hardening::findings(configured, subject.lock, session, &own).await?);
+    Ok(findings)
+}
+
+/// Quotas are above every chroot, so reading them needs a session without one.
+async fn quotas(options: &SessionOptions, chroot: &str, managed: &[ZnodePath]) -> Finding {
+    let request = async {
+        let session = Session::open(&options.without_chroot()).await?;
+        let found = zk::quotas(&session, chroot, managed).await;
+        session.close().await;
+        found
+    };
+    cluster::quotas(request.await)
+}
+
+/// Sends a request that is as large as the largest transaction and is built to be refused. It uses a separate session,
+/// because the server may drop the connection.
+async fn large_requests(bytes: usize, options: &SessionOptions, product: Product) -> Finding {
+    let request = async {
+        let session = Session::open(options).await?;
+        let taken = zk::accepts_request_size(&session, bytes).await;
+        session.close().await;
+        taken
+    };
+    verdict::large_requests(bytes, request.await, product)
+}

@@ -1,0 +1,435 @@
+//! `blame`: finds the origin of a znode or property. It reports the line, the commit that wrote it, the sync that
+//! deployed it, and whether the live tree matches.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use treekeeper_core::report::blame::{
+    BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, OwnerReport, PlaceReport,
+    UndefinedProperty, UndefinedWord, UndefinedZnode,
+};
+use treekeeper_core::report::counted;
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::code::Code;
+use treekeeper_model::history::Entry;
+use treekeeper_model::remedy::Inspect;
+use treekeeper_model::{
+    DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath,
+    decode, file_path, printable, utc,
+};
+use treekeeper_sources::layer::{self, DeclaredMount, Leaf, NodeOrigins, Origin, Rules};
+use treekeeper_sources::treefile::{self, FileTree};
+use treekeeper_sync::operation::{KnownCommits, Timestamp};
+
+pub use super::blame_input::BlameInput;
+use super::znode_comparison::{ZnodeComparison, is_sealed};
+use crate::engine::{RepositorySettings, RepositorySource};
+use crate::git::{BlamedCommit, escape};
+use crate::problem::Problem;
+use crate::zk::ZkError;
+
+/// Returns where the znode or its property comes from, in the files of a source that names a commit.
+///
+/// # Errors
+/// Fails if the files cannot be read or are invalid, or if the znode or property is neither in the files nor live.
+pub fn blame(
+    input: &BlameInput,
+    source: RepositorySource,
+    key: Option<&str>,
+    rules: &Rules,
+) -> Result<BlameReport, Problem> {
+    let path = &input.path;
+    let rules = &rules.without_write_limits();
+    let mut repository = source.with_quick_fetch();
+    let (revision, _) = repository.fetch(&KnownCommits::default())?;
+    let (files, desired, mounts) = parsed(rules, &mut repository, &revision)?;
+    // The owner is the ownership rule, if any, that shares the znode with an application.
+    let owner = desired.ownership.at(path).rule().map(OwnerReport::of);
+    input.check_readable(&desired.ownership)?;
+
+    if let Some(key) = key
+        && desired
+            .ownership
+            .keys_at(path)
+            .is_some_and(|keys| keys.0.contains(&key))
+    {
+        return Ok(BlameReport::UndefinedProperty(UndefinedProperty {
+            why: UndefinedWord::Application,
+            ..UndefinedProperty::of(path.as_str(), key, &revision)
+        }));
+    }
+
+    // A znode that no tree file defines may still come from a mount.
+    let Some(found) = layer::origins(&files, rules, path) else {
+        return match mount_of(path, &desired, &mounts) {
+            // The keys of a mounted file are blamed with the whole file.
+            Some(mount) => of_mount(input, &desired, mount, rules, &revision, &mut repository),
+            None => not_in_files(input, &revision, owner),
+        };
+    };
+
+    let live = input.live_properties();
+    let text_key = key.map(Text::from);
+    let Some((origin, overridden, property)) = origin_of(&found, text_key.as_ref()) else {
+        return no_such_property(path, key.unwrap_or_default(), &revision, live.as_ref());
+    };
+
+    let mut blamed = repository.blame(&revision, &origin.source.name, origin.line())?;
+    let mut place_of_value = place(&origin);
+    let mut others = overridden.iter().map(place).collect::<Vec<_>>();
+    // A value that is read from a file changes with that file too, so the later change counts.
+    if property.is_some()
+        && let Some(file) = file_of_value(&origin)
+    {
+        let of_file = repository.last_change(&revision, &file)?;
+        if repository.is_behind(&blamed.commit, &of_file.commit)? {
+            blamed = of_file;
+        }
+        let value = PlaceReport {
+            file,
+            line: 1,
+            layer: place_of_value.layer,
+        };
+        others.insert(0, std::mem::replace(&mut place_of_value, value));
+    }
+
+    let both = ZnodeComparison::new(input, &desired, live, &rules.secret_names);
+    Ok(BlameReport::Defined(Box::new(DefinedReport {
+        deployed: deployed(&input.cluster, &input.history, &mut repository, &blamed)?,
+        live: both.compared(text_key.as_ref()),
+        owner: owner.filter(OwnerReport::has_data),
+        // These are the desired or live properties that have no line of their own in a tree file.
+        besides: both.besides(
+            |key| found.properties.iter().any(|it| it.key == *key),
+            &place(&origin),
+        ),
+        properties: match property {
+            None => both.written(&found, place),
+            Some(_) => Vec::new(),
+        },
+        path: path.as_str().to_owned(),
+        key: property.as_ref().map(|(key, _)| key.to_str_lossy().into_owned()),
+        commit: revision.clone(),
+        revision: revision.clone(),
+        defined: true,
+        place: place_of_value,
+        others,
+        last_change: change_report(&blamed),
+        property_text: property.as_ref().map(|(key, value)| both.text(key, value)),
+    })))
+}
+
+/// Reads and parses the commit's files, which must have no errors, and adds its mounts.
+fn parsed(
+    rules: &Rules,
+    repository: &mut RepositorySource,
+    revision: &Revision,
+) -> Result<(Vec<FileTree>, DesiredTree, Vec<DeclaredMount>), Problem> {
+    let (files, settings) = repository.read(revision)?;
+    let files: Vec<_> = files.into_iter().map(Arc::new).collect();
+    let invalid = |errors: usize| {
+        let shown = counted(errors, "error");
+        Problem::error(format!("the tree files of {revision:.12} have {shown}"))
+            .with_remedy(Inspect::Files(format!("{revision:.12}")))
+    };
+
+    // Read the files that property values refer to. Encrypted files stay placeholders until `vault.open`
+    // decrypts them in the finished tree.
+    let mut with_values = repository.with_file_values(revision, files.iter().map(|file| &**file), rules)?;
+    let mut vault = repository.decrypters().vault(&settings.encrypted);
+    if let Some(rules) = &mut with_values {
+        vault.replace_encrypted_values(&mut rules.files);
+    }
+    let rules = with_values.as_ref().unwrap_or(rules);
+
+    let desired = match layer::read(&files, rules) {
+        (Some(desired), errors) if errors.is_empty() => desired,
+        (_, errors) => return Err(invalid(errors.len())),
+    };
+
+    let RepositorySettings {
+        mounts, ownership, ..
+    } = settings.with_configured(rules);
+    let desired = if mounts.is_empty() {
+        desired
+    } else {
+        repository
+            .mount(revision, desired, mounts.clone(), rules, &mut vault)?
+            .map_err(|found| invalid(found.len()))?
+    };
+    let desired = vault
+        .open(desired, &rules.layer_limits)
+        .map_err(|found| invalid(found.len()))?;
+
+    // Blame also needs each file's own definitions with their lines, from before the merge.
+    let parse = |file| treefile::parse_with(file, &rules.parse_limits, &rules.files).0;
+    Ok((
+        files.into_iter().map(parse).collect(),
+        DesiredTree { ownership, ..desired },
+        mounts,
+    ))
+}
+
+/// Returns the mount that a znode is in, the deepest if there are several.
+fn mount_of<'a>(path: &ZnodePath, desired: &DesiredTree, mounts: &'a [DeclaredMount]) -> Option<&'a Mount> {
+    desired.tree.find(path)?;
+    let mounts = mounts.iter().map(|declared| &declared.mount);
+    let mounts = mounts.filter(|mount| path.is_within(&mount.at));
+    mounts.max_by_key(|mount| mount.at.as_str().len())
+}
+
+/// Returns the file and the line that define a mounted znode, and their last change.
+fn place_in_mount(
+    path: &ZnodePath,
+    desired: &DesiredTree,
+    mount: &Mount,
+    rules: &Rules,
+    revision: &Revision,
+    repository: &mut RepositorySource,
+) -> Result<(String, usize, BlamedCommit), Problem> {
+    // The lines of an encrypted file do not identify a znode, so the whole file is blamed.
+    if let Some(Encrypted { file, .. }) = desired.encrypted.get(path) {
+        return Ok((file.clone(), 1, repository.last_change(revision, file)?));
+    }
+
+    let rest = path.as_str()[mount.at.as_str().len()..].trim_start_matches('/');
+    // In this layout each znode is a key of one file. A znode without a key of its own gets the line of its
+    // first descendant.
+    if mount.layout == Layout::Leaves {
+        let file = Arc::new(repository.mounted_file(revision, &mount.from)?);
+        let read = layer::leaves(&file, mount, &rules.layer_limits);
+        let leaves = read.map(|read| read.leaves).unwrap_or_default();
+        let is_below = |leaf: &&Leaf| rest.is_empty() || leaf.path.starts_with(&format!("{rest}/"));
+        let own = leaves.iter().find(|leaf| leaf.path == rest);
+        let leaf = own.or_else(|| leaves.iter().find(is_below));
+        let line = file.readable().line_at(leaf.map_or(0, |leaf| leaf.at.start));
+        let blamed = repository.blame(revision, &mount.from, line)?;
+        return Ok((mount.from.clone(), line, blamed));
+    }
+
+    // A znode with both data and children is a directory, with its data in a file inside it.
+    let id = desired.tree.find(path);
+    let has_file = id
+        .is_some_and(|id| !desired.tree.content(id).data.is_empty() && !desired.tree.children(id).is_empty());
+    let mut file = mount.file_of(rest);
+    if has_file {
+        let inside = mount
+            .data_files()
+            .iter()
+            .map(|name| file_path::below(&file, name));
+        let mut existing = inside.filter(|name| {
+            repository
+                .mounted_file(revision, name)
+                .is_ok_and(|found| !found.bytes.is_empty())
+        });
+        file = existing
+            .next()
+            .unwrap_or_else(|| file_path::below(&file, NODE_DATA_FILE));
+    }
+    let blamed = repository.last_change(revision, &file)?;
+    Ok((file, 1, blamed))
+}
+
+/// Returns where a mounted znode comes from.
+fn of_mount(
+    input: &BlameInput,
+    desired: &DesiredTree,
+    mount: &Mount,
+    rules: &Rules,
+    revision: &Revision,
+    repository: &mut RepositorySource,
+) -> Result<BlameReport, Problem> {
+    let path = &input.path;
+    let (file, line, blamed) = place_in_mount(path, desired, mount, rules, revision, repository)?;
+    let data = desired.tree.find(path).map(|id| &desired.tree.content(id).data);
+    let live = input
+        .live
+        .as_ref()
+        .map(|live| decode(&live.data).into_properties());
+    let place = PlaceReport {
+        file,
+        line,
+        layer: LayerWord::Base,
+    };
+
+    Ok(BlameReport::Defined(Box::new(DefinedReport {
+        deployed: deployed(&input.cluster, &input.history, repository, &blamed)?,
+        live: match &input.live {
+            None => LiveWord::Missing,
+            // The file could not be decrypted, so the desired data are unknown.
+            Some(_) if is_sealed(desired, path) => LiveWord::NotCompared,
+            Some(live) if Some(&live.data) == data => LiveWord::Same,
+            Some(live)
+                if desired
+                    .ownership
+                    .keys_at(path)
+                    .zip(data)
+                    .is_some_and(|(keys, data)| keys.are_equal(data, &live.data)) =>
+            {
+                LiveWord::Same
+            }
+            Some(_) => LiveWord::Differs,
+        },
+        owner: desired
+            .ownership
+            .at(path)
+            .rule()
+            .map(OwnerReport::of)
+            .filter(OwnerReport::has_data),
+        properties: Vec::new(),
+        // No property of a mounted znode has a line of its own, so all of them are listed here.
+        besides: ZnodeComparison::new(input, desired, live, &rules.secret_names).besides(|_| false, &place),
+        path: path.as_str().to_owned(),
+        key: None,
+        commit: revision.clone(),
+        revision: revision.clone(),
+        defined: true,
+        place,
+        others: Vec::new(),
+        last_change: change_report(&blamed),
+        property_text: None,
+    })))
+}
+
+type EffectiveOrigin = (Origin, Vec<Origin>, Option<(Text, Value)>);
+
+/// Returns the line that takes effect and the ones it overrides.
+fn origin_of(found: &NodeOrigins, key: Option<&Text>) -> Option<EffectiveOrigin> {
+    match key {
+        None => {
+            let (first, others) = found.nodes.split_first()?;
+            Some((first.clone(), others.to_vec(), None))
+        }
+        Some(key) => {
+            let property = found.properties.iter().find(|property| property.key == *key)?;
+            Some((
+                property.origin.clone(),
+                property.overridden.clone(),
+                Some((property.key.clone(), property.value.clone())),
+            ))
+        }
+    }
+}
+
+/// Returns the deployment that first brought the commit. The history keeps only the last hundred; if the
+/// commit is older, this is the oldest recorded one.
+fn deployed(
+    cluster: &ClusterReading,
+    history: &[Entry],
+    repository: &mut RepositorySource,
+    blamed: &BlamedCommit,
+) -> Result<Option<DeployedReport>, Problem> {
+    let Some(revision) = cluster.deployed() else {
+        return Ok(None);
+    };
+    let Some(state) = cluster.state.state() else {
+        return Ok(None);
+    };
+    // The change is deployed only if its commit is the deployed one or an ancestor of it.
+    if !repository.is_behind(&blamed.commit, &revision)? {
+        return Ok(None);
+    }
+
+    let deployed_by = |commit: &Revision, by: &str, at: &str| DeployedReport {
+        commit: commit.clone(),
+        by: escape(by),
+        at: escape(at),
+    };
+    let mut found = deployed_by(&revision, &state.by, &state.at);
+    // Go back from the newest deployment for as long as the deployments contain the change.
+    for entry in history.iter().rev() {
+        let Some(commit) = Revision::parse(&entry.commit) else {
+            break;
+        };
+        if !repository.is_behind(&blamed.commit, &commit)? {
+            break;
+        }
+        found = deployed_by(&commit, &entry.by, &entry.at);
+    }
+    Ok(Some(found))
+}
+
+/// Returns why the znode is in no file.
+fn not_in_files(
+    input: &BlameInput,
+    revision: &Revision,
+    owner: Option<OwnerReport>,
+) -> Result<BlameReport, Problem> {
+    let BlameInput { path, cluster, .. } = input;
+    if owner.is_some() && (input.is_denied || input.live.is_some()) {
+        let report = UndefinedZnode::of(path.as_str(), revision, UndefinedWord::Application, None);
+        return Ok(BlameReport::UndefinedZnode(UndefinedZnode { owner, ..report }));
+    }
+    let Some(node) = &input.live else {
+        return Err(ZkError::NoNode(path.as_str().to_owned()).into());
+    };
+
+    let state = cluster.state.state();
+    let is_in = |roots: &BTreeSet<String>| path.prefixes().any(|root| roots.contains(root));
+    let was_managed = state.is_some_and(|state| is_in(&state.roots));
+    let is_orphan = state.is_some_and(|state| is_in(&state.orphans));
+    let why = match node.ephemeral_owner {
+        Some(_) => UndefinedWord::Ephemeral,
+        None if path.is_reserved() => UndefinedWord::Reserved,
+        // An earlier commit defined the znode's root.
+        None if is_orphan => UndefinedWord::Orphan,
+        // Another client created the znode inside the managed tree.
+        None if was_managed => UndefinedWord::Extra,
+        None => UndefinedWord::Unmanaged,
+    };
+    let report = UndefinedZnode::of(path.as_str(), revision, why, node.ephemeral_owner);
+    Ok(BlameReport::UndefinedZnode(report))
+}
+
+fn no_such_property(
+    path: &ZnodePath,
+    key: &str,
+    revision: &Revision,
+    live: Option<&Properties>,
+) -> Result<BlameReport, Problem> {
+    let path_shown = printable(path.as_str());
+    let key_shown = printable(key);
+    if live.is_none_or(|live| live.get(key).is_none()) {
+        return Err(Problem::error(format!(
+            "{path_shown} has no property {key_shown}, either in the files or live"
+        ))
+        .with_code(Code::NO_PROPERTY)
+        .with_remedy(Inspect::Properties(path.as_str().to_owned())));
+    }
+    let report = UndefinedProperty::of(path.as_str(), key, revision);
+    Ok(BlameReport::UndefinedProperty(report))
+}
+
+/// Returns the file that is the value of a property, if its line names one.
+fn file_of_value(origin: &Origin) -> Option<String> {
+    let line = &origin.source.bytes[origin.span()];
+    let path = treefile::named_in(std::str::from_utf8(line).ok()?)?;
+    Some(file_path::below(
+        treefile::directory_of(&origin.source.name),
+        &path,
+    ))
+}
+
+fn place(origin: &Origin) -> PlaceReport {
+    PlaceReport {
+        file: origin.source.name.clone(),
+        line: origin.line(),
+        layer: if origin.is_overlay() {
+            LayerWord::Overlay
+        } else {
+            LayerWord::Base
+        },
+    }
+}
+
+fn change_report(blamed: &BlamedCommit) -> ChangeReport {
+    let time = Timestamp::from_second(blamed.seconds);
+    let date = time.map_or_else(|_| "at an invalid time".to_owned(), utc);
+    ChangeReport {
+        commit: blamed.commit.clone(),
+        author: blamed.author.clone(),
+        date,
+        subject: blamed.subject.clone(),
+        line: blamed.line,
+    }
+}

@@ -1,0 +1,79 @@
+//! Reads the input of `blame` from the cluster.
+
+use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::code::Code;
+use treekeeper_model::history::Entry;
+use treekeeper_model::remedy::Fix;
+use treekeeper_model::{LiveNode, Ownership, Properties, Tree, ZnodePath, decode};
+use treekeeper_sync::operation::{Depth, Scope};
+
+use crate::problem::Problem;
+use crate::zk::{self, ExpectedChildren, ReadMethod, Session, ZkError};
+
+/// A live znode, with the cluster's state and deployment history.
+pub struct BlameInput {
+    pub(crate) path: ZnodePath,
+    pub(crate) cluster: ClusterReading,
+    /// Oldest first.
+    pub(crate) history: Vec<Entry>,
+    pub(crate) live: Option<LiveNode>,
+    /// Whether an ACL forbids reading the znode.
+    pub(crate) is_denied: bool,
+}
+
+impl BlameInput {
+    /// Reads the cluster, the deployment history and the znode.
+    ///
+    /// # Errors
+    /// Fails on NoAuth or a lost session.
+    pub async fn read(session: &Session, path: &ZnodePath) -> Result<BlameInput, Problem> {
+        let cluster = zk::read_cluster(session, Depth::Versions).await?;
+        let recorded = zk::read_history(session).await?.known()?.clone().into_iter();
+        let mut entries: Vec<_> = recorded
+            .filter_map(|recorded| Some((recorded.number, recorded.entry.ok()?)))
+            .collect();
+        entries.sort_by_key(|(number, _)| *number);
+        let scope = Scope::new(Vec::new(), vec![path.clone()]);
+        let empty = Tree::new(LiveNode::unread());
+        let expected = ExpectedChildren::default();
+        let tree = zk::observe_more(session, empty, &scope, ReadMethod::Batched, &expected).await?;
+        let node = tree.find(path).map(|id| tree.content(id).clone());
+        Ok(BlameInput {
+            path: path.clone(),
+            cluster,
+            history: entries.into_iter().map(|(_, entry)| entry).collect(),
+            is_denied: node.as_ref().is_some_and(LiveNode::is_unread),
+            live: node.filter(|node| !node.is_unread()),
+        })
+    }
+
+    /// Returns the commit whose files are read: the requested one, else the deployed one.
+    ///
+    /// # Errors
+    /// No commit is deployed.
+    pub fn wanted(&self, requested: Option<&str>) -> Result<String, Problem> {
+        match (requested, self.cluster.deployed()) {
+            (Some(revision), _) => Ok(revision.to_owned()),
+            (None, Some(deployed)) => Ok(deployed.as_str().to_owned()),
+            (None, None) => Err(Problem::error("no commit is deployed")
+                .with_code(Code::NO_REVISION)
+                .with_remedy(Fix::NameCommit)),
+        }
+    }
+
+    /// Checks that the znode could be read, unless it is ignored.
+    pub(crate) fn check_readable(&self, ownership: &Ownership) -> Result<(), ZkError> {
+        let action = "reading";
+        let path = self.path.as_str().to_owned();
+        if self.is_denied && !ownership.ignores(&self.path) {
+            Err(ZkError::Denied { action, path })
+        } else {
+            Ok(())
+        }
+    }
+
+    pub(crate) fn live_properties(&self) -> Option<Properties> {
+        let live = self.live.as_ref()?;
+        Some(decode(&live.data).into_properties())
+    }
+}

@@ -1,0 +1,140 @@
+//! Compares Solr's collections with those that the deployed commit declares.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use serde::Deserialize;
+use treekeeper_core::report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
+use treekeeper_core::report::drift::Compared;
+use treekeeper_model::{ZnodePath, printable};
+use treekeeper_sync::exchange::Client;
+use treekeeper_sync::operation::{Depth, KnownCommits};
+use treekeeper_sync::solr::{DeclaredCollection, SolrCloud};
+
+use super::browse;
+use crate::Problem;
+use crate::repository::Repository;
+use crate::zk::{self, Session};
+
+/// The collections at one moment.
+#[derive(Default)]
+pub struct Inventory {
+    pub report: CollectionsReport,
+    /// The declared collections that do not exist, each with its configset if that exists.
+    pub missing: Vec<(DeclaredCollection, Option<ZnodePath>)>,
+    /// The live nodes of the Solr that has those configsets.
+    pub live_nodes: BTreeSet<String>,
+}
+
+/// The data of `aliases.json`.
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct AliasesFile {
+    collection: Aliases,
+}
+
+/// Returns the collections that the deployed commit declares; `None` before the first sync.
+///
+/// # Errors
+/// Fails if the cluster or that commit cannot be read.
+pub async fn declared(
+    session: &Session,
+    repository: impl FnOnce() -> Result<Repository, Problem>,
+) -> Result<Option<Vec<DeclaredCollection>>, Problem> {
+    let cluster = zk::read_cluster(session, Depth::Versions).await?;
+    let Some(commit) = cluster.current() else {
+        return Ok(None);
+    };
+    let mut repository = repository()?;
+    if let Some(meaning) = Compared::of(&cluster).ok().and_then(|deployed| deployed.meaning) {
+        repository = repository.at(&meaning.path);
+    }
+    let mut source = repository.source(Some(commit.as_str())).mirror_first();
+    let read = tokio::task::spawn_blocking(move || {
+        source.fetch(&KnownCommits::default())?;
+        Ok(Some(source.read(&commit)?.1.collections.list()))
+    });
+    read.await.map_err(|error| Problem::error(error.to_string()))?
+}
+
+impl Inventory {
+    /// Reads the collections and aliases from ZooKeeper.
+    ///
+    /// # Errors
+    /// Fails if one of their znodes cannot be read, since a collection would then seem to be missing.
+    pub async fn read(session: &Session, declared: &[DeclaredCollection]) -> Result<Inventory, Problem> {
+        let clouds: BTreeMap<ZnodePath, SolrCloud> =
+            browse::collections(session).await?.into_iter().collect();
+        let mut inventory = Inventory::default();
+        let mut rows = Vec::new();
+        let mut all_aliases = Aliases::new();
+        for (root, cloud) in &clouds {
+            if let Some(path) = cloud.unknown.first() {
+                return Err(unreadable(path));
+            }
+            let aliases = aliases(session, root).await?;
+            for live in &cloud.collections {
+                // The first core creates this znode, and it stays. The leader in `state.json` goes away during a restart.
+                let election = root.join("collections").join(&live.name).join("leader_elect");
+                let had_core = live.serves_every_shard() || session.stat(election.as_str()).await?.is_some();
+                if let Some(targets) = aliases.get(&live.name).filter(|targets| **targets != live.name) {
+                    let warning = format!("{} is also an alias, so its requests go to {targets}", live.name);
+                    inventory.report.warnings.push(printable(&warning).into_owned());
+                }
+                rows.push(CollectionRow::live(
+                    live,
+                    had_core,
+                    declared.iter().find(|it| it.name == live.name),
+                    &aliases,
+                ));
+            }
+            all_aliases.extend(aliases);
+        }
+
+        for wanted in declared {
+            if rows.iter().any(|row| row.name == wanted.name) {
+                continue;
+            }
+            let row = CollectionRow::absent(wanted, &all_aliases);
+            if row.state == CollectionState::Missing {
+                let mut configset = None;
+                for (root, cloud) in &clouds {
+                    let path = root.join("configs").join(&wanted.configset);
+                    if session.stat(path.as_str()).await?.is_some() {
+                        inventory
+                            .live_nodes
+                            .extend(cloud.live_nodes.iter().flatten().cloned());
+                        configset = Some(path);
+                    }
+                }
+                inventory.missing.push((wanted.clone(), configset));
+            }
+            rows.push(row);
+        }
+        rows.sort_by(|one, other| one.name.cmp(&other.name));
+        inventory
+            .report
+            .warnings
+            .extend(rows.iter().filter_map(CollectionRow::warning));
+        inventory.report.collections = rows;
+        Ok(inventory)
+    }
+}
+
+async fn aliases(session: &Session, root: &ZnodePath) -> Result<Aliases, Problem> {
+    let path = root.join("aliases.json");
+    let tree = browse::read_nodes(session, [path.clone()].into()).await?;
+    match tree.find(&path).map(|id| tree.content(id)) {
+        Some(node) if node.is_unread() || !node.data.is_empty() => {
+            let file: AliasesFile = serde_json::from_slice(&node.data).map_err(|_| unreadable(&path))?;
+            Ok(file.collection)
+        }
+        _ => Ok(Aliases::new()),
+    }
+}
+
+fn unreadable(path: &ZnodePath) -> Problem {
+    Problem::unknown(format!(
+        "the collections are unknown, because {} cannot be read",
+        printable(path.as_str())
+    ))
+}

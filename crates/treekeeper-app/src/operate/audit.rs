@@ -1,0 +1,28 @@
+//! Re-exports the core's audit log, and writes entries for callers that have no session.
+
+use treekeeper_core::controller::Runtime;
+use treekeeper_core::controller::store::audit::in_time;
+pub use treekeeper_core::controller::store::audit::{
+    action, log, record, record_or_warn, record_unless_foreign,
+};
+use treekeeper_core::report::audit::AuditEntry;
+
+use crate::problem::Problem;
+use crate::runtime::Tokio;
+use crate::zk::{Session, SessionOptions};
+
+/// Returns the id of a new action.
+pub fn new_id() -> String {
+    Tokio.new_id()
+}
+
+/// Appends an entry on a session of its own.
+///
+/// # Errors
+/// See [`record`].
+pub async fn record_at(connection: &SessionOptions, entry: &AuditEntry) -> Result<(), Problem> {
+    let session = in_time(&Tokio, Session::open(connection)).await?;
+    let recorded = record_unless_foreign(&session, entry).await;
+    session.close().await;
+    recorded
+}

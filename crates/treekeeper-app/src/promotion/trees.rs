@@ -1,0 +1,163 @@
+//! Reads the trees of commits for the rules of promotion: their digests, and the znodes that a deployment wrote.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+use std::time::{Duration, Instant};
+
+use treekeeper_core::controller::Written;
+use treekeeper_core::promotion::{Comparison, FailedChange, short_digest};
+use treekeeper_model::{DesiredTree, Ownership, Revision};
+use treekeeper_sources::layer::Rules;
+use treekeeper_sync::gate::Recurrence;
+use treekeeper_sync::operation::KnownCommits;
+use treekeeper_sync::plan::TreeDigest;
+
+use crate::problem::Problem;
+use crate::repository::Repository;
+use crate::worker::blocking;
+
+/// How long the search for the commits behind a failure may delay the response to it.
+const SEARCH_MAX: Duration = Duration::from_secs(3);
+
+/// A reader of commits, with one cluster's repository and rules.
+#[derive(Clone)]
+pub struct TreeReader {
+    repository: Repository,
+    rules: Arc<Rules>,
+}
+
+impl TreeReader {
+    /// Returns the reader of a cluster with this repository and these rules.
+    pub fn new(repository: &Repository, rules: &Rules) -> TreeReader {
+        TreeReader {
+            repository: repository.clone(),
+            rules: Arc::new(rules.clone()),
+        }
+    }
+
+    /// Returns the digests of trees, with `None` for files with errors; a commit that cannot be read now is left out.
+    pub async fn digests(self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>> {
+        let digest = move |commit: Revision| {
+            let tree = self
+                .tree(&commit)
+                .inspect_err(|problem| tracing::debug!("cannot read {commit:.12}: {problem}"));
+            Some((
+                commit,
+                tree.ok()?.map(|tree| short_digest(TreeDigest::of(&tree).force())),
+            ))
+        };
+        let digests = tokio::task::spawn_blocking(move || commits.into_iter().filter_map(digest).collect());
+        digests.await.unwrap_or_default()
+    }
+
+    /// Returns the znodes in which a commit differs from an earlier one; all of its znodes if that cannot be read.
+    ///
+    /// # Errors
+    /// The commit itself cannot be read.
+    pub async fn written(self, commit: Revision, before: Option<Revision>) -> Result<Written, Problem> {
+        let read = move || {
+            let after = self
+                .tree(&commit)?
+                .ok_or_else(|| Problem::error("its files have errors"))?;
+            let before = before.and_then(|before| self.tree(&before).ok()?);
+            Ok(Written::between(commit, before, &after))
+        };
+        blocking(read).await
+    }
+
+    /// Returns how much of a failed change a commit would bring back; nothing if the change cannot be read.
+    ///
+    /// # Errors
+    /// The commit itself cannot be read now.
+    pub async fn recurrence(
+        self,
+        Comparison { commit, change }: Comparison,
+    ) -> Result<Option<Recurrence>, Problem> {
+        blocking(move || {
+            let next = self.tree(&commit)?;
+            let mut source = self.repository.source(None);
+            let since = source.tree_in_mirror(&change.since, &self.rules)?;
+            let failed = source.tree_in_mirror(&change.failed, &self.rules)?;
+            Ok(next.and_then(|next| change.recurrence(&since?, &failed?, &next)))
+        })
+        .await
+    }
+
+    /// Returns the commits behind a failure; `None` if the mirror is busy or lacks them.
+    pub async fn failed_change(self, since: &Revision, failed: &Revision) -> Option<FailedChange> {
+        let repository = self.repository.clone();
+        let mut change = FailedChange::new(since, failed, Vec::new());
+        let search = blocking(move || {
+            change.commits = self.changing_commits(&change.since, &change.failed)?;
+            Ok(change)
+        });
+        let mut change = tokio::time::timeout(SEARCH_MAX * 2, search).await.ok()?.ok()?;
+
+        let named = change.commits.iter().take(FailedChange::NAMED_MAX);
+        change.subjects = repository
+            .subjects(named.map(Revision::to_string).collect())
+            .await
+            .shortened();
+        Some(change)
+    }
+
+    /// Lists the commits of a range, except for merges and those that are known to keep the tree.
+    fn changing_commits(&self, since: &Revision, until: &Revision) -> Result<Vec<Revision>, Problem> {
+        let mut source = self.repository.clone().with_cache().source(None);
+        let range = source.parents_between(since, until)?;
+        if range.len() <= 1 {
+            return Ok(vec![until.clone()]);
+        }
+
+        let deadline = Instant::now() + SEARCH_MAX;
+        let mut digests = BTreeMap::new();
+        for commit in range
+            .iter()
+            .flat_map(|(commit, parents)| parents.iter().chain([commit]))
+        {
+            if Instant::now() < deadline
+                && !digests.contains_key(commit)
+                && let Ok(Some(tree)) = source.tree_in_mirror(commit, &self.rules)
+            {
+                digests.insert(commit, TreeDigest::of(&tree).force().to_owned());
+            }
+        }
+
+        let keeps_tree = |commit, parent| {
+            digests
+                .get(commit)
+                .is_some_and(|digest| Some(digest) == digests.get(parent))
+        };
+        let changing = range
+            .iter()
+            .filter(|(commit, parents)| !parents.iter().any(|parent| keeps_tree(commit, parent)));
+        let (merges, others): (Vec<_>, Vec<_>) = changing.partition(|(_, parents)| parents.len() > 1);
+        // A merge is named only if it has made the change itself.
+        let named = if others.is_empty() { merges } else { others };
+        Ok(named.into_iter().map(|(commit, _)| commit.clone()).collect())
+    }
+
+    /// Returns the ownership rules of a commit.
+    ///
+    /// # Errors
+    /// The commit cannot be read.
+    pub async fn ownership(self, commit: Revision) -> Result<Ownership, Problem> {
+        blocking(move || {
+            let mirrored = self.repository.source(None).tree_in_mirror(&commit, &self.rules);
+            let tree = match mirrored {
+                Ok(Some(tree)) => tree,
+                _ => self
+                    .tree(&commit)?
+                    .ok_or_else(|| Problem::error("its files have errors"))?,
+            };
+            Ok(tree.ownership)
+        })
+        .await
+    }
+
+    fn tree(&self, commit: &Revision) -> Result<Option<DesiredTree>, Problem> {
+        let mut source = self.repository.source(Some(commit.as_str())).with_quick_fetch();
+        source.fetch(&KnownCommits::default())?;
+        Ok(source.tree_in_mirror(commit, &self.rules)?)
+    }
+}

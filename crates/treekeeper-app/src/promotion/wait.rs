@@ -1,0 +1,399 @@
+//! Waits for a verdict. `sync --wait` waits for a cluster's hosts and health period, and `fleet --wait` waits for a
+//! stage.
+
+use std::time::{Duration, Instant};
+
+use tokio_util::sync::CancellationToken;
+use treekeeper_core::controller::Service;
+use treekeeper_core::controller::store::follow_ups;
+use treekeeper_core::controller::watch::Watch;
+use treekeeper_core::promotion::{HostsState, Verdict, VerdictState};
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::exit::Exit;
+use treekeeper_core::report::progress::CommitProgress;
+use treekeeper_core::report::{Line, Word, follow_up};
+use treekeeper_model::code::Code;
+use treekeeper_model::{ClusterVersion, Phrase, Revision};
+use treekeeper_sync::gate::HostConvergence;
+use treekeeper_sync::operation::{Depth, Failure, Timestamp};
+
+use crate::engine::Connection;
+use crate::problem::{Kind, Problem};
+use crate::runtime::Tokio;
+use crate::zk;
+
+/// How often the cluster or the daemon is read.
+const POLL: Duration = Duration::from_millis(250);
+
+/// How often all clusters are read.
+const STAGE_POLL: Duration = Duration::from_secs(1);
+
+/// How long reads may be denied: time for an expired token to be replaced in its file.
+const DENIED_MAX: Duration = Duration::from_secs(10);
+
+/// The time beyond the health period for which hosts are awaited by default.
+pub const GRACE: Duration = Duration::from_secs(15 * 60);
+
+/// The wait for one commit.
+pub struct Wait {
+    pub commit: Revision,
+    pub timeout: Duration,
+}
+
+/// The state of the commit at one moment.
+pub(crate) struct DeploymentState {
+    /// `None` if the cluster has another commit.
+    pub hosts: Option<HostsState>,
+    /// `None` if the cluster is not watched.
+    pub verdict: Option<Verdict>,
+    /// The verdict of a commit that was rolled back, until the cluster has recovered from it.
+    pub rechecked: Option<Verdict>,
+    pub is_stopped: bool,
+}
+
+impl Wait {
+    /// Waits on a session of its own, and runs the health checks and their response unless a daemon does.
+    pub async fn here(
+        &self,
+        service: &impl Service<Connection = Connection, Runtime = Tokio>,
+        cancel: &CancellationToken,
+    ) -> Conclusion {
+        let mut connection = None::<Connection>;
+        let mut of_rollback = Vec::new();
+        let poll = async || {
+            // The wait outlasts a lost session: the next poll opens another one.
+            let usable = match connection.take().filter(Connection::is_usable) {
+                Some(usable) => usable,
+                None => service.connect().await?,
+            };
+            let connection = connection.insert(usable);
+
+            // Without a health watch there is no verdict, so the wait ends when the hosts have converged.
+            let Some(watch) = Watch::of(service, cancel) else {
+                // Another machine's configuration may have required a reload for the commit.
+                if let Some(due) = follow_ups::read(connection.session()).await?.due(None) {
+                    return Err(Problem::error(due));
+                }
+                let cluster = zk::read_cluster(connection.session(), Depth::Permitted).await?;
+                let hosts = HostsState::from(&HostConvergence::of(
+                    &cluster,
+                    &service.rules().hosts,
+                    Timestamp::now(),
+                ));
+                return Ok(Some(DeploymentState {
+                    hosts: (cluster.current().as_ref() == Some(&self.commit)).then_some(hosts),
+                    rechecked: None,
+                    verdict: None,
+                    is_stopped: cluster.version() == Ok(ClusterVersion::Stop),
+                }));
+            };
+
+            let watched = Box::pin(watch.step(connection)).await?;
+            if let Some(rollback) = &watched.rollback {
+                of_rollback = follow_up::of_rollback(rollback);
+            }
+
+            // No recovery can be confirmed while a host fails.
+            let rechecked = match watched.hosts {
+                HostsState::Failed(_) | HostsState::Broken(_) => None,
+                _ => watched.ledger.rechecked().cloned(),
+            };
+            Ok(Some(DeploymentState {
+                hosts: (watched.ledger.current.as_ref() == Some(&self.commit)).then_some(watched.hosts),
+                verdict: watched.ledger.verdict(&self.commit).cloned(),
+                rechecked,
+                is_stopped: watched.is_stopped,
+            }))
+        };
+
+        let mut ended = self.until_decided(poll, cancel).await;
+        ended.lines.extend(of_rollback);
+        if let Some(connection) = connection {
+            connection.close().await;
+        }
+        ended
+    }
+
+    /// Polls the state of the deployment until it is decided, the timeout passes or the wait is cancelled.
+    pub(crate) async fn until_decided(
+        &self,
+        mut poll: impl AsyncFnMut() -> Result<Option<DeploymentState>, Problem>,
+        cancel: &CancellationToken,
+    ) -> Conclusion {
+        let began = Instant::now();
+        let commit = &self.commit;
+        let mut denial = Denial::default();
+        let mut earlier_failures = None;
+        loop {
+            let seen = poll().await;
+            // A failed poll is retried, but a lasting denial of access ends the wait before the timeout.
+            if let Some(ended) = denial.note(seen.as_ref().err()) {
+                return ended;
+            }
+
+            if let Ok(Some(seen)) = &seen {
+                let rechecked = seen
+                    .rechecked
+                    .as_ref()
+                    .filter(|it| !seen.is_stopped && (it.commit == *commit || seen.hosts.is_some()));
+                let ended = match rechecked {
+                    Some(failed) => self.unrecovered(
+                        failed,
+                        *earlier_failures.get_or_insert(failed.failed_checks()),
+                        began.elapsed() >= self.timeout || cancel.is_cancelled(),
+                    ),
+                    None => self.decided(seen),
+                };
+                if let Some(ended) = ended {
+                    return ended;
+                }
+                // The stop or rollback after a failure gets a grace period beyond the timeout.
+                if seen.verdict.as_ref().is_some_and(Verdict::is_responding) && !cancel.is_cancelled() {
+                    tokio::time::sleep(POLL).await;
+                    if began.elapsed() < self.timeout + GRACE {
+                        continue;
+                    }
+                }
+            }
+
+            if began.elapsed() >= self.timeout {
+                let after = format!("timed out after {} s", self.timeout.as_secs());
+                return match seen {
+                    Ok(Some(DeploymentState {
+                        hosts: Some(HostsState::Converged),
+                        verdict: Some(verdict),
+                        ..
+                    })) => failed(
+                        Exit::Unknown,
+                        Code::OUTCOME_UNKNOWN,
+                        format!("{after}: {}", verdict.sentence()),
+                    ),
+                    Ok(Some(DeploymentState {
+                        hosts: Some(HostsState::Unknown(why)),
+                        ..
+                    })) => failed(Exit::Unknown, Code::OUTCOME_UNKNOWN, format!("{after}: {why}")),
+                    Ok(_) => {
+                        let text = format!("{after}: the hosts have not converged on {commit:.12}");
+                        let mut ended = failed(Exit::NotConverged, Code::NOT_CONVERGED, text);
+                        ended.lines.push(Line::hint(
+                            "`treekeeper hosts` shows which hosts are behind or missing",
+                        ));
+                        ended
+                    }
+                    Err(problem) => failed(
+                        Exit::Unknown,
+                        Code::OUTCOME_UNKNOWN,
+                        format!("{after}: {problem}"),
+                    ),
+                };
+            }
+
+            if cancel
+                .run_until_cancelled(tokio::time::sleep(POLL))
+                .await
+                .is_none()
+            {
+                return (&Problem::from(Failure::new(format!(
+                    "interrupted while waiting; {commit:.12} was synced"
+                ))))
+                    .into();
+            }
+        }
+    }
+
+    /// Returns the conclusion of a wait that ends during a recheck. Only a failure after `earlier_failures` ends it
+    /// early, since the application may have been restarted.
+    fn unrecovered(&self, verdict: &Verdict, earlier_failures: u32, is_over: bool) -> Option<Conclusion> {
+        let has_failed_again =
+            verdict.still_unhealthy.is_some() && verdict.failed_checks() > earlier_failures;
+        (has_failed_again || (is_over && verdict.commit == self.commit)).then(|| rejected(verdict))
+    }
+
+    /// Returns the conclusion of the wait, or `None` if it must continue.
+    fn decided(&self, seen: &DeploymentState) -> Option<Conclusion> {
+        let commit = &self.commit;
+        // There is no verdict if the cluster is not watched, and no state of the hosts if it has another
+        // commit.
+        Some(match (&seen.verdict, &seen.hosts) {
+            // The commit has failed, but the resulting stop or rollback is still pending.
+            (Some(verdict), _) if verdict.is_responding() => return None,
+            (Some(verdict), _) if verdict.is_rejected() => rejected(verdict),
+            (_, Some(HostsState::Broken(why))) => {
+                failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, why.clone())
+            }
+            // A commit that has passed earlier still waits for a host that has fallen behind since.
+            (_, Some(HostsState::Converging | HostsState::Unknown(_))) if !seen.is_stopped => return None,
+            (Some(_), Some(HostsState::Failed(_))) => return None,
+            (None, Some(HostsState::Failed(why))) => failed(
+                Exit::Unhealthy,
+                Code::DEPLOYMENT_FAILED,
+                format!("{commit:.12} failed: {why}"),
+            ),
+            (Some(verdict), _) if verdict.state == VerdictState::Passed => {
+                Conclusion::done(verdict.sentence() + ".")
+            }
+            (Some(verdict), _) if verdict.is_settled() => {
+                Conclusion::done(format!("{commit:.12} is healthy; its soak continues."))
+            }
+            (None, Some(HostsState::Converged)) => {
+                Conclusion::done(format!("The hosts have converged on {commit:.12}."))
+            }
+            (_, None) => failed(
+                Exit::Unknown,
+                Code::OUTCOME_UNKNOWN,
+                format!("another commit replaced {commit:.12} during the wait"),
+            ),
+            (_, Some(HostsState::Converging | HostsState::Unknown(_))) if seen.is_stopped => failed(
+                Exit::Stopped,
+                Code::STOPPED,
+                format!("the cluster was stopped before {commit:.12} passed"),
+            ),
+            _ => return None,
+        })
+    }
+}
+
+/// The time since which a wait has been denied its reads.
+#[derive(Default)]
+struct Denial(Option<Instant>);
+
+impl Denial {
+    /// Records the failure of a read, if any. Once access has been denied for `DENIED_MAX`, returns the conclusion of
+    /// the wait: the deployment continues unobserved, so its outcome is unknown.
+    fn note(&mut self, failure: Option<&Problem>) -> Option<Conclusion> {
+        let denied = failure.filter(|problem| problem.kind == Kind::Denied);
+        self.0 = denied.map(|_| self.0.unwrap_or_else(Instant::now));
+        let text = format!(
+            "the verdict is unknown, because access ended during the wait: {}",
+            denied?
+        );
+        (self.0?.elapsed() >= DENIED_MAX).then(|| failed(Exit::Unknown, Code::OUTCOME_UNKNOWN, text))
+    }
+}
+
+/// Returns the failure of a commit, and whether the service is back after its rollback.
+fn rejected(verdict: &Verdict) -> Conclusion {
+    let mut ended = failed(Exit::Unhealthy, Code::DEPLOYMENT_FAILED, verdict.sentence());
+    if verdict.still_unhealthy.is_some() {
+        ended.lines.push(Line::Warning(
+            "the service is not back: it may hold the failed value until a restart".to_owned(),
+        ));
+    } else if verdict.is_rechecking() {
+        ended.lines.push(Line::Warning(
+            "the recovery after the rollback is not confirmed yet".to_owned(),
+        ));
+    } else if verdict.has_recovered() {
+        ended.lines.push(Line::Note(
+            "The service is healthy again after the rollback.".into(),
+        ));
+    }
+    ended
+}
+
+fn failed(exit: Exit, code: Code, text: String) -> Conclusion {
+    Conclusion::new(
+        exit,
+        vec![Line::Problem {
+            word: Word::Error,
+            code: Some(code),
+            text,
+        }],
+    )
+}
+
+/// Returns whether a wait has ended in an incident.
+pub(crate) fn needs_next_steps(ended: &Conclusion) -> bool {
+    matches!(ended.exit, Exit::Unhealthy | Exit::Stopped)
+}
+
+/// Adds the stop that a failure has caused, and the next steps. `state` is the exit code of the cluster's status.
+pub(crate) fn add_next_steps(ended: &mut Conclusion, state: Exit, steps: impl Iterator<Item = Phrase>) {
+    if ended.exit == Exit::Unhealthy && state == Exit::Stopped {
+        ended.lines.push(Line::Warning(
+            "the cluster is stopped (ALL STOP), so a new commit alone is not deployed".to_owned(),
+        ));
+    }
+    ended.lines.extend(steps.map(Line::Hint));
+}
+
+/// Waits until a commit has passed a stage or cannot pass it, and returns its last progress and the conclusion.
+pub async fn for_stage(
+    mut progress: CommitProgress,
+    stage: &str,
+    timeout: Duration,
+    poll: impl AsyncFn(&Revision) -> Result<CommitProgress, Problem>,
+    cancel: &CancellationToken,
+) -> (CommitProgress, Conclusion) {
+    let began = Instant::now();
+    let mut failure = None::<Problem>;
+    let mut denial = Denial::default();
+    loop {
+        let timed_out =
+            (began.elapsed() >= timeout).then(|| format!("timed out after {} s", timeout.as_secs()));
+        // After a failed poll the progress is stale, so a timeout leaves the outcome unknown.
+        let ended = match (&failure, &timed_out) {
+            (Some(problem), Some(after)) => Some(failed(
+                Exit::Unknown,
+                Code::OUTCOME_UNKNOWN,
+                format!("{after}: {problem}"),
+            )),
+            _ => progress.conclusion(stage, timed_out.as_deref()),
+        };
+        // A lasting denial of access ends the wait before the timeout.
+        if let Some(ended) = denial.note(failure.as_ref()).or(ended) {
+            return (progress, ended);
+        }
+
+        let next = async {
+            tokio::time::sleep(STAGE_POLL.min(timeout.saturating_sub(began.elapsed()))).await;
+            poll(&progress.commit).await
+        };
+        match cancel.run_until_cancelled(next).await {
+            Some(Ok(next)) if next.stages.iter().any(|it| it.name == stage) => {
+                progress = next;
+                failure = None;
+            }
+            Some(Ok(_)) => {
+                return (
+                    progress,
+                    (&Problem::error(format!("stage {stage} no longer exists"))).into(),
+                );
+            }
+            Some(Err(problem)) => failure = Some(problem),
+            None => {
+                return (
+                    progress,
+                    (&Problem::from(Failure::new("interrupted while waiting"))).into(),
+                );
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use serde_json::json;
+
+    use super::*;
+
+    #[tokio::test]
+    async fn a_pass_or_a_stop_ends_the_wait_for_a_stage() {
+        let progress = |state: &str| -> CommitProgress {
+            let stage = json!({"name": "prod", "state": state, "detail": "", "needs_approval": false, "clusters": []});
+            serde_json::from_value(json!({"commit": "a".repeat(40), "stages": [stage]})).unwrap()
+        };
+        for (later, exit) in [("passed", Exit::Done), ("stopped", Exit::Stopped)] {
+            let poll = async |_: &Revision| Ok(progress(later));
+            let first = progress("waiting");
+            let (_, ended) = for_stage(
+                first,
+                "prod",
+                Duration::from_secs(600),
+                poll,
+                &CancellationToken::new(),
+            )
+            .await;
+            assert_eq!(ended.exit, exit);
+        }
+    }
+}

@@ -1,0 +1,359 @@
+//! Implements the `Service` trait of the core's controller for the cluster service.
+
+use std::collections::BTreeMap;
+use std::error::Error;
+use std::sync::Arc;
+use std::time::Duration;
+
+use futures_util::Stream;
+use tokio_util::sync::CancellationToken;
+use treekeeper_core::admission::{ServiceRules, SyncRequest};
+use treekeeper_core::controller::{ClusterClient, LastState, Mirrored, Round, Service, Task, Written};
+use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member};
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_model::cluster::{ClusterReading, Meaning};
+use treekeeper_model::follow_up::Owed;
+use treekeeper_model::skipped::SkippedReplicas;
+use treekeeper_model::{OnDrift, Ownership, Revision, ZnodePath, json_object};
+use treekeeper_sync::action::ActionRequest;
+use treekeeper_sync::gate::Recurrence;
+use treekeeper_sync::intervention::{Command, Ending};
+use treekeeper_sync::operation::{Depth, Event, Outcome, Receipt, Restore};
+use treekeeper_sync::solr::CatchUp;
+
+use super::{ClusterService, Detail, FleetGates, Run, blocking};
+use crate::deploy::follow_up::{Steps, run_optional};
+use crate::deploy::{restore, sync};
+use crate::engine::{self, Connection, ConnectionOptions, Job, Updates};
+use crate::git::GitError;
+use crate::operate::{intervene, status};
+use crate::problem::Problem;
+use crate::promotion::trees::TreeReader;
+use crate::repository::Repository;
+use crate::repository::memory::GenerationRecord;
+use crate::runtime::Tokio;
+use crate::session::with_short_connect_timeout;
+use crate::zk::Session;
+
+impl Service for ClusterService {
+    type Runtime = Tokio;
+    type Connection = Connection;
+    type Updates = Updates;
+
+    fn runtime(&self) -> &Tokio {
+        &Tokio
+    }
+
+    fn rules(&self) -> ServiceRules {
+        let syncer = self.syncer.as_ref().ok();
+        let check = self.health().ok().flatten();
+        ServiceRules {
+            actor: self.actor.clone(),
+            lock: self.lock,
+            hosts: syncer.map(|it| it.policy.hosts.clone()).unwrap_or_default(),
+            watch: check.map(|it| it.rules),
+            has_probe: check.is_some_and(|it| !it.is_of_hosts()),
+            has_steps: syncer.is_some_and(|it| it.policy.follow_ups.are_any()),
+            on_refusal: syncer.and_then(|it| it.on_refusal),
+            is_in_stage: syncer.is_some_and(|it| it.is_in_stage),
+            stage: self.stage(),
+            section: self.gates.as_ref().map(|it| it.cluster.clone()),
+            newest: self.newest.clone(),
+        }
+    }
+
+    fn check_settings(&self) -> Result<(), Problem> {
+        self.repository().and(self.health()).and(self.syncer()).map(drop)
+    }
+
+    fn meaning(&self) -> Option<Meaning> {
+        ClusterService::meaning(self)
+    }
+
+    fn on_drift(&self, repository: OnDrift) -> OnDrift {
+        let syncer = self.syncer.as_ref();
+        syncer.map_or(repository, |it| {
+            it.policy.on_drift(&SyncRequest::default(), repository)
+        })
+    }
+
+    fn with_cache(self) -> ClusterService {
+        ClusterService {
+            repository: self.repository.map(Repository::with_cache),
+            ..self
+        }
+    }
+
+    fn acting(&self, request: &ActionRequest, id: Option<&str>) -> ClusterService {
+        ClusterService::acting(self, request, id)
+    }
+
+    fn has_same_connection(&self, other: &ClusterService) -> bool {
+        self.connection == other.connection
+    }
+
+    async fn connect(&self) -> Result<Connection, Problem> {
+        Ok(Connection::open(self.connection_options()).await?)
+    }
+
+    async fn connect_to(&self, cluster: &str) -> Result<Connection, Problem> {
+        let connection = self.gates()?.fleet.connection(cluster);
+        let connection = connection.ok_or_else(|| Problem::error(format!("cannot connect to {cluster}")))?;
+        Ok(Connection::open(ConnectionOptions::new(
+            with_short_connect_timeout(connection),
+            self.lock,
+            &self.actor,
+        ))
+        .await?)
+    }
+
+    fn updates() -> (Updates, impl Stream<Item = Event> + Unpin) {
+        let (updates, stream) = engine::updates();
+        (updates, stream.events())
+    }
+
+    async fn show_wait(&self, updates: &Updates, name: &'static str, span: Duration) {
+        updates.while_waiting(name, span).await;
+    }
+
+    async fn drive(&self, task: Task<'_>, run: &mut Run<'_>) -> Receipt {
+        match self.job(task) {
+            Ok(job) => Box::pin(engine::drive(job, run.connection, run.updates, run.cancel)).await,
+            Err(problem) => engine::failed(problem.into()),
+        }
+    }
+
+    fn remember(&self, receipt: &mut Receipt) {
+        if let Ok(syncer) = &self.syncer {
+            syncer.remember(receipt);
+        }
+    }
+
+    fn last_generation(&self) -> u64 {
+        self.memory().map_or(0, GenerationRecord::last_generation)
+    }
+
+    fn last_state(&self) -> LastState {
+        self.memory()
+            .map(GenerationRecord::last_state)
+            .unwrap_or_default()
+    }
+
+    fn all_last_states(&self) -> Vec<LastState> {
+        self.memory()
+            .map(GenerationRecord::all_last_states)
+            .unwrap_or_default()
+    }
+
+    fn store_last_state(&self, state: &LastState) {
+        if let Some(memory) = self.memory() {
+            memory.store_last_state(state);
+        }
+    }
+
+    async fn run_action(
+        &self,
+        request: &ActionRequest,
+        id: &str,
+        run: &mut Run<'_>,
+    ) -> Result<(Conclusion, Option<Receipt>), Problem> {
+        let performed = self.perform(request, Some(id), run).await?;
+        Ok(match performed.detail {
+            Detail::Operation(receipt, _) => (performed.conclusion, Some(*receipt)),
+            Detail::Reply(_) => (performed.conclusion, None),
+        })
+    }
+
+    async fn read_backup(&self, session: &Session, number: u64) -> Result<Restore, Problem> {
+        self.read_restore(session, number, &[]).await
+    }
+
+    async fn intervene(
+        &self,
+        connection: &mut Connection,
+        command: Command,
+        cancel: &CancellationToken,
+    ) -> Ending {
+        intervene::intervene(connection, command, &self.actor, cancel).await
+    }
+
+    async fn resolve(&self, revision: Option<&str>, cancel: &CancellationToken) -> Result<Revision, Problem> {
+        ClusterService::resolve(self, revision, cancel).await
+    }
+
+    async fn mirrored(&self, id: &str, cancel: &CancellationToken) -> Option<Mirrored> {
+        engine::mirrored(self.repository().ok()?.source(Some(id)), cancel).await
+    }
+
+    async fn behind(&self, cluster: &ClusterReading) -> Option<usize> {
+        let cluster = cluster.clone();
+        let repository = self.repository().ok()?.clone();
+        let ahead = blocking(move || Ok(status::ahead(&cluster, &repository))).await;
+        Some(ahead.ok()??.commits)
+    }
+
+    fn has_git_failed(receipt: &Receipt) -> bool {
+        matches!(&receipt.outcome, Outcome::Failed(failure) if failure.source().is_some_and(|it| it.is::<GitError>()))
+    }
+
+    async fn digests(&self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>> {
+        match self.trees() {
+            Ok(reader) => reader.digests(commits).await,
+            Err(_) => BTreeMap::new(),
+        }
+    }
+
+    async fn recurrence(&self, comparison: &Comparison) -> Result<Option<Recurrence>, Problem> {
+        self.trees()?.recurrence(comparison.clone()).await
+    }
+
+    async fn failed_change(&self, since: &Revision, failed: &Revision) -> Option<FailedChange> {
+        self.trees().ok()?.failed_change(since, failed).await
+    }
+
+    async fn written(&self, commit: &Revision, before: Option<&Revision>) -> Result<Arc<Written>, Problem> {
+        let unwatched = || Problem::error("the cluster is not watched");
+        let mut known = self.health()?.ok_or_else(unwatched)?.written.lock().await;
+        let written = match known.take().filter(|it| it.commit == *commit) {
+            Some(written) => written,
+            None => Arc::new(self.trees()?.written(commit.clone(), before.cloned()).await?),
+        };
+        Ok(Arc::clone(known.insert(written)))
+    }
+
+    async fn facts(&self, tip: Option<&Revision>, cancel: &CancellationToken) -> Result<Facts, Problem> {
+        self.gates()?.fleet.facts(tip, cancel).await
+    }
+
+    async fn members(&self, cancel: &CancellationToken) -> Vec<Member> {
+        match &self.gates {
+            Some(gates) => gates.fleet.members(cancel).await,
+            None => Vec::new(),
+        }
+    }
+
+    async fn check_health(&self, commit: &Revision, before: Option<&Revision>) -> Result<(), String> {
+        let check = self.health().ok().flatten();
+        // The check's output may quote decrypted data, unless the commit is known to have written none.
+        let is_secret = async {
+            self.repository().is_ok_and(Repository::decrypts)
+                && !self
+                    .written(commit, before)
+                    .await
+                    .is_ok_and(|written| !written.has_decrypted)
+        };
+        check
+            .ok_or("the cluster is not watched")?
+            .run(commit, is_secret)
+            .await
+    }
+
+    async fn run_steps(
+        &self,
+        session: &Session,
+        updates: &Updates,
+        owed: &Owed,
+        cluster: &ClusterReading,
+        receipt: &mut Receipt,
+    ) -> Round {
+        let Ok(syncer) = &self.syncer else {
+            unreachable!("without a syncer, no step is owed");
+        };
+        Steps {
+            syncer,
+            session,
+            updates,
+        }
+        .run(owed, cluster, receipt)
+        .await
+    }
+
+    async fn catch_up(
+        &self,
+        session: &Session,
+        skipped: &SkippedReplicas,
+        cluster: &ClusterReading,
+    ) -> CatchUp {
+        let Ok(syncer) = &self.syncer else {
+            return CatchUp::default();
+        };
+        let updates = &Self::unread_updates();
+        Steps {
+            syncer,
+            session,
+            updates,
+        }
+        .catch_up(skipped, cluster)
+        .await
+    }
+
+    async fn run_optional(&self, receipt: &mut Receipt) -> Vec<(String, Option<String>)> {
+        match &self.syncer {
+            Ok(syncer) => run_optional(syncer, receipt).await,
+            Err(_) => Vec::new(),
+        }
+    }
+}
+
+impl ClusterService {
+    fn job(&self, task: Task<'_>) -> Result<Job, Problem> {
+        let syncer = self.syncer()?;
+        Ok(match task {
+            Task::Sync(request, clearance) => sync::sync(syncer, self.repository()?, request, clearance),
+            Task::Compare(deployed, within) => sync::drift(syncer, self.repository()?, deployed, within),
+            Task::Heal(deployed, reverts, automatic) => {
+                sync::heal(syncer, self.repository()?, deployed, reverts, automatic)
+            }
+            Task::Restore(saved) => restore::restore(syncer, saved, restore::RestoreMode::Apply),
+        })
+    }
+
+    fn memory(&self) -> Option<&GenerationRecord> {
+        self.syncer.as_ref().ok()?.memory.as_ref()
+    }
+
+    /// Reads a backup, and the ownership rules if it has a znode that may be shared as JSON.
+    pub(super) async fn read_restore(
+        &self,
+        session: &Session,
+        number: u64,
+        paths: &[ZnodePath],
+    ) -> Result<Restore, Problem> {
+        let mut saved = restore::originals(session, number, paths).await?;
+        if saved
+            .znodes
+            .iter()
+            .any(|znode| json_object(&znode.data).is_some())
+        {
+            saved.ownership = Box::pin(self.deployed_ownership(session))
+                .await
+                .map_err(|problem| problem.message().to_owned());
+        }
+        Ok(saved)
+    }
+
+    /// Returns the ownership rules of the deployed commit, and of the commits that were rolled back to it.
+    async fn deployed_ownership(&self, session: &Session) -> Result<Ownership, Problem> {
+        let cluster = ClusterClient::read_cluster(session, Depth::Versions).await?;
+        let left = cluster.state.state().and_then(|state| state.left.clone());
+        let mut ownership = Ownership::default();
+        for commit in cluster
+            .current()
+            .into_iter()
+            .chain(left.into_iter().flat_map(|left| left.commits))
+        {
+            ownership = ownership.with(&self.trees()?.ownership(commit).await?);
+        }
+        Ok(ownership)
+    }
+
+    fn trees(&self) -> Result<TreeReader, Problem> {
+        Ok(TreeReader::new(self.repository()?, &self.syncer()?.policy.rules))
+    }
+
+    fn gates(&self) -> Result<&FleetGates, Problem> {
+        self.gates
+            .as_ref()
+            .ok_or_else(|| Problem::error("the cluster is in no fleet"))
+    }
+}

@@ -1,0 +1,166 @@
+//! Runs syncs, rollbacks and edits, with their gates before the write and their steps after it.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+use treekeeper_core::admission::SyncRequest;
+use treekeeper_core::controller::operate::{self, Backlog};
+use treekeeper_core::controller::{Service, deploy};
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_model::{OnDrift, Revision};
+use treekeeper_sync::action::Step;
+use treekeeper_sync::operation::Receipt;
+use treekeeper_sync::plan::saved::SavedPlan;
+
+use super::answer::{Answer, StatusAnswer};
+use super::query::Query;
+use super::{ClusterService, Run};
+use crate::deploy::plan_file;
+use crate::engine::{self, Job, Updates};
+use crate::problem::Problem;
+use crate::promotion::wait::{GRACE, Wait, add_next_steps, needs_next_steps};
+
+impl ClusterService {
+    /// Runs an operator's sync or rollback.
+    ///
+    /// # Errors
+    /// See [`deploy::sync`].
+    pub async fn sync(&self, request: &SyncRequest, run: &mut Run<'_>) -> Result<Receipt, Problem> {
+        deploy::sync(self, request, &self.operator, run).await
+    }
+
+    /// Runs a job, and then the pending steps after the write.
+    pub(super) async fn operate(&self, job: Job, run: &mut Run<'_>) -> Receipt {
+        let mut receipt = Box::pin(engine::drive(job, run.connection, run.updates, run.cancel)).await;
+        operate::finish(self, &mut receipt, Backlog::Run, run).await;
+        receipt
+    }
+
+    /// Runs an import, an edit or a comparison on a session of its own.
+    ///
+    /// # Errors
+    /// Fails if the settings cannot be used.
+    pub async fn edit(
+        &self,
+        job: Job,
+        updates: &Updates,
+        cancel: &CancellationToken,
+    ) -> Result<Receipt, Problem> {
+        let mut connection = match engine::open(self.syncer()?.connection_options(), updates, cancel).await {
+            Ok(connection) => connection,
+            Err(failure) => return Ok(engine::failed(failure)),
+        };
+
+        let receipt = self
+            .operate(
+                job,
+                &mut Run {
+                    connection: &mut connection,
+                    updates,
+                    cancel,
+                },
+            )
+            .await;
+        connection.close().await;
+        Ok(receipt)
+    }
+
+    /// Waits until the hosts have a commit and its health period is over, running the checks unless a daemon does.
+    ///
+    /// # Errors
+    /// Fails if the settings cannot be used.
+    pub async fn wait(
+        &self,
+        commit: Revision,
+        timeout: Option<Duration>,
+        cancel: &CancellationToken,
+    ) -> Result<Conclusion, Problem> {
+        let check = self.health()?;
+        let period = check.map(|check| check.rules.period).unwrap_or_default();
+        let wait = Wait {
+            commit,
+            timeout: timeout.unwrap_or(period + GRACE),
+        };
+        self.check_settings()?;
+        let mut ended = wait.here(self, cancel).await;
+        if needs_next_steps(&ended)
+            && let Ok(Answer::Status(StatusAnswer { status, .. })) =
+                Box::pin(self.answer(&Query::Status { fetch: false }, &Self::unread_updates(), cancel)).await
+        {
+            add_next_steps(&mut ended, status.exit(), status.steps().iter().map(Step::phrase));
+        }
+        Ok(ended)
+    }
+
+    /// Waits for the recovery after a rollback; `None` if none is awaited.
+    ///
+    /// # Errors
+    /// Fails if the cluster cannot be read.
+    pub async fn await_recovery(
+        &self,
+        timeout: Option<Duration>,
+        cancel: &CancellationToken,
+    ) -> Result<Option<Conclusion>, Problem> {
+        if self.rules().watch.is_none() {
+            return Ok(None);
+        }
+
+        let connection = Service::connect(self).await?;
+        let reading = self.read_cluster(connection.session()).await;
+        connection.close().await;
+        let Some(commit) = reading?
+            .ledger()
+            .and_then(|ledger| Some(ledger.rechecked()?.commit.clone()))
+        else {
+            return Ok(None);
+        };
+        self.wait(commit, timeout, cancel).await.map(Some)
+    }
+
+    /// Checks that a saved plan can be applied with these options, before anything connects.
+    pub(super) fn check_saved(&self, saved: &SavedPlan, on_drift: Option<OnDrift>) -> Result<(), Problem> {
+        let keeps = |mode: OnDrift| mode.keeps().then_some(mode);
+        if on_drift.is_some_and(|requested| keeps(requested) != keeps(saved.options.on_drift)) {
+            let saved = saved.options.on_drift.into_str();
+            let message =
+                format!("the plan was created with --on-drift {saved}, which determined its operations");
+            return Err(Problem::usage(message)
+                .with_hint("omit --on-drift, or pass it to `treekeeper plan --out FILE`"));
+        }
+        self.repository()?;
+        plan_file::check_servers(saved, self.syncer()?)
+    }
+
+    /// Applies exactly a saved plan, or nothing.
+    pub(super) async fn apply_saved(
+        &self,
+        saved: &Arc<SavedPlan>,
+        request: SyncRequest,
+        run: &mut Run<'_>,
+    ) -> Result<Receipt, Problem> {
+        let request = SyncRequest {
+            // Outside a stage, naming the commit would override an earlier failure of it.
+            revision: self.stage().map(|_| saved.revision.to_string()),
+            saved: Some(Arc::clone(saved)),
+            ..request
+        };
+        let service = ClusterService {
+            repository: Ok(self.repository()?.clone().at(&saved.options.path)),
+            ..self.clone()
+        };
+        service.sync(&request, run).await
+    }
+
+    /// Resolves a commit, tag or branch, or else the newest commit. Waits at most 10 s for the remote.
+    ///
+    /// # Errors
+    /// Fails if git fails or the call is cancelled.
+    pub async fn resolve(
+        &self,
+        revision: Option<&str>,
+        cancel: &CancellationToken,
+    ) -> Result<Revision, Problem> {
+        Ok(engine::resolve(self.repository()?.source(revision).with_quick_fetch(), cancel).await?)
+    }
+}

@@ -1,0 +1,367 @@
+//! Observes a cluster once: the same facts that a daemon keeps current.
+
+use std::time::Duration;
+
+use tokio_util::sync::CancellationToken;
+use treekeeper_core::admission::{SyncRequest, Trigger};
+use treekeeper_core::controller::{Service, deploy, foresight};
+use treekeeper_core::promotion::{Facts, SyncTarget};
+use treekeeper_core::report::drift::{Compared, Drift, UnknownDrift};
+use treekeeper_core::report::reading::{AheadReport, Reading};
+use treekeeper_core::report::status::{Attempt, ClusterStatus, GitFailure, Observations};
+use treekeeper_model::cluster::{ClusterReading, Meaning};
+use treekeeper_model::code::Code;
+use treekeeper_model::{Revision, whole_seconds};
+use treekeeper_sync::operation::{Depth, Mode, Timestamp};
+use treekeeper_sync::remedies::Command;
+
+use super::answer::StatusAnswer;
+use super::{ClusterService, Run, blocking, unless};
+use crate::deploy::sync;
+use crate::engine;
+use crate::operate::status;
+use crate::problem::Problem;
+use crate::zk::{self, Session};
+
+/// How often a status is observed again because a sync has overlapped it.
+const REPEATS_MAX: usize = 2;
+
+/// When a status fetches the branch.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Fetch {
+    /// Before the tree is compared.
+    First,
+    /// Only if the cluster shows the last known tip to be outdated.
+    IfOutdated,
+}
+
+impl ClusterService {
+    /// Returns the status. After `timeout`, it stops comparing the tree and asking git.
+    pub(super) async fn observe(
+        &self,
+        fetch: Fetch,
+        timeout: Option<Duration>,
+        run: &mut Run<'_>,
+    ) -> Result<StatusAnswer, Problem> {
+        let mut answer = Box::pin(self.observe_once(fetch, timeout, run)).await?;
+        // After a concurrent sync, the reading, the comparison and the stage would describe different commits.
+        for _ in 0..REPEATS_MAX {
+            if !is_overtaken(&answer.status, run).await {
+                break;
+            }
+            answer = Box::pin(self.observe_once(Fetch::IfOutdated, timeout, run)).await?;
+        }
+        Ok(answer)
+    }
+
+    /// Reads the cluster, measures its drift and plans the next commit, and computes the status from those.
+    async fn observe_once(
+        &self,
+        fetch: Fetch,
+        timeout: Option<Duration>,
+        run: &mut Run<'_>,
+    ) -> Result<StatusAnswer, Problem> {
+        let mut known = Observations {
+            // Unlike a daemon, a command has no further observations to wait for.
+            is_complete: true,
+            ..Observations::default()
+        };
+        let at = whole_seconds(Timestamp::now());
+        let mut reading = match unless(run.cancel, self.read_cluster(run.connection.session())).await {
+            Ok(reading) => reading,
+            Err(problem) => return Ok(StatusAnswer::unreachable(problem)),
+        };
+        self.observe_branch(reading.reading(), &mut known).await;
+        if fetch == Fetch::First && self.has_repository && self.newest.is_none() {
+            engine::resolve(self.repository()?.source(None), run.cancel).await?;
+        }
+
+        // The timeout cancels only the slow steps, so a status is still computed from what is known by then.
+        let cancel = run.cancel.child_token();
+        let timer = cancel.clone();
+        let timer = tokio::spawn(async move {
+            tokio::time::sleep(timeout.unwrap_or(Duration::MAX)).await;
+            timer.cancel();
+        });
+        let mut limited = Run {
+            connection: run.connection,
+            updates: run.updates,
+            cancel: &cancel,
+        };
+
+        let (drift, warnings) = self.measure(reading.reading(), &mut limited).await;
+        known.drift_at = matches!(drift, Drift::Known(_)).then_some(at);
+        reading.drift = match drift {
+            Drift::Unknown(UnknownDrift::Failed(_))
+                if cancel.is_cancelled() && !run.cancel.is_cancelled() =>
+            {
+                Drift::Unknown(UnknownDrift::Failed("the comparison takes too long".to_owned()))
+            }
+            drift => drift,
+        };
+
+        let ahead = self.ahead(&reading, fetch, &limited).await;
+        reading.ahead.clone_from(&ahead);
+        known.cluster = Some((reading, at));
+        self.plan_newest_commit(ahead, &mut known, &mut limited).await;
+        known.rollback = Box::pin(foresight::rollback(
+            self,
+            &ClusterStatus::of(&known),
+            &mut limited,
+        ))
+        .await;
+        timer.abort();
+        let failure = self
+            .repository()
+            .ok()
+            .and_then(|repository| repository.source(None).last_failure());
+        known.git_failure = failure.map(|(since, reason)| GitFailure { since, reason });
+        known.change = foresight::failed_change(self, &ClusterStatus::of(&known)).await;
+
+        let status = ClusterStatus::of(&known);
+        // The fleet, which passes the tip, looks up the subjects once for all clusters.
+        let commits = if self.newest.is_none() {
+            status.commits()
+        } else {
+            Vec::new()
+        };
+        Ok(StatusAnswer {
+            warnings,
+            subjects: self.subjects(commits).await,
+            ..StatusAnswer::local(status)
+        })
+    }
+
+    /// Returns the status as far as it concerns holds and failures, without asking the git host; `None` if that takes long.
+    pub(super) async fn incident(&self, run: &mut Run<'_>) -> Option<ClusterStatus> {
+        let observe = async {
+            let reading = self.read_cluster(run.connection.session()).await.ok()?;
+            let mut known = Observations {
+                is_complete: true,
+                cluster: Some((reading, Timestamp::now())),
+                ..Observations::default()
+            };
+            if self.stage().is_some() {
+                self.observe_fleet(None, &mut known, run.cancel).await;
+            }
+            Some(known)
+        };
+        let mut known = tokio::time::timeout(foresight::PLAN_MAX, run.cancel.run_until_cancelled(observe))
+            .await
+            .ok()???;
+        known.rollback = Box::pin(foresight::rollback(self, &ClusterStatus::of(&known), run)).await;
+        Some(ClusterStatus::of(&known))
+    }
+
+    /// Records what the other clusters mean for this one, and returns the next commit if a stage has decided on `tip`.
+    async fn observe_fleet(
+        &self,
+        tip: Option<&Revision>,
+        known: &mut Observations,
+        cancel: &CancellationToken,
+    ) -> Option<SyncTarget> {
+        let gates = self.gates.as_ref()?;
+        let current = known.reading()?.reading().current();
+        let facts = match tip.or(current.as_ref()) {
+            Some(newest) if self.stage().is_some() => gates.fleet.facts(Some(newest), cancel).await.ok()?,
+            _ => Facts {
+                members: gates.fleet.members(cancel).await,
+                ..Facts::default()
+            },
+        };
+        let member = facts.member(&gates.cluster)?;
+        known.is_stop_due = facts.stop_due(member).is_some();
+
+        let outlook = facts
+            .view(facts.stage(&self.stage()?.name)?, Timestamp::now())
+            .outlook(member);
+        if tip.is_none() {
+            known.suspects = outlook.suspects;
+            return None;
+        }
+        known.note_outlook(&outlook);
+        outlook
+            .next
+            .or(current.map(|commit| SyncTarget { commit, wait: None }))
+    }
+
+    /// Returns how this configuration reads the files of a commit.
+    pub fn meaning(&self) -> Option<Meaning> {
+        let rules = &self.syncer().ok()?.policy.rules;
+        let repository = self.repository().ok()?;
+        Some(Meaning::new(repository.path(), rules.overlay).with_mounts(rules.mounts.clone()))
+    }
+
+    pub(super) async fn read_cluster(&self, session: &Session) -> Result<Reading, Problem> {
+        self.health()?;
+        let rules = self.rules();
+        let mut observation = status::observe(session, &rules).await?;
+        if let Some(watch) = &rules.watch {
+            observation.judge_hosts(&rules.hosts, watch, Timestamp::now());
+        }
+        if let Some(memory) = self.syncer().ok().and_then(|syncer| syncer.memory.as_ref()) {
+            memory.compare(&mut observation.cluster);
+        }
+
+        let report = Reading::of(
+            observation,
+            Drift::Unknown(UnknownDrift::NotCompared),
+            Timestamp::now(),
+        );
+        Ok(report.with_files(self.meaning().as_ref()))
+    }
+
+    /// Records the branch that syncs deploy, and whether a clone has other commits checked out.
+    async fn observe_branch(&self, cluster: &ClusterReading, known: &mut Observations) {
+        let Ok(repository) = self.repository() else {
+            return;
+        };
+        let recorded = cluster.state.state().and_then(|state| state.branch.clone());
+        let (None, Some(recorded), Some(deployed)) = (repository.branch(), recorded, cluster.current())
+        else {
+            known.branch = repository.followed_branch();
+            return;
+        };
+
+        // If git cannot be run, the comparison of the tree reports that.
+        let mut source = repository.source(None);
+        let note = blocking(move || {
+            source.follow(&recorded)?;
+            Ok(source.unfollowed_note(&recorded, &deployed)?)
+        });
+        known.unfollowed = note.await.ok().flatten();
+    }
+
+    /// Returns the drift from the deployed commit, and the warnings of the comparison.
+    async fn measure(&self, cluster: &ClusterReading, run: &mut Run<'_>) -> (Drift, Vec<String>) {
+        let failed = |problem: Problem| UnknownDrift::Failed(problem.message().to_owned());
+        let prepared = Compared::of(cluster).and_then(|deployed| {
+            let repository = self
+                .has_repository
+                .then(|| self.repository())
+                .ok_or(UnknownDrift::NoRepository)?;
+            let repository = repository.map_err(failed)?;
+            let syncer = self.syncer().map_err(failed)?;
+            Ok(sync::drift(syncer, repository, &deployed, None))
+        });
+        match prepared {
+            Err(reason) => (Drift::Unknown(reason), Vec::new()),
+            Ok(job) => {
+                let receipt = self.operate(job, run).await;
+                (Drift::measured(&receipt), receipt.warnings)
+            }
+        }
+    }
+
+    /// Returns how far the branch is ahead, according to the last known tip of the remote. Fetches if the cluster shows
+    /// that tip to be outdated.
+    async fn ahead(&self, reading: &Reading, fetch: Fetch, run: &Run<'_>) -> Option<AheadReport> {
+        let cluster = reading.reading();
+        let repository = self.repository().ok()?;
+        // This compares with the tip of the last fetch, without contacting the remote.
+        let noted = async || {
+            let cluster = cluster.clone();
+            let repository = repository.clone();
+            blocking(move || Ok(status::ahead(&cluster, &repository)))
+                .await
+                .ok()?
+        };
+
+        let ahead = noted().await;
+        let current = cluster.current()?;
+        let is_rolled_back =
+            cluster.pin().is_some() || reading.verdict.as_ref().is_some_and(|it| it.commit != current);
+        // A tip with no new commits is outdated if another machine has deployed past it, or if a rollback
+        // implies a newer commit. Without a known tip, only a rollback or a stage justifies a fetch.
+        let is_outdated = match &ahead {
+            Some(ahead) => ahead.commits == 0 && (is_rolled_back || ahead.target != current),
+            None => is_rolled_back || self.stage().is_some(),
+        };
+        if !is_outdated || fetch == Fetch::First || self.newest.is_some() {
+            return ahead;
+        }
+
+        // A failed comparison may already have waited for git.
+        if matches!(reading.drift, Drift::Known(_)) && self.resolve(None, run.cancel).await.is_ok() {
+            return noted().await;
+        }
+        // Without a fresh tip, report nothing rather than a tip that the cluster contradicts.
+        ahead.filter(|ahead| ahead.target == current && !is_rolled_back)
+    }
+
+    /// Records the commit that a sync would deploy, and its blockers.
+    async fn plan_newest_commit(
+        &self,
+        ahead: Option<AheadReport>,
+        known: &mut Observations,
+        run: &mut Run<'_>,
+    ) {
+        let noted = ahead.as_ref().map(|ahead| ahead.target.clone());
+        let mut tip = self.newest.clone().or(noted);
+        // The first commit, too, can wait for its stage.
+        let is_empty = known
+            .cluster
+            .as_ref()
+            .is_some_and(|(reading, _)| reading.commit.is_none());
+        // So can the successor of a commit that a force push has removed before this machine fetched it.
+        let is_removed = known
+            .reading()
+            .is_some_and(|reading| matches!(reading.drift, Drift::Unknown(UnknownDrift::Removed(_))));
+        if tip.is_none() && (is_removed || (is_empty && self.stage().is_some())) {
+            tip = self.resolve(None, run.cancel).await.ok();
+        }
+        let chosen = self.observe_fleet(tip.as_ref(), known, run.cancel).await;
+        let Some(tip) = tip else {
+            return;
+        };
+
+        let polled_at = ahead
+            .as_ref()
+            .and_then(|ahead| Timestamp::from_millisecond(ahead.asked_ms).ok());
+        let at = whole_seconds(polled_at.unwrap_or_else(Timestamp::now));
+        known.behind = ahead.map(|ahead| ahead.commits);
+        known.note_newest(&tip, at);
+
+        // In a stage, the promotion rules choose the next commit, which need not be the tip.
+        let mut target = SyncTarget {
+            commit: tip.clone(),
+            wait: None,
+        };
+        if self.gates.is_some() && self.stage().is_some() && known.is_behind() {
+            let Some(next) = chosen else {
+                return;
+            };
+            known.note_newest(&next.commit, at);
+            target = next;
+        }
+
+        // Planning the sync shows which gates would refuse it.
+        let request = SyncRequest {
+            mode: Mode::Plan,
+            ..SyncRequest::default()
+        };
+        if known.is_behind()
+            && let Ok(receipt) = Box::pin(deploy::sync(self, &request, &Trigger::Status(target), run)).await
+            && !run.cancel.is_cancelled()
+        {
+            // The ACL rules would lock a reader out, which does not block the cluster's syncers.
+            let poll = Attempt::of(&receipt, Command::Sync);
+            if !(poll.codes.contains(&Code::ACL_LOCKOUT) && zk::is_reader(run.connection.session()).await) {
+                known.record_poll(poll, at);
+            }
+        }
+    }
+}
+
+/// Returns whether a sync has written since the cluster was read for this status.
+async fn is_overtaken(status: &ClusterStatus, run: &Run<'_>) -> bool {
+    let Some(before) = status.reading() else {
+        return false;
+    };
+    let progress = |cluster: &ClusterReading| (cluster.current(), cluster.state.is_applying());
+    let now = run
+        .cancel
+        .run_until_cancelled(zk::read_cluster(run.connection.session(), Depth::Versions))
+        .await;
+    matches!(now, Some(Ok(now)) if progress(&now) != progress(before.reading()))
+}

@@ -1,0 +1,87 @@
+//! `retry` in a cluster without a stage: it clears a commit's failure, and lifts nothing else.
+
+use jiff::Timestamp;
+use treekeeper_core::controller::Service as _;
+use treekeeper_core::controller::store::ledger;
+use treekeeper_core::report::conclusion::Conclusion;
+use treekeeper_core::report::{Line, interventions};
+use treekeeper_model::ClusterVersion;
+use treekeeper_model::code::Code;
+use treekeeper_sync::action::CommitBody;
+
+use super::{ActionResult, ClusterService, Run};
+use crate::problem::Problem;
+use crate::promotion::grant::{check_commit_id, stage_named};
+
+impl ClusterService {
+    /// Gives a failed commit another chance, or admits a commit that the failure of another one holds back.
+    pub(super) async fn retry(&self, body: &CommitBody, run: &mut Run<'_>) -> Result<ActionResult, Problem> {
+        body.stage
+            .as_deref()
+            .map(|stage| stage_named(&[], stage))
+            .transpose()?;
+        check_commit_id(&body.commit)?;
+        let refused = |why: &str| {
+            Problem::refused(format!("cannot retry {:.12}: {why}", body.commit))
+                .with_code(Code::FAILED_COMMIT)
+                .with_hint("`treekeeper status` shows the next step")
+        };
+
+        let rules = self.rules();
+        if rules.watch.is_none() {
+            return Err(refused(
+                "this configuration has no health check, so no failure is stored",
+            ));
+        }
+
+        let session = run.connection.session();
+        let (mut stored, cluster) = ledger::read(session).await?;
+        if stored.stage.is_some() {
+            return Err(refused(
+                "the cluster belongs to a stage, which this configuration does not give it",
+            ));
+        }
+
+        // Without a daemon, nobody may have recorded a host's failure yet.
+        if let Some(watch) = &rules.watch {
+            stored.note_failed_hosts(&cluster, &rules.hosts, watch, Timestamp::now());
+        }
+        let id = body.commit.to_ascii_lowercase();
+        let known = stored
+            .verdicts
+            .iter()
+            .rfind(|verdict| verdict.commit.as_str().starts_with(&id));
+        let commit = match known {
+            Some(verdict) => verdict.commit.clone(),
+            None if stored.failed_trees().next().is_some() => self.resolve(Some(&id), run.cancel).await?,
+            None => return Err(refused("it has no verdict in this cluster")),
+        };
+        let change = stored
+            .retry_of(&commit)
+            .map_err(|fault| refused(&fault.to_string()))?;
+        let (_, cluster) = ledger::update(session, |ledger, cluster| {
+            ledger.apply("", &change, cluster, Timestamp::now())
+        })
+        .await?;
+
+        let effect = if cluster.current().as_ref() == Some(&commit) {
+            "a daemon or `sync --wait` checks it again"
+        } else {
+            "the next sync can deploy it"
+        };
+        let text = format!("Retrying {commit:.12}: {effect}.");
+        let mut conclusion = Conclusion {
+            commit: Some(commit),
+            ..Conclusion::done(&text)
+        };
+        if cluster.version() == Ok(ClusterVersion::Stop)
+            || cluster.are_hosts_paused()
+            || cluster.pin().is_some()
+        {
+            conclusion.lines.push(Line::hint(
+                "a retry lifts no stop, pause or pin; `treekeeper status` shows the next step",
+            ));
+        }
+        Ok(ActionResult::of(conclusion, &interventions::text_reply(text)))
+    }
+}

@@ -1,0 +1,263 @@
+//! Runs one action on a stage or on all clusters, in parallel.
+//!
+//! A stop and a resume are also stored in every reachable cluster of the fleet, for those that they did not reach.
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+
+use futures_util::stream::{self, StreamExt};
+use tokio_util::sync::CancellationToken;
+use treekeeper_core::controller::rollback::Target;
+use treekeeper_core::promotion::{Facts, Member};
+use treekeeper_core::report::audit::AuditEntry;
+use treekeeper_core::report::conclusion::ActionState;
+use treekeeper_core::report::fleet_action::{ClusterAction, FleetActionReport};
+use treekeeper_model::fleet_stop::FleetStop;
+use treekeeper_model::secrets::masked_text;
+use treekeeper_sync::action::{Action, ActionRequest};
+use treekeeper_sync::operation::Timestamp;
+
+use super::{ClusterService, fleet};
+use crate::engine;
+use crate::operate::{audit, pause};
+use crate::problem::Problem;
+use crate::session::{SESSIONS_MAX, with_short_connect_timeout};
+use crate::settings::Settings;
+use crate::settings::fleet_settings::FleetSettings;
+use crate::zk::Session;
+
+/// The maximum number of concurrent rollbacks in a command. Each holds a whole tree in memory.
+const ROLLBACKS_MAX: usize = 8;
+
+/// One action on several clusters. Its report can be read while it runs.
+pub struct FleetAction {
+    request: ActionRequest,
+    /// Sorted.
+    targets: Vec<String>,
+    report: Mutex<FleetActionReport>,
+}
+
+/// The name of a cluster of the fleet, and its service.
+pub type Participant = (String, Result<ClusterService, Problem>);
+
+impl FleetAction {
+    /// Returns the action on the clusters of a stage, or on all of them.
+    ///
+    /// # Errors
+    /// Fails for a rollback by a number of deployments, if that would take the clusters of a stage to different
+    /// commits.
+    pub fn new(request: ActionRequest, facts: &Facts, stage: Option<usize>) -> Result<FleetAction, Problem> {
+        let targets: Vec<&Member> = facts
+            .members
+            .iter()
+            .filter(|it| stage.is_none() || it.stage == stage)
+            .collect();
+        if let Action::Rollback(body) = &request.action
+            && matches!(Target::parse(&body.target), Target::Steps(_))
+        {
+            check_one_commit(&targets)?;
+        }
+
+        // Every outcome starts as unknown, and is replaced when its cluster responds.
+        let unknown = Problem::unknown("the cluster did not confirm the action in time: it may still run");
+        let open = |member: &&Member| ClusterAction {
+            name: member.name.clone(),
+            action: AuditEntry::of(&audit::new_id(), Timestamp::now(), &request)
+                .concluded(&(&unknown).into(), Timestamp::now()),
+        };
+        let report = FleetActionReport {
+            stage: stage.map(|stage| facts.stages[stage].name.clone()),
+            clusters: targets.iter().map(open).collect(),
+            stored_in: 0,
+        };
+        Ok(FleetAction {
+            targets: targets.iter().map(|it| it.name.clone()).collect(),
+            report: Mutex::new(report),
+            request,
+        })
+    }
+
+    /// Returns the request of the action.
+    pub fn request(&self) -> &ActionRequest {
+        &self.request
+    }
+
+    /// Returns the report; the outcome of a cluster that has not answered yet is unknown.
+    pub fn report(&self) -> MutexGuard<'_, FleetActionReport> {
+        // No thread panics while holding the lock.
+        self.report.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    /// Returns whether the action targets this cluster.
+    pub fn is_for(&self, cluster: &str) -> bool {
+        self.place(cluster).is_some()
+    }
+
+    /// Records the action's outcome in one of its clusters.
+    pub fn note(&self, cluster: &str, entry: AuditEntry) {
+        if let Some(place) = self.place(cluster) {
+            self.report().clusters[place].action = entry;
+        }
+    }
+
+    fn place(&self, cluster: &str) -> Option<usize> {
+        self.targets.iter().position(|it| it == cluster)
+    }
+
+    /// Runs the action. `fleet` has all clusters; the targets are visited first, and otherwise its order is kept.
+    pub async fn run(&self, mut fleet: Vec<Participant>, cancel: &CancellationToken) {
+        let is_stop = self.request.action == Action::Stop;
+        // A stop or a resume is stored in every cluster, in case a target is unreachable.
+        let record = (is_stop || matches!(self.request.action, Action::Resume(_))).then(|| FleetStop {
+            id: audit::new_id(),
+            at: Timestamp::now(),
+            by: self.request.by.clone(),
+            reason: self.request.reason.as_deref().map(masked_text),
+            is_lifted: !is_stop,
+            clusters: self.targets.clone(),
+        });
+
+        fleet.sort_by_key(|(name, _)| !self.is_for(name));
+        let visit = async |(name, service): &Participant| {
+            let store = async {
+                if let (Some(record), Ok(service)) = (&record, service)
+                    && cancel
+                        .run_until_cancelled(service.store(record))
+                        .await
+                        .is_some_and(|stored| stored.is_ok())
+                {
+                    self.report().stored_in += 1;
+                }
+            };
+            // A target's own record of a stop means that the stop was applied there, so it is stored only
+            // after the stop has succeeded.
+            if !self.is_for(name) {
+                store.await;
+            } else if !is_stop {
+                tokio::join!(store, self.perform(name, service, cancel));
+            } else if self.perform(name, service, cancel).await {
+                store.await;
+            }
+        };
+
+        let limit = if self.request.action.takes_lock() {
+            ROLLBACKS_MAX
+        } else {
+            SESSIONS_MAX
+        };
+        stream::iter(&fleet)
+            .for_each_concurrent(limit, |it| Box::pin(visit(it)))
+            .await;
+    }
+
+    /// Runs the action on one cluster, and returns whether it has succeeded.
+    async fn perform(
+        &self,
+        name: &str,
+        service: &Result<ClusterService, Problem>,
+        cancel: &CancellationToken,
+    ) -> bool {
+        let id = self
+            .place(name)
+            .map(|place| self.report().clusters[place].action.id.clone());
+        let entry = AuditEntry::of(&id.unwrap_or_default(), Timestamp::now(), &self.request);
+
+        let performed = async {
+            let service = service.clone()?.among_several();
+            let (updates, _) = engine::updates();
+            Box::pin(service.run_as(entry.clone(), &self.request, &updates, cancel)).await
+        };
+        let ended = performed
+            .await
+            .map_or_else(|problem| (&problem).into(), |it| it.conclusion);
+        self.note(name, entry.concluded(&ended, Timestamp::now()));
+        ended.state == ActionState::Succeeded
+    }
+}
+
+/// Runs the action of a command on the clusters of a stage, or on all of them.
+///
+/// # Errors
+/// See [`FleetAction::new`]. Also fails if a rollback cannot use a repository. A cluster in which the action fails is
+/// part of the report.
+pub async fn run(
+    settings: &FleetSettings,
+    stage: Option<usize>,
+    request: ActionRequest,
+    cancel: &CancellationToken,
+) -> Result<FleetActionReport, Problem> {
+    // Only a rollback needs more than a connection to each cluster.
+    let (members, repositories) = if request.action.takes_lock() {
+        (
+            fleet::members(settings, |_| true, cancel).await?,
+            settings.repositories()?,
+        )
+    } else {
+        (settings.members(), Vec::new())
+    };
+    let facts = Arc::new(Facts {
+        stages: Arc::clone(&settings.stages),
+        members,
+        ..Facts::default()
+    });
+
+    let participant = |(place, cluster): (usize, &Settings)| {
+        let service = ClusterService::new(cluster).map(|service| match repositories.get(place) {
+            Some(shared) => ClusterService {
+                repository: Ok(shared.clone()),
+                ..service.in_fleet(cluster, facts.clone())
+            },
+            None => service,
+        });
+        (cluster.cluster_name(), service)
+    };
+
+    let action = FleetAction::new(request, &facts, stage)?;
+    action
+        .run(
+            settings.clusters.iter().enumerate().map(participant).collect(),
+            cancel,
+        )
+        .await;
+    Ok(action.report().clone())
+}
+
+/// Refuses clusters of one stage that are at different commits: one of them would go back further than was meant.
+fn check_one_commit(targets: &[&Member]) -> Result<(), Problem> {
+    let known = || {
+        targets
+            .iter()
+            .filter(|it| it.unavailable.is_none() && it.stage.is_some())
+    };
+    for one in known() {
+        // An incomplete sync counts as a deployment.
+        let newest = |member: &Member| member.health.applying.as_ref().or(member.current()).cloned();
+        if let Some(other) = known().find(|other| other.stage == one.stage && newest(other) != newest(one)) {
+            let one = &one.name;
+            let other = &other.name;
+            let message =
+                format!("{one} and {other} have different commits, so a number of deployments is ambiguous");
+            return Err(Problem::refused(message)
+                .with_hint("name the commit; `treekeeper fleet` shows that of each cluster"));
+        }
+    }
+    Ok(())
+}
+
+impl ClusterService {
+    /// Returns the service of an action that also runs on other clusters, which it must not keep waiting.
+    fn among_several(mut self) -> ClusterService {
+        self.connection = with_short_connect_timeout(self.connection);
+        if let Ok(syncer) = &mut self.syncer {
+            syncer.connection = self.connection.clone();
+        }
+        self.is_one_of_several = true;
+        self
+    }
+
+    async fn store(&self, record: &FleetStop) -> Result<(), Problem> {
+        let session = Session::open(&with_short_connect_timeout(self.connection.clone())).await?;
+        let stored = pause::update(&session, |stored| stored.with_stop(record.clone())).await;
+        session.close().await;
+        stored.map(drop)
+    }
+}

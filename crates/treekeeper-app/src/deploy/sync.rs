@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::admission::{Clearance, SyncRequest};
-use treekeeper_core::report::drift::Compared;
+use treekeeper_core::status::drift::Compared;
 use treekeeper_model::{Bump, Intent, OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::{Override, Overrides};
 use treekeeper_sync::gate::Automatic;

@@ -12,13 +12,12 @@ use std::time::{Duration, Instant};
 
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::status;
-use treekeeper_core::report::counted;
 use treekeeper_core::report::findings::{Finding, Level};
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH, STATE_PATH};
 use treekeeper_model::hardening::Hardening;
 use treekeeper_model::lock_queue::Queue;
 use treekeeper_model::remedy::Fix;
-use treekeeper_model::{DesiredTree, ZnodePath, printable};
+use treekeeper_model::{DesiredTree, ZnodePath, counted, printable};
 use treekeeper_sources::layer::{self, Rules};
 use treekeeper_sync::operation::{KnownCommits, Scope, Timestamp};
 use treekeeper_sync::remedies::{Command, sentence, sentences};

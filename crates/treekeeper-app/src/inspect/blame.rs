@@ -8,14 +8,13 @@ use treekeeper_core::report::blame::{
     BlameReport, ChangeReport, DefinedReport, DeployedReport, LayerWord, LiveWord, OwnerReport, PlaceReport,
     UndefinedProperty, UndefinedWord, UndefinedZnode,
 };
-use treekeeper_core::report::counted;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::history::Entry;
 use treekeeper_model::remedy::Inspect;
 use treekeeper_model::{
     DesiredTree, Encrypted, Layout, Mount, NODE_DATA_FILE, Properties, Revision, Text, Value, ZnodePath,
-    decode, file_path, printable, utc,
+    counted, decode, file_path, printable, utc,
 };
 use treekeeper_sources::layer::{self, DeclaredMount, Leaf, NodeOrigins, Origin, Rules};
 use treekeeper_sources::treefile::{self, FileTree};

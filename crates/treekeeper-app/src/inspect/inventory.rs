@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use serde::Deserialize;
 use treekeeper_core::report::collections::{Aliases, CollectionRow, CollectionState, CollectionsReport};
-use treekeeper_core::report::drift::Compared;
+use treekeeper_core::status::drift::Compared;
 use treekeeper_model::{ZnodePath, printable};
 use treekeeper_sync::exchange::Client;
 use treekeeper_sync::operation::{Depth, KnownCommits};

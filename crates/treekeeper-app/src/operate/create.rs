@@ -5,10 +5,9 @@ use std::time::{Duration, Instant};
 use jiff::Timestamp;
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::{ActionState, Conclusion};
-use treekeeper_core::report::counted;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::secrets::SecretNames;
-use treekeeper_model::{ClusterVersion, ZnodePath, printable};
+use treekeeper_model::{ClusterVersion, ZnodePath, counted, printable};
 use treekeeper_sync::operation::Depth;
 use treekeeper_sync::solr::{self, CORES_MAX, CreateFault, DeclaredCollection, FileSet};
 

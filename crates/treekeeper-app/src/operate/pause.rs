@@ -1,7 +1,7 @@
 //! Adds and ends pauses, which every daemon of the cluster obeys.
 
 pub use treekeeper_core::controller::store::pauses::update;
-use treekeeper_core::report::counted;
+use treekeeper_model::counted;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::secrets::masked_text;
 use treekeeper_sync::operation::Timestamp;

@@ -3,7 +3,7 @@
 use std::time::SystemTime;
 
 pub use treekeeper_core::controller::store::status::{deployed, observe};
-use treekeeper_core::report::reading::AheadReport;
+use treekeeper_core::status::reading::AheadReport;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Inspect;

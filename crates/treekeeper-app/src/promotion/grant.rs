@@ -1,16 +1,16 @@
 //! `approve`, `promote`, `reject` and `retry`: stores a person's decision in the clusters of its stages, and in their audit logs.
 
 use futures_util::stream::{self, StreamExt};
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::promotion::{
     ClusterBlocker, CommitAction, CommitRequest, Facts, LedgerChange, Member, Stage,
 };
 use treekeeper_core::report::audit::AuditEntry;
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::exit::Exit;
-use treekeeper_core::report::{Line, Word, counted};
+use treekeeper_core::report::{Line, Word};
 use treekeeper_model::code::Code;
 use treekeeper_model::secrets::masked_text;
-use treekeeper_model::{NAMED_MAX, Revision, listed, phrase, quoted};
+use treekeeper_model::{NAMED_MAX, Revision, counted, listed, phrase, quoted};
 use treekeeper_sync::action::Action;
 use treekeeper_sync::operation::Timestamp;
 

@@ -2,9 +2,9 @@
 
 use serde::Deserialize;
 use serde_json::Value;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::audit::{AuditEntry, AuditReport};
-use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::hint::{Invocation, Scope};
 use treekeeper_core::report::published::Published;
 use treekeeper_model::ZnodePath;

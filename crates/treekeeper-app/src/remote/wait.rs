@@ -1,9 +1,9 @@
 //! `sync --wait` through a daemon.
 
 use tokio_util::sync::CancellationToken;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::promotion::{HostsState, Verdict};
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::published::Published;
 use treekeeper_core::report::status::NextStep;
 

@@ -16,7 +16,7 @@ use treekeeper_core::promotion::{Branch, ClusterHealth, Facts, Member, Unavailab
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;
 use treekeeper_core::report::progress::CommitProgress;
-use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::{Observed, Revision};
 use treekeeper_sync::operation::{Failure, Timestamp};
 

@@ -2,7 +2,7 @@
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::controller::{Service, foresight, rollback};
-use treekeeper_core::report::status::{Attempt, Kind, next};
+use treekeeper_core::status::{Attempt, Kind, next};
 use treekeeper_model::{Intent, ZnodePath};
 use treekeeper_sync::action::{StepAction, Subject, SyncBody};
 use treekeeper_sync::gate::Blocker;

@@ -1,11 +1,12 @@
 //! The actions that only change one of treekeeper's own znodes: pauses, drains, and the removal of hosts and lock entries.
 
 use serde::Serialize;
+use treekeeper_core::outcome::OutcomeWord;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::interventions::{self, HostChange};
-use treekeeper_core::report::reply::{OutcomeWord, Reply};
+use treekeeper_core::report::reply::Reply;
 use treekeeper_model::pauses::Pause;
 use treekeeper_sync::action::{Action, DrainBody, HostBody, LockBody, PauseBody};
 use treekeeper_sync::operation::Timestamp;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use strum::{IntoStaticStr, VariantArray};
 use treekeeper_sync::operation::Timestamp;
 
-use crate::report::reading::Reading;
-use crate::report::status::ClusterStatus;
+use crate::status::ClusterStatus;
+use crate::status::reading::Reading;
 
 /// A part of the published state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr, VariantArray)]
@@ -91,7 +91,7 @@ impl Changes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::report::status::Observations;
+    use crate::status::Observations;
 
     #[test]
     fn a_reader_learns_what_changed_since_it_read() {

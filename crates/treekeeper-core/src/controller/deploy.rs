@@ -18,7 +18,7 @@ use super::watch::Watch;
 use crate::admission::{Clearance, SyncRequest, Trigger, check_reviewed};
 use crate::problem::Problem;
 use crate::promotion::{ClusterHealth, Facts, Ledger, Member, Unavailable, Wait};
-use crate::report::status::Attempt;
+use crate::status::Attempt;
 
 /// Runs a sync, a rollback or a plan. Every front end and the daemon's polls call this function.
 ///

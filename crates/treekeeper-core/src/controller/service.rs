@@ -24,7 +24,7 @@ use crate::admission::{Clearance, ServiceRules, SyncRequest};
 use crate::problem::Problem;
 use crate::promotion::{Comparison, Facts, FailedChange, Member};
 use crate::report::conclusion::Conclusion;
-use crate::report::drift::Compared;
+use crate::status::drift::Compared;
 
 /// The cancellation token of a service's runtime.
 pub type Cancel<S> = <<S as Service>::Runtime as Runtime>::Cancel;

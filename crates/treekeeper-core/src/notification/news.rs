@@ -15,10 +15,10 @@ use treekeeper_sync::operation::Timestamp;
 use super::verdicts::{self, VerdictEvent};
 use super::{Event, TEXT_MAX, shown};
 use crate::promotion::VerdictState;
-use crate::report::drift::Drift;
 use crate::report::fleet::{approval_required, stage_stuck};
-use crate::report::reading::Reading;
-use crate::report::status::{ClusterStatus, Kind, Summary};
+use crate::status::drift::Drift;
+use crate::status::reading::Reading;
+use crate::status::{ClusterStatus, Kind, Summary};
 
 /// The most failing hosts that are remembered by name.
 const FAILING_MAX: usize = 200;

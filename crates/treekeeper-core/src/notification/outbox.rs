@@ -9,7 +9,7 @@ use treekeeper_sync::operation::Timestamp;
 use super::news::NotifiedState;
 use super::status::statuses;
 use super::{CommitStatus, Event, News, Until};
-use crate::report::status::ClusterStatus;
+use crate::status::ClusterStatus;
 
 /// The znode of the outbox.
 pub const OUTBOX_PATH: &str = "/treekeeper/outbox";

@@ -6,7 +6,7 @@ use treekeeper_model::short_version;
 
 use super::shown;
 use crate::promotion::VerdictState;
-use crate::report::status::{ClusterStatus, Kind, Summary};
+use crate::status::{ClusterStatus, Kind, Summary};
 
 /// The longest text that every forge accepts, in characters; an ellipsis may follow.
 const TEXT_MAX: usize = 130;

@@ -9,9 +9,9 @@ use treekeeper_sync::remedies::Command;
 
 use super::*;
 use crate::observation::ClusterObservation;
-use crate::report::drift::Drift;
-use crate::report::reading::Reading;
-use crate::report::status::{Attempt, ClusterStatus, GitFailure, Observations};
+use crate::status::drift::Drift;
+use crate::status::reading::Reading;
+use crate::status::{Attempt, ClusterStatus, GitFailure, Observations};
 
 const OLD: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEW: &str = "feed1234feed1234feed1234feed1234feed1234";

@@ -5,7 +5,7 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::Event;
 use crate::promotion::{Cause, Verdict, VerdictState};
-use crate::report::status::ClusterStatus;
+use crate::status::ClusterStatus;
 
 /// One event of a verdict.
 pub(super) struct VerdictEvent<'a> {

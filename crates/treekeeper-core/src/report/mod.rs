@@ -4,7 +4,6 @@
 //! receives the result. Only this module and `explain` name commands and flags; colours, folding and streams are up to
 //! the shell. Programs read the types through serde; printed JSON has sorted keys.
 
-mod causes;
 mod checks;
 mod cluster;
 mod outcomes;
@@ -16,33 +15,25 @@ pub mod status;
 
 use jiff::Timestamp;
 
-pub use causes::{blockers, reasons};
 pub use checks::{acl_rules, capture, collections, diagnostics, exposure, files, findings, hardening, sarif};
-pub use cluster::{activity, blame, drift, history, hosts, lock, owed, reading, snapshot, times, znode};
+pub use cluster::{activity, blame, history, hosts, lock, reading, snapshot, times, znode};
 pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, summary};
 pub use output::line::{Line, Word};
-pub use output::{exit, hint, line, page, reply, shapes};
+pub use output::{hint, line, page, reply, shapes};
 pub use plans::{markdown, masked_plan, plan};
 pub use stages::{actions, fleet, fleet_action, fleet_plan, progress};
 
 // The paths of earlier releases, which `tidy` forbids in this workspace.
 #[doc(hidden)]
+pub use crate::outcome::{blockers, exit, reasons};
+#[doc(hidden)]
+pub use crate::status::{drift, owed};
+#[doc(hidden)]
+pub use treekeeper_model::counted;
+#[doc(hidden)]
 pub use treekeeper_model::model::subjects;
 #[doc(hidden)]
 pub use treekeeper_sync::remedies::{self, Command};
-
-/// Returns `1 file`, `2 files`.
-pub fn counted(count: usize, noun: &str) -> String {
-    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
-}
-
-/// Returns `, 2 ACLs`, to follow other counts; nothing if there are none.
-fn and_acls(count: usize) -> String {
-    match count {
-        0 => String::new(),
-        count => format!(", {}", counted(count, "ACL")),
-    }
-}
 
 /// Returns the time from a moment, in milliseconds since 1970, to `now`: `40s`, `12m`, `3h`, `5d`.
 fn age(since_ms: i64, now: Timestamp) -> String {

@@ -6,11 +6,11 @@ use treekeeper_model::{ClusterVersion, DataVersion, Observed, RecordFault, print
 use treekeeper_sync::gate::{HostConvergence, HostRules};
 use treekeeper_sync::operation::Timestamp;
 
-use super::exit::Exit;
-use super::hosts::HostState;
-use super::status::{Health, HealthReason};
+use crate::outcome::exit::Exit;
 use crate::promotion::{HostsState, Verdict};
 use crate::report::status::{HoldReport, NextStep};
+use crate::status::hosts::HostState;
+use crate::status::{Health, HealthReason};
 
 /// A published status.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Deserialize)]

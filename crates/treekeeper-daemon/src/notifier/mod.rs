@@ -25,7 +25,7 @@ use treekeeper_core::notification::{
 };
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::report::status::Summary;
+use treekeeper_core::status::Summary;
 use treekeeper_sync::operation::Timestamp;
 
 use crate::supervisor::{Handle, Note, Snapshot};

@@ -4,8 +4,9 @@ use axum::http::{HeaderValue, StatusCode, header};
 use axum::response::{IntoResponse, Response};
 use serde::Serialize;
 use treekeeper_app::{Kind, Problem};
+use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::report::audit::{ActionReport, AuditEntry};
-use treekeeper_core::report::reply::{Messages, OutcomeWord, Reply};
+use treekeeper_core::report::reply::{Messages, Reply};
 use treekeeper_model::printable_json;
 
 /// The reasons and hints of a refusal, attached to the JSON response so that it can be rendered as a page.

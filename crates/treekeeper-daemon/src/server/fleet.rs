@@ -17,9 +17,9 @@ use treekeeper_app::promotion::grant::{
 use treekeeper_app::service::SyncPreview;
 use treekeeper_app::service::several::FleetAction;
 use treekeeper_app::{Kind, Problem};
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts, StageView};
 use treekeeper_core::report::conclusion::ActionState;
-use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::fleet_action::FleetActionReport;
 use treekeeper_core::report::fleet_plan::FleetPlan;

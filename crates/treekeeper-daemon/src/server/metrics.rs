@@ -13,9 +13,9 @@ use prometheus_client::metrics::gauge::Gauge;
 use prometheus_client::registry::Registry;
 use strum::VariantArray;
 use treekeeper_core::promotion::{Backlog, Facts, Verdict, VerdictState};
-use treekeeper_core::report::drift::Drift;
-use treekeeper_core::report::hosts::HostState;
-use treekeeper_core::report::status::{ClusterStatus, Kind, Summary};
+use treekeeper_core::status::drift::Drift;
+use treekeeper_core::status::hosts::HostState;
+use treekeeper_core::status::{ClusterStatus, Kind, Summary};
 
 use super::{Hooks, stage_metrics};
 use crate::supervisor::{DaemonMetrics, GitMetrics, Snapshot};
@@ -327,7 +327,7 @@ fn hosts(registry: &mut Registry, report: &ClusterStatus) {
     registry.register("hosts", "Hosts, by state", hosts);
 }
 
-fn host_state(host: &treekeeper_core::report::reading::HostReport) -> &'static str {
+fn host_state(host: &treekeeper_core::status::reading::HostReport) -> &'static str {
     match host.state {
         HostState::Waiting | HostState::Deploying => HostState::Behind.into_str(),
         state => state.into_str(),

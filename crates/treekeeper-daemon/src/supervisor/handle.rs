@@ -13,7 +13,7 @@ use treekeeper_core::controller::daemon::Controls;
 use treekeeper_core::controller::signal::Receiver;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::status::{ClusterStatus, Observations};
+use treekeeper_core::status::{ClusterStatus, Observations};
 use treekeeper_model::ZnodePath;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Expected;
@@ -228,12 +228,12 @@ impl Snapshot {
     /// Returns the snapshot of a cluster whose first commit a hook has refused with this output.
     pub fn blocked(
         output: Vec<String>,
-        change: impl FnOnce(&mut treekeeper_core::report::reading::Reading),
+        change: impl FnOnce(&mut treekeeper_core::status::reading::Reading),
     ) -> Snapshot {
         use treekeeper_core::observation::ClusterObservation;
-        use treekeeper_core::report::drift::Drift;
-        use treekeeper_core::report::reading::Reading;
-        use treekeeper_core::report::status::Attempt;
+        use treekeeper_core::status::Attempt;
+        use treekeeper_core::status::drift::Drift;
+        use treekeeper_core::status::reading::Reading;
         use treekeeper_model::Revision;
         use treekeeper_model::cluster::ClusterReading;
         use treekeeper_sync::gate::Blocker;

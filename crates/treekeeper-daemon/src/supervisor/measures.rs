@@ -11,7 +11,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 use treekeeper_app::service::ClusterService;
 use treekeeper_core::controller::Service;
-use treekeeper_core::report::reading::Reading;
+use treekeeper_core::status::reading::Reading;
 use treekeeper_model::Revision;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 
@@ -304,8 +304,8 @@ mod tests {
     use prometheus_client::encoding::text::encode;
     use treekeeper_app::git::GitError;
     use treekeeper_core::observation::ClusterObservation;
-    use treekeeper_core::report::drift::{Drift, UnknownDrift};
-    use treekeeper_core::report::reading::HostReport;
+    use treekeeper_core::status::drift::{Drift, UnknownDrift};
+    use treekeeper_core::status::reading::HostReport;
     use treekeeper_model::cluster::ClusterReading;
     use treekeeper_sync::operation::{Failure, Timestamp};
 
@@ -328,7 +328,7 @@ mod tests {
         );
         report.hosts = vec![HostReport {
             repair_error: None,
-            state: treekeeper_core::report::hosts::HostState::Behind,
+            state: treekeeper_core::status::hosts::HostState::Behind,
             name: "a".to_owned(),
             version: None,
             behind,

@@ -1,11 +1,11 @@
 //! The activities that follow from a daemon's notices, and from changes of its conditions.
 
 use treekeeper_core::controller::daemon::Notice;
+use treekeeper_core::outcome::reasons::needs_another_commit;
 use treekeeper_core::report::activity::ActivityKind;
-use treekeeper_core::report::drift::Drift;
-use treekeeper_core::report::reasons::needs_another_commit;
-use treekeeper_core::report::status::{Attempt, ClusterStatus, Kind};
 use treekeeper_core::report::summary;
+use treekeeper_core::status::drift::Drift;
+use treekeeper_core::status::{Attempt, ClusterStatus, Kind};
 use treekeeper_model::listed;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::reconciler::Role;

@@ -13,7 +13,7 @@ use treekeeper_core::controller::changes::Topic;
 use treekeeper_core::controller::daemon::{Notice, Observer, ObserverTask, Process, Progress};
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::status::{ClusterStatus, Observations};
+use treekeeper_core::status::{ClusterStatus, Observations};
 use treekeeper_model::ZnodePath;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Ending;

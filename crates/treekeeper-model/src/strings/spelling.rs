@@ -64,6 +64,11 @@ pub fn listed<T: Display>(items: &[T], shown_max: usize) -> String {
     }
 }
 
+/// Returns `1 file`, `2 files`.
+pub fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
+
 #[cfg(test)]
 mod tests {
     use super::*;

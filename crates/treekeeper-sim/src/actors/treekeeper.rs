@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use std::rc::Rc;
 use std::sync::Arc;
 
-use treekeeper_core::report::drift::Compared;
+use treekeeper_core::status::drift::Compared;
 use treekeeper_model::cluster::LockStyle;
 use treekeeper_model::{
     Bump, Intent, OnDrift, Overlay, Ownership, OwnershipRule, RootScope, RuleSource, Share, Text, Value,

@@ -3,7 +3,7 @@
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::service::check_action;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_sync::action::Action;
 
 use super::client::perform;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use tokio::signal::unix::{SignalKind, signal};
 use treekeeper_app::Problem;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 
 /// The user pressed Ctrl-C or closed the terminal, or the process was asked to end.
 #[derive(Debug)]

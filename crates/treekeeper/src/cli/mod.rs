@@ -48,7 +48,7 @@ use std::process::ExitCode;
 
 use arguments::Arguments;
 use clap::CommandFactory;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::{printable, unprintable};
 
 /// Parses the arguments, runs the command and returns its exit code (docs/reference/exit-codes.md).

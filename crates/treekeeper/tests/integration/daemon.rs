@@ -11,7 +11,7 @@ use insta::assert_snapshot;
 use tokio_util::sync::CancellationToken;
 use treekeeper_app::config::Overrides;
 use treekeeper_app::settings::Settings as Configuration;
-use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_core::status::ClusterStatus;
 use treekeeper_daemon::supervisor::{Daemon, Handle, Settings};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::pauses::Hold;

@@ -4,7 +4,7 @@ use crate::commands::names;
 use crate::scan::{Source, is_of_a_name, production_sources, report};
 
 /// The modules with text for users.
-const MODULES_OF_WORDS: &[&str] = &["report", "remedies", "explain"];
+const MODULES_OF_WORDS: &[&str] = &["report", "status", "remedies", "explain"];
 
 #[test]
 fn the_core_names_no_command_and_no_flag() {

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
 use treekeeper_core::report::capture::CaptureReport;
-use treekeeper_core::report::drift::Compared;
+use treekeeper_core::status::drift::Compared;
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::spelled;
 use treekeeper_model::{Layers, SecretPaths, SharedBytes, ZnodePath, printable};

@@ -6,10 +6,9 @@ use std::time::{Duration, Instant};
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::controller::CANCEL_GRACE;
 use treekeeper_core::controller::store::records;
-use treekeeper_core::report::counted;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
 use treekeeper_model::pauses::Pauses;
-use treekeeper_model::{LiveTree, NAMED_MAX, Observed, Revision, ZnodePath, listed, printable};
+use treekeeper_model::{LiveTree, NAMED_MAX, Observed, Revision, ZnodePath, counted, listed, printable};
 use treekeeper_sync::gate::{Blocker, Relation};
 use treekeeper_sync::operation::{
     AbsentNodes, ApprovalRequest, BarrierAnswer, CommitAnswer, Commitment, Denial, Depth, Evaluation, Event,

@@ -20,11 +20,11 @@ use crate::controller::rollback;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service};
 use crate::controller::store::audit;
+use crate::outcome::exit::Exit;
 use crate::problem::Problem;
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
-use crate::report::drift::Drift;
-use crate::report::exit::Exit;
+use crate::status::drift::Drift;
 
 /// An action that waits for the leader.
 pub(super) struct QueueEntry {

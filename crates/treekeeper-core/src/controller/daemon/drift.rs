@@ -20,9 +20,9 @@ use crate::controller::operate::Backlog;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Service, Task};
 use crate::problem::Problem;
-use crate::report::drift::{Compared, Drift, UnknownDrift};
 use crate::report::ending::ended;
 use crate::report::status::HEAL_WITHHELD;
+use crate::status::drift::{Compared, Drift, UnknownDrift};
 
 /// The most drifted znodes that are published by name.
 const DRIFTED_MAX: usize = 1_000;

@@ -17,7 +17,7 @@ use crate::controller::signal::Receiver;
 use crate::controller::source::{Fetched, Source};
 use crate::problem::Problem;
 use crate::promotion::{ClusterDecision, SyncTarget};
-use crate::report::status::{GitFailure, Observations};
+use crate::status::{GitFailure, Observations};
 
 /// A cluster's view of its source and its stage.
 pub(super) struct FleetSubscription {

@@ -18,8 +18,8 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::Task;
 use crate::controller::store::records;
 use crate::problem::Problem;
-use crate::report::drift::Compared;
 use crate::report::ending;
+use crate::status::drift::Compared;
 
 /// The most attempts at one heal. Each omits the changes for which the previous attempt was refused or denied.
 const ATTEMPTS_MAX: usize = 4;

@@ -44,8 +44,8 @@ use super::runtime::Runtime;
 use super::service::Service;
 use super::signal::{Receiver, Signal};
 use crate::admission::ServiceRules;
-use crate::report::drift::Compared;
-use crate::report::status::Observations;
+use crate::status::Observations;
+use crate::status::drift::Compared;
 
 pub use actions::{aborted, queue};
 pub use notice::Notice;

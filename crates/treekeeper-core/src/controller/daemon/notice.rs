@@ -7,7 +7,7 @@ use treekeeper_sync::reconciler::Role;
 use crate::problem::Problem;
 use crate::promotion::{Verdict, Wait};
 use crate::report::audit::AuditEntry;
-use crate::report::drift::Drift;
+use crate::status::drift::Drift;
 
 /// An event for the log.
 #[derive(Debug)]

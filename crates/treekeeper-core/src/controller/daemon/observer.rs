@@ -22,9 +22,9 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Task};
 use crate::controller::store::status;
 use crate::problem::Problem;
-use crate::report::drift::{Drift, UnknownDrift};
-use crate::report::reading::Reading;
-use crate::report::status::{Busy, Observations};
+use crate::status::drift::{Drift, UnknownDrift};
+use crate::status::reading::Reading;
+use crate::status::{Busy, Observations};
 
 /// The delay between two reads, and before the first.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);

@@ -21,7 +21,7 @@ use crate::controller::service::{Run, Service, Task};
 use crate::controller::signal::{Receiver, Signal};
 use crate::problem::Problem;
 use crate::report::ending;
-use crate::report::status::{Attempt, GitFailure};
+use crate::status::{Attempt, GitFailure};
 
 /// The delay before retrying a poll that found the lock held. No watch reports the release of the lock.
 const LOCK_RETRY: Duration = Duration::from_secs(5);

@@ -14,8 +14,8 @@ use crate::controller::service::{Cancel, Service, Session};
 use crate::controller::signal::Signal;
 use crate::problem::Problem;
 use crate::report::audit::AuditEntry;
-use crate::report::reading::Reading;
-use crate::report::status::Observations;
+use crate::status::Observations;
+use crate::status::reading::Reading;
 
 pub(super) type RuntimeOf<P> = <<P as Process>::Service as Service>::Runtime;
 pub(super) type ConnectionOf<P> = <<P as Process>::Service as Service>::Connection;

@@ -13,7 +13,7 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::Signal;
 use crate::promotion::{ClusterBlocker, ClusterHealth};
-use crate::report::status::Observations;
+use crate::status::Observations;
 
 /// The codes of blockers that the fleet view shows in another way, or that clear by themselves.
 const NOT_BLOCKING: [Code; 6] = [

@@ -21,9 +21,9 @@ use crate::controller::service::{Run, Service};
 use crate::controller::store::records;
 use crate::observation::ClusterObservation;
 use crate::problem::Problem;
-use crate::report::drift::Compared;
-use crate::report::reading::Reading;
-use crate::report::status::ClusterStatus;
+use crate::status::ClusterStatus;
+use crate::status::drift::Compared;
+use crate::status::reading::Reading;
 
 impl<P: Process> Daemon<P> {
     /// Runs a task to completion, and then reads the cluster unless the task only checked changes in the managed tree.

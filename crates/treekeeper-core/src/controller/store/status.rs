@@ -15,7 +15,7 @@ use crate::admission::ServiceRules;
 use crate::controller::connection::ClusterClient;
 use crate::observation::{ClusterObservation, Records};
 use crate::problem::Problem;
-use crate::report::drift::Compared;
+use crate::status::drift::Compared;
 
 /// Observes a cluster as far as ACLs permit.
 ///

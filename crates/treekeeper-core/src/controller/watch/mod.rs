@@ -20,7 +20,7 @@ use super::store::{follow_ups, ledger};
 use crate::admission::ServiceRules;
 use crate::problem::Problem;
 use crate::promotion::{HostsState, Ledger, Verdict, VerdictState, WatchRules, WatchStep};
-use crate::report::drift::{Compared, Drift};
+use crate::status::drift::{Compared, Drift};
 
 const RETRY_PAUSE: Duration = Duration::from_secs(2);
 

@@ -18,11 +18,11 @@ use crate::controller::restore;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service, Session, Task};
 use crate::controller::store::{audit, follow_ups};
+use crate::outcome::reasons;
 use crate::problem::Problem;
 use crate::promotion::{HEALTH_CHECK, OnFailure, Verdict};
 use crate::report::audit::AuditEntry;
 use crate::report::conclusion::Conclusion;
-use crate::report::reasons;
 
 /// The most attempts at a rollback that fails for a reason other than a gate. After that, the cluster is stopped.
 pub(super) const ROLLBACKS_MAX: u32 = 3;

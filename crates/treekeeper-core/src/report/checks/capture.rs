@@ -2,10 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::{NAMED_REVIEW_MAX, Revision, file_path, listed, printable};
+use treekeeper_model::{NAMED_REVIEW_MAX, Revision, counted, file_path, listed, printable};
 use treekeeper_sources::capture::{Capture, DriftedZnode};
 
-use crate::report::counted;
 use crate::report::line::Line;
 
 /// The result of a capture. File paths are relative to the top of the clone.

@@ -3,10 +3,10 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::code::Code;
+use treekeeper_model::counted;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_sources::treefile::Diagnostic;
 
-use crate::report::counted;
 use crate::report::line::Line;
 
 /// The suffix of the message about invalid files, for commands that would otherwise have written.
@@ -59,14 +59,4 @@ pub fn places(found: &[Diagnostic], secrets: &SecretNames) -> Vec<Line> {
     let place =
         |diagnostic: &Diagnostic| Line::Text(format!("{}\n", diagnostic.render_masked(secrets).trim_end()));
     found.iter().map(place).collect()
-}
-
-/// Returns a diagnostic as one line: place and message.
-pub fn in_one_line(found: &Diagnostic, secrets: &SecretNames) -> String {
-    let (line, column) = found.place();
-    format!(
-        "{}:{line}:{column}: {}",
-        found.primary.source.name,
-        found.masked_message(secrets)
-    )
 }

@@ -8,9 +8,7 @@ use strum::IntoStaticStr;
 use treekeeper_model::acl::{ADMIN, Acl, CREATE, DELETE, READ, WRITE};
 use treekeeper_model::backup::is_part_without_data;
 use treekeeper_model::secrets::{SecretNames, has_secrets};
-use treekeeper_model::{LiveTree, NodeId, SecretPaths, ZnodePath, printable};
-
-use crate::report::counted;
+use treekeeper_model::{LiveTree, NodeId, SecretPaths, ZnodePath, counted, printable};
 
 /// The znodes that the server refuses to delete, regardless of their ACLs.
 const PERMANENT: [&str; 3] = ["/zookeeper", "/zookeeper/config", "/zookeeper/quota"];

@@ -2,9 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::counted;
 
 use super::diagnostics::DiagnosticReport;
-use crate::report::counted;
 
 /// The result of validating the files.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

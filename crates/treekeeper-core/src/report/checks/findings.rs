@@ -3,9 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::IntoStaticStr;
-use treekeeper_model::Phrase;
-
-use crate::report::counted;
+use treekeeper_model::{Phrase, counted};
 
 /// The severity of a finding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, JsonSchema, IntoStaticStr)]

@@ -6,9 +6,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::acl::{ADMIN, Acl, CREATE, DELETE, Identity, READ, letters};
 use treekeeper_model::hardening::{Hardening, HardeningArea};
-use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
-
-use crate::report::counted;
+use treekeeper_model::{NAMED_MAX, ZnodePath, counted, listed, printable};
 
 /// The hardening of one cluster; safe to print.
 #[derive(Debug, Serialize, JsonSchema)]

@@ -1,9 +1,8 @@
 //! The messages about an operation's backup.
 
-use treekeeper_model::phrase;
+use treekeeper_model::{counted, phrase};
 use treekeeper_sync::operation::Receipt;
 
-use crate::report::counted;
 use crate::report::line::Line;
 
 /// Returns the sentence about the backup that an operation has made, or that its plan needs.

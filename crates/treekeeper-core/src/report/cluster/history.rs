@@ -7,10 +7,10 @@ use serde::Serialize;
 use treekeeper_model::follow_up::FailureLog;
 use treekeeper_model::history::{Entry, HistoryRecord, Kind};
 use treekeeper_model::subjects::quoted_subject;
-use treekeeper_model::{listed, phrase, printable};
+use treekeeper_model::{counted, listed, phrase, printable};
 
 use crate::report::hint::Invocation;
-use crate::report::{and_acls, counted};
+use crate::status::drift::and_acls;
 
 /// The deployments in the history.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -5,12 +5,11 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
-use strum::{IntoStaticStr, VariantArray};
-use treekeeper_model::cluster::{ClusterReading, Fleet, HOLDING, Host, RosterEntry};
-use treekeeper_model::{ClusterVersion, NAMED_MAX, listed, printable, whole_seconds};
+use treekeeper_model::cluster::{ClusterReading, Fleet, Host, RosterEntry};
+use treekeeper_model::{NAMED_MAX, counted, listed, printable, whole_seconds};
 use treekeeper_sync::convergence::rollout::{self, RolloutCondition};
 
-use crate::report::counted;
+use crate::status::hosts::HostState;
 
 /// The hosts of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
@@ -55,39 +54,6 @@ pub struct HostRow {
     absence: String,
 }
 
-/// The state of a host: the first of these that applies.
-#[derive(
-    Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, JsonSchema, IntoStaticStr, VariantArray,
-)]
-#[serde(rename_all = "lowercase")]
-#[strum(serialize_all = "lowercase", const_into_str)]
-pub enum HostState {
-    /// The host is in the roster, but offline.
-    Missing,
-    /// The host reports an error.
-    Failed,
-    /// ACLs forbid reading the host's version.
-    Unknown,
-    /// The cluster is stopped or paused, or the host keeps its version after a restore of ZooKeeper.
-    Held,
-    Converged,
-    /// The host has to wait for canaries, or for other hosts.
-    Waiting,
-    Deploying,
-    Behind,
-}
-
-/// A host that is in the roster, but offline.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
-pub struct MissingReport {
-    pub name: String,
-    /// Since when, as the end of a sentence.
-    pub absence: String,
-    /// The commit that the host was deploying when it went offline.
-    #[serde(skip_serializing_if = "Option::is_none")]
-    pub deploying: Option<String>,
-}
-
 /// The progress of a rollout with canaries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
 pub struct RolloutReport {
@@ -102,23 +68,6 @@ pub struct RolloutReport {
     pub opens_at: Option<Timestamp>,
     /// How many other hosts do not run the version yet.
     pub left: usize,
-}
-
-impl HostState {
-    /// Returns the state of an online host.
-    pub fn of(host: &Host, cluster: &ClusterReading) -> HostState {
-        let wanted = cluster.version();
-        match (&wanted, host.state.as_deref()) {
-            _ if host.error.is_some() => HostState::Failed,
-            _ if host.version.fault().is_some() => HostState::Unknown,
-            (Err(_) | Ok(ClusterVersion::Stop | ClusterVersion::Paused), _) => HostState::Held,
-            (Ok(wanted), _) if host.runs(wanted) => HostState::Converged,
-            (_, Some(HOLDING)) => HostState::Held,
-            (_, Some("waiting")) => HostState::Waiting,
-            (_, Some("deploying")) => HostState::Deploying,
-            _ => HostState::Behind,
-        }
-    }
 }
 
 impl HostsReport {
@@ -303,18 +252,6 @@ pub fn skipped_canaries(cluster: &ClusterReading) -> Vec<String> {
 pub fn skipped_text(canaries: &[String]) -> Option<String> {
     let names = listed(canaries, NAMED_MAX);
     (!canaries.is_empty()).then(|| format!("skipped the canary {names}, which was offline at the sync"))
-}
-
-/// Returns the hosts in the roster that are offline and not drained, sorted by name.
-pub fn missing(cluster: &ClusterReading) -> Vec<MissingReport> {
-    cluster
-        .missing_hosts()
-        .map(|(name, entry)| MissingReport {
-            name: name.clone(),
-            absence: entry.absence(),
-            deploying: entry.unfinished_commit().map(str::to_owned),
-        })
-        .collect()
 }
 
 /// Returns the hosts in the roster that are offline.

@@ -3,11 +3,9 @@
 pub mod activity;
 pub(super) mod backup;
 pub mod blame;
-pub mod drift;
 pub mod history;
 pub mod hosts;
 pub mod lock;
-pub mod owed;
 pub mod reading;
 pub mod snapshot;
 pub mod times;

@@ -6,7 +6,7 @@ use serde::Serialize;
 use treekeeper_model::{printable, whole_seconds};
 use treekeeper_sync::gate::ConvergenceState;
 
-use super::reading::Reading;
+use crate::status::reading::Reading;
 
 /// The times of a commit's milestones, as far as they are known; RFC 3339.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]

@@ -4,15 +4,16 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use treekeeper_model::code::Code;
 use treekeeper_model::secrets::masked_text;
-use treekeeper_model::{CommandSpan, Phrase, printable, utc};
+use treekeeper_model::{CommandSpan, Phrase, counted, printable, utc};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::operation::Timestamp;
 
 use super::conclusion::{ActionState, Conclusion};
-use crate::report::exit::Exit;
+use crate::outcome::OutcomeWord;
+use crate::outcome::exit::Exit;
 use crate::report::hint::Invocation;
-use crate::report::reply::{Messages, OutcomeWord, Reply};
-use crate::report::{Line, Word, counted};
+use crate::report::reply::{Messages, Reply};
+use crate::report::{Line, Word};
 
 /// The most characters of one text in an entry.
 const TEXT_MAX: usize = 1_000;

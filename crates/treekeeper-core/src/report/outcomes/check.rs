@@ -2,10 +2,10 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::counted;
 use treekeeper_sync::operation::{CheckOutcome, Denial, Refusal};
 use treekeeper_sync::remedies::{Command, sentence};
 
-use crate::report::counted;
 use crate::report::line::{Line, Word};
 
 /// The result of a server check.

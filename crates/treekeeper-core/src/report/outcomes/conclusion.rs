@@ -8,8 +8,9 @@ use treekeeper_sync::intervention::Ending;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 
-use crate::report::exit::Exit;
-use crate::report::{Line, ending, follow_up, interventions, reasons, summary};
+use crate::outcome::exit::Exit;
+use crate::outcome::reasons;
+use crate::report::{Line, ending, follow_up, interventions, summary};
 
 /// The state of an action.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema, IntoStaticStr)]

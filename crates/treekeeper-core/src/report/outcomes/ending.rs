@@ -13,19 +13,20 @@ use treekeeper_sync::reconciler;
 
 use super::check::ServerCheck;
 use super::follow_up;
-use crate::report::blockers::{Reason, reasons, reasons_with_hosts_counted};
+use crate::outcome::blockers::{Reason, reasons, reasons_with_hosts_counted};
 pub use crate::report::cluster::backup::backup;
 use treekeeper_sync::remedies::{Command, sentence};
 use treekeeper_sync::solr::{NeededReload, SchemaFinding};
 
+use crate::outcome::OutcomeWord;
+use crate::outcome::exit::Exit;
+use crate::outcome::reasons::{codes, needs_another_commit, sentences, word};
 use crate::report::diagnostics::{self, NOTHING_WRITTEN};
-use crate::report::exit::Exit;
 use crate::report::line::{self, Line, Word};
 use crate::report::lock::CandidateReport;
-use crate::report::reasons::{codes, needs_another_commit, sentences, word};
-use crate::report::reply::{OutcomeWord, SCHEMA};
+use crate::report::reply::SCHEMA;
 use crate::report::snapshot::SnapshotReport;
-use crate::report::status::{Attempt, next};
+use crate::status::{Attempt, next};
 
 /// The most stale items that are listed; more would hide the first.
 const STALE_LISTED_MAX: usize = 100;
@@ -163,7 +164,7 @@ impl Ending {
     /// Returns the outcome of a command, in which a refused or owed reload counts as the outcome.
     pub fn of_command(receipt: &Receipt) -> Ending {
         let mut ending = Ending::of(receipt);
-        if let Some((exit, code, why)) = crate::report::exit::follow_up_failure(receipt) {
+        if let Some((exit, code, why)) = crate::outcome::exit::follow_up_failure(receipt) {
             ending.outcome = if exit == Exit::Unknown {
                 OutcomeWord::Unknown
             } else {

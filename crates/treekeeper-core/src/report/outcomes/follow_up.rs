@@ -4,7 +4,7 @@ use treekeeper_model::printable;
 use treekeeper_sync::operation::{FollowUpEnd, Receipt};
 use treekeeper_sync::solr::{NeededReload, named};
 
-use crate::report::exit::follow_up_failure;
+use crate::outcome::exit::follow_up_failure;
 use crate::report::line::{Line, Word};
 
 const OWED_HINT: &str =

@@ -4,15 +4,15 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy, Host, Phase};
 use treekeeper_model::{
-    ClusterVersion, CommandLine, NAMED_MAX, Phrase, RecordFault, Revision, listed, phrase,
+    ClusterVersion, CommandLine, NAMED_MAX, Phrase, RecordFault, Revision, counted, listed, phrase,
 };
 use treekeeper_sync::intervention::{Ending, Refusal};
 use treekeeper_sync::operation::Failure;
 use treekeeper_sync::remedies::Command;
 
-use crate::report::counted;
+use crate::outcome::OutcomeWord;
 use crate::report::line::{self, Line, Word};
-use crate::report::reply::{Messages, OutcomeWord, Reply};
+use crate::report::reply::{Messages, Reply};
 
 /// The most lagging hosts that are listed individually.
 const HOSTS_LISTED_MAX: usize = 10;

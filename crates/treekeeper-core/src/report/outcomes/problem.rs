@@ -11,13 +11,14 @@ use treekeeper_sync::operation::Failure;
 use treekeeper_sync::reconciler::HEALS_PATH;
 use treekeeper_sync::remedies::{Command, sentences};
 
+use crate::outcome::OutcomeWord;
+use crate::outcome::exit::Exit;
 use crate::problem::{Kind, Problem};
 use crate::promotion::LEDGER_PATH;
 use crate::report::conclusion::Conclusion;
-use crate::report::exit::Exit;
 use crate::report::hint::Invocation;
 use crate::report::line::{Word, of_failure};
-use crate::report::reply::{Messages, OutcomeWord, Reply};
+use crate::report::reply::{Messages, Reply};
 
 impl Problem {
     /// Returns the refusal of a forced action that is older than the stop that it would override.

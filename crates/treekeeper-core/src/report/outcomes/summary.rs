@@ -1,14 +1,17 @@
 //! The summary that a command prints when it finishes.
 
 use treekeeper_model::subjects::quoted_subject;
-use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, Revision, listed, phrase, printable, short_version};
+use treekeeper_model::{
+    CommandLine, NAMED_MAX, Phrase, Revision, counted, listed, phrase, printable, short_version,
+};
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::display::{conflict_texts, escaped, kept_text};
 use treekeeper_sync::plan::{Change, Counts, Orphan, OrphanReason, Plan, spared_texts};
 use treekeeper_sync::remedies::safe_steps;
 
+use crate::report::follow_up;
 use crate::report::line::Line;
-use crate::report::{and_acls, counted, follow_up};
+use crate::status::drift::and_acls;
 
 /// The most ACLs that are reported; more would hide the result.
 const ACLS_SHOWN_MAX: usize = 5;

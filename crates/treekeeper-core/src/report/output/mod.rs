@@ -1,6 +1,5 @@
-//! The building blocks of all output: lines, hints, JSON replies and exit codes.
+//! The building blocks of all output: lines, hints and JSON replies.
 
-pub mod exit;
 pub mod hint;
 pub mod line;
 pub mod page;

@@ -3,40 +3,14 @@
 //! docs/schema has the schema of every command's object.
 
 use schemars::JsonSchema;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use treekeeper_model::code::Code;
 
 use super::line::Line;
+use crate::outcome::OutcomeWord;
 
 /// The version of the interface, raised when a field changes its meaning or is removed.
 pub const SCHEMA: u32 = 2;
-
-/// The outcome of a command, as one word.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-#[serde(rename_all = "kebab-case")]
-pub enum OutcomeWord {
-    /// The command has read or printed the requested information.
-    Ok,
-    /// Files are not as they should be, and were only checked.
-    Differs,
-    /// The version was equal; the tree was not compared.
-    SameVersion,
-    Planned,
-    Applied,
-    /// A policy refused the operation.
-    Refused,
-    /// The state that a saved plan is based on has changed.
-    Stale,
-    /// Someone else holds the lock.
-    LockHeld,
-    /// The tree files are invalid.
-    Invalid,
-    Failed,
-    /// It is unknown whether the plan was applied.
-    Unknown,
-    /// The command line is invalid.
-    Usage,
-}
 
 /// The JSON object that a command prints.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

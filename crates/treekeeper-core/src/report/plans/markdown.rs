@@ -7,7 +7,7 @@ use std::collections::BTreeSet;
 use std::fmt::{self, Write};
 
 use treekeeper_model::subjects::named_commit;
-use treekeeper_model::{Allowed, NAMED_MAX, Phrase, printable};
+use treekeeper_model::{Allowed, NAMED_MAX, Phrase, counted, printable};
 use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Failure, LockHeld, Outcome, Receipt, Refusal};
@@ -16,12 +16,13 @@ use treekeeper_sync::plan::{Change, DisplayOptions, Plan};
 use treekeeper_sync::remedies::{Command, ORPHANS_GO_BY, REST_SHOWN_BY, sentences};
 
 use super::plan::PlanView;
+use crate::outcome::blockers;
 use crate::report::check::accepted;
+use crate::report::follow_up;
 use crate::report::hint::{Invocation, Scope};
 use crate::report::snapshot::SnapshotReport;
-use crate::report::status::next;
 use crate::report::summary::restricted;
-use crate::report::{blockers, counted, follow_up};
+use crate::status::next;
 
 /// The bound of the fence. Code hosts cut or refuse comments at about 65,000 characters: with everything else
 /// at its bounds, a comment has at most 60,000 bytes.

@@ -14,11 +14,11 @@ use treekeeper_sync::plan::{Change, DisplayOptions, Origin, Plan, Secrets, Style
 use treekeeper_sync::remedies::Command;
 
 use super::plan::{PlanView, write_done, write_json, write_text};
+use crate::outcome::reasons;
 use crate::report::ending::{self, Ending};
 use crate::report::hint::Invocation;
-use crate::report::reasons;
 use crate::report::snapshot::SnapshotReport;
-use crate::report::status::{Attempt, next};
+use crate::status::{Attempt, next};
 
 /// The kind of changes that a plan shows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -6,7 +6,7 @@ use treekeeper_sync::operation::Outcome;
 use treekeeper_sync::remedies::Command;
 
 use super::masked_plan::{MaskedPlan, MessageOptions, PlanKind};
-use crate::report::exit::Exit;
+use crate::outcome::exit::Exit;
 use crate::report::follow_up::manual_reloads;
 use crate::report::{Line, check, ending, summary};
 
@@ -113,7 +113,7 @@ impl MaskedPlan {
         lines.extend(refusal.flat_map(|refusal| check::refused(refusal, command)));
         lines.extend(ending::would_be_refused(receipt, command));
         if !receipt.missing_allowances.is_empty() && !is_markdown {
-            lines.push(Line::Text(crate::report::blockers::TO_ALLOW.to_owned()));
+            lines.push(Line::Text(crate::outcome::blockers::TO_ALLOW.to_owned()));
             let entries = receipt.missing_allowances.iter().flat_map(Allowed::template);
             lines.extend(entries.map(|line| Line::Text(format!("  {line}"))));
         }

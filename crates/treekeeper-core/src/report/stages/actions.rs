@@ -6,7 +6,7 @@ use treekeeper_sync::gate::Blocker;
 
 use super::progress::{CommitProgress, CommitState, StageProgress};
 use crate::promotion::{Facts, Member, StageView};
-use crate::report::status::{ClusterStatus, Kind};
+use crate::status::{ClusterStatus, Kind};
 
 /// The conditions under which no promotion deploys anything.
 const HOLDS: [Kind; 10] = [

@@ -5,16 +5,16 @@ use std::collections::BTreeMap;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{NAMED_BRIEF_MAX, Phrase, Revision, listed, phrase, printable, short_version};
-
-use crate::promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
-use crate::report::counted;
-use crate::report::exit::Exit;
-use crate::report::hint::Invocation;
-pub use crate::report::status::ClusterCondition;
 use treekeeper_model::subjects::Subjects;
+use treekeeper_model::{
+    NAMED_BRIEF_MAX, Phrase, Revision, counted, listed, phrase, printable, short_version,
+};
 
-use crate::report::status::{ClusterStatus, Condition, Health, HealthReason, Kind, NextStep, SyncStatus};
+use crate::outcome::exit::Exit;
+use crate::promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
+use crate::report::hint::Invocation;
+use crate::report::status::NextStep;
+use crate::status::{ClusterCondition, ClusterStatus, Condition, Health, HealthReason, Kind, SyncStatus};
 
 /// A cluster with its status.
 type MemberStatus<'a> = (&'a Member, ClusterStatus);

@@ -2,14 +2,15 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, listed, printable};
+use treekeeper_model::{CommandLine, NAMED_MAX, Phrase, counted, listed, printable};
 use treekeeper_sync::action::ActionKind;
 
+use crate::outcome::OutcomeWord;
+use crate::outcome::exit::Exit;
 use crate::report::audit::AuditEntry;
-use crate::report::exit::Exit;
 use crate::report::hint::Invocation;
-use crate::report::reply::{Messages, OutcomeWord, Reply};
-use crate::report::{Line, Word, counted};
+use crate::report::reply::{Messages, Reply};
+use crate::report::{Line, Word};
 
 /// One action on several clusters.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

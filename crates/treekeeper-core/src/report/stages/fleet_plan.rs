@@ -2,12 +2,12 @@
 
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::{listed, printable};
+use treekeeper_model::{counted, listed, printable};
 use treekeeper_sync::operation::Failure;
 
 use crate::report::hint::Invocation;
+use crate::report::markdown;
 use crate::report::masked_plan::MaskedPlan;
-use crate::report::{counted, markdown};
 
 /// The most bytes of a pull request comment, as for a single plan.
 const COMMENT_BYTES_MAX: usize = 60_000;

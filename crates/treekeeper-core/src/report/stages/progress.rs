@@ -4,17 +4,18 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Revision, phrase, printable, short_version};
+use treekeeper_model::{Revision, counted, phrase, printable, short_version};
 
+use crate::outcome::OutcomeWord;
+use crate::outcome::exit::Exit;
 use crate::promotion::{
     Cause, CheckRun, ClusterBlocker, Facts, Member, StageView, Unavailable, Verdict, VerdictState, Wait,
 };
 use crate::report::conclusion::Conclusion;
-use crate::report::exit::Exit;
 use crate::report::hint::Invocation;
-use crate::report::reply::{Messages, OutcomeWord, Reply};
-use crate::report::status::Condition;
-use crate::report::{Line, Word, counted};
+use crate::report::reply::{Messages, Reply};
+use crate::report::{Line, Word};
+use crate::status::Condition;
 
 /// The progress of one commit through the stages.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]

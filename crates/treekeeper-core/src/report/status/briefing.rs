@@ -2,10 +2,8 @@
 
 use treekeeper_model::{NAMED_MAX, Revision};
 
-use super::ClusterStatus;
-use super::condition::{Condition, Kind};
-use super::parts::ClusterCondition;
 use crate::promotion::{Verdict, VerdictState, Wait};
+use crate::status::{ClusterCondition, ClusterStatus, Condition, Kind};
 
 /// The conditions under which a cluster is not known to work again after a rollback.
 const UNCONFIRMED: [Kind; 8] = [

@@ -12,20 +12,21 @@ use treekeeper_model::{CommandLine, Phrase, Revision, printable, short_version};
 use treekeeper_sync::action::{Step, StepAction, StepKind, Subject};
 use treekeeper_sync::gate::HostConvergence;
 
-use super::ClusterStatus;
-use super::condition::{Cause, Condition, Kind};
-use super::next;
-use super::observations::{Busy, HeldBack};
-use super::parts::{ClusterCondition, Health, Summary, SyncStatus};
+use crate::outcome::OutcomeWord;
 use crate::promotion::{FailedChange, Verdict};
-use crate::report::drift::Drift;
 use crate::report::hint::Invocation;
-use crate::report::hosts::{MissingReport, RolloutReport, skipped_canaries};
+use crate::report::hosts::{RolloutReport, skipped_canaries};
 use crate::report::lock::CandidateReport;
-use crate::report::owed::FollowUpReport;
-use crate::report::reading::{AheadReport, HostReport, Reading};
-use crate::report::reply::{OutcomeWord, Reply, SCHEMA};
+use crate::report::reply::{Reply, SCHEMA};
 use crate::report::times::Times;
+use crate::status::drift::Drift;
+use crate::status::hosts::MissingReport;
+use crate::status::owed::FollowUpReport;
+use crate::status::reading::{AheadReport, HostReport, Reading};
+use crate::status::{
+    Busy, Cause, ClusterCondition, ClusterStatus, Condition, Health, HeldBack, Kind, Summary, SyncStatus,
+    next,
+};
 
 /// The status of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]

@@ -5,10 +5,9 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_sync::convergence::monitor::{self, Finding, Level};
 
-use super::ClusterStatus;
-use super::condition::Kind;
-use super::parts::{Health, HealthReason, SyncState, SyncStatus};
-use crate::report::reply::{OutcomeWord, Reply};
+use crate::outcome::OutcomeWord;
+use crate::report::reply::Reply;
+use crate::status::{ClusterStatus, Health, HealthReason, Kind, SyncState, SyncStatus};
 
 /// The JSON of `monitor`.
 #[derive(Serialize, JsonSchema)]

@@ -1,11 +1,10 @@
 //! The headline of a status.
 
-use super::ClusterStatus;
-use super::condition::{Cause, Condition, Kind};
-use super::observations::Observations;
+use treekeeper_model::counted;
+
 use crate::promotion::HEALTH_CHECK;
-use crate::report::counted;
-use crate::report::reading::Reading;
+use crate::status::reading::Reading;
+use crate::status::{Cause, ClusterStatus, Condition, Kind, Observations};
 
 /// The reason why a daemon with `drift = "heal"` leaves drift.
 pub const HEAL_WITHHELD: &str = "Self-healing only reports it, because on_drift is \"never-overwrite\".";

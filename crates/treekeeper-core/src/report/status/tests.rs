@@ -1,14 +1,17 @@
 //! The state and the sentence that follow from observations.
 
 use treekeeper_model::cluster::{ClusterReading, HostsNode, StateNode};
+use treekeeper_model::code::Code;
 use treekeeper_model::{DataVersion, Observed, Revision};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Failure, Outcome, Receipt, Timestamp};
 use treekeeper_sync::plan::Counts;
 use treekeeper_sync::remedies::Command;
 
-use super::*;
 use crate::observation::ClusterObservation;
+use crate::status::drift::{Drift, UnknownDrift};
+use crate::status::reading::Reading;
+use crate::status::*;
 
 const DEPLOYED: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEWER: &str = "feed1234feed1234feed1234feed1234feed1234";

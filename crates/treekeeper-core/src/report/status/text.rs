@@ -2,16 +2,14 @@
 
 use jiff::Timestamp;
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{Revision, listed, printable};
+use treekeeper_model::{Revision, counted, listed, printable};
 
-use super::ClusterStatus;
-use super::condition::{Condition, FailedTree, Kind};
 use crate::promotion::{FailedChange, VerdictState};
+use crate::report::age;
 use crate::report::cluster::reading::Rows;
-use crate::report::drift::Drift;
 use crate::report::hint::Invocation;
-use crate::report::status::{HealthReason, SyncReason};
-use crate::report::{age, counted};
+use crate::status::drift::Drift;
+use crate::status::{ClusterStatus, Condition, FailedTree, HealthReason, Kind, SyncReason};
 
 /// The most contested znodes that the text names.
 const CONTESTED_SHOWN_MAX: usize = 10;

@@ -8,9 +8,9 @@ use axum::extract::Query;
 use axum::http::StatusCode;
 use axum::response::Response;
 use treekeeper_core::promotion::Facts;
-use treekeeper_core::report::counted;
-use treekeeper_core::report::fleet::{ClusterCondition, ClusterReport, StageReport};
-use treekeeper_model::Revision;
+use treekeeper_core::report::fleet::{ClusterReport, StageReport};
+use treekeeper_core::status::ClusterCondition;
+use treekeeper_model::{Revision, counted};
 
 use super::offers::{Offer, Offers};
 use super::pipeline::Pipeline;

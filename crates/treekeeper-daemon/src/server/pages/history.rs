@@ -11,7 +11,7 @@ use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
 use treekeeper_core::report::history::{Commits, Deployment, KnownDeployment, SavedZnode, took};
-use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::{Revision, printable};
 use treekeeper_sync::action::ActionKind;
 
@@ -151,7 +151,7 @@ pub(crate) async fn history(
                 .unwrap_or(0)
                 .max(1),
             is_converging: status.hosts_unknown().is_none()
-                && status.has(treekeeper_core::report::status::Kind::HostsConverging),
+                && status.has(treekeeper_core::status::Kind::HostsConverging),
             rows,
             unreadable,
             may_go_back: may(&context, &caller, ActionKind::Rollback.role()),

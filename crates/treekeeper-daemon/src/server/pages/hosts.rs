@@ -11,7 +11,8 @@ use axum::response::Response;
 use serde::Deserialize;
 use strum::VariantArray;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
-use treekeeper_core::report::hosts::{HostRow, HostState, HostsReport};
+use treekeeper_core::report::hosts::{HostRow, HostsReport};
+use treekeeper_core::status::hosts::HostState;
 use treekeeper_sync::operation::Timestamp;
 
 use super::{BAD, Frame, GOOD, ROWS_MAX, WAIT, show};

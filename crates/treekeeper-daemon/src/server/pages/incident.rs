@@ -3,7 +3,7 @@
 use treekeeper_app::service::{Answer, Query};
 use treekeeper_core::promotion::FailedChange;
 use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_core::status::ClusterStatus;
 
 use super::changes::ChangeView;
 use super::commit::Commit;

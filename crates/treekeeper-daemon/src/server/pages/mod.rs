@@ -36,7 +36,7 @@ use axum::http::StatusCode;
 use axum::response::{Html, IntoResponse, Response};
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::status::{
+use treekeeper_core::status::{
     ClusterCondition, ClusterStatus, Health, HealthState, Kind, SyncState, SyncStatus,
 };
 use treekeeper_model::code::Code;

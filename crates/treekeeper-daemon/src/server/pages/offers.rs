@@ -3,7 +3,7 @@
 use treekeeper_core::promotion::{CommitAction, CommitRequest, Facts};
 use treekeeper_core::report::actions::{FirstStep, StageActions};
 use treekeeper_core::report::progress::{CommitProgress, StageProgress};
-use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::Revision;
 use treekeeper_sync::access::Role;
 use treekeeper_sync::action::ActionKind;

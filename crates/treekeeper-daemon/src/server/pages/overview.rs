@@ -10,11 +10,11 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::hosts::{HostState, RolloutReport};
-use treekeeper_core::report::reading::HostReport;
-use treekeeper_core::report::status::{
-    Briefing, Busy, ClusterStatus, Condition, HEAL_WITHHELD, Kind, Summary,
-};
+use treekeeper_core::report::hosts::RolloutReport;
+use treekeeper_core::report::status::{Briefing, HEAL_WITHHELD};
+use treekeeper_core::status::hosts::HostState;
+use treekeeper_core::status::reading::HostReport;
+use treekeeper_core::status::{Busy, ClusterStatus, Condition, Kind, Summary};
 use treekeeper_model::code::Code;
 use treekeeper_model::utc;
 use treekeeper_sync::operation::Timestamp;
@@ -304,7 +304,7 @@ fn blockers(report: &ClusterStatus) -> (Vec<String>, Vec<String>) {
 
     let mut texts = Vec::new();
     let mut sides = Vec::new();
-    for reason in treekeeper_core::report::blockers::reasons(&poll.blockers) {
+    for reason in treekeeper_core::outcome::blockers::reasons(&poll.blockers) {
         // The page has already shown these.
         if [Code::STOPPED, Code::PINNED, Code::NOT_CONVERGED].contains(&reason.code)
             || (reason.code == Code::FAILED_COMMIT

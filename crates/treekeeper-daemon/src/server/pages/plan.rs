@@ -10,12 +10,12 @@ use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_app::inspect::places::SourceLines;
 use treekeeper_app::service::{Answer, Query as ClusterQuery};
+use treekeeper_core::outcome::blockers;
 use treekeeper_core::report::follow_up::planned_reloads;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::masked_plan::MaskedPlan;
 use treekeeper_core::report::status::capitalized;
-use treekeeper_core::report::{blockers, counted};
-use treekeeper_model::{Phrase, Revision};
+use treekeeper_model::{Phrase, Revision, counted};
 use treekeeper_sync::action::Step;
 
 use super::changes::{ChangeRange, Changes};

@@ -1,7 +1,8 @@
 //! A cluster's next steps as buttons beside their commands (`steps.html`), and the warnings of forms.
 
 use treekeeper_core::report::history::Commits;
-use treekeeper_core::report::status::{ClusterStatus, Condition, Kind, capitalized};
+use treekeeper_core::report::status::capitalized;
+use treekeeper_core::status::{ClusterStatus, Condition, Kind};
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::subjects::quoted_subject;
 use treekeeper_model::{CommandLine, ZnodePath, short_version};

@@ -19,7 +19,7 @@ use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::controller::{LastState, Membership, Promoter, Runtime, Source};
 use treekeeper_core::notification::Outbox;
 use treekeeper_core::promotion::{Branch, Member, Stage, Unavailable};
-use treekeeper_core::report::status::ClusterStatus;
+use treekeeper_core::status::ClusterStatus;
 use treekeeper_model::{OnDrift, Revision};
 use treekeeper_sync::exchange::agent::first;
 use treekeeper_sync::operation::Failure;

@@ -13,8 +13,8 @@ use treekeeper_core::controller::daemon::{self, Notice, Observer, ObserverTask, 
 use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::notification::{Content, Event, Sink, Subscription};
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::report::reading::Reading;
-use treekeeper_core::report::status::{ClusterStatus, Observations, Summary};
+use treekeeper_core::status::reading::Reading;
+use treekeeper_core::status::{ClusterStatus, Observations, Summary};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_sync::operation::{Outcome, Timestamp};

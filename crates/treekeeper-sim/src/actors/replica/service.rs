@@ -15,7 +15,7 @@ use treekeeper_core::problem::Problem;
 use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member, short_digest};
 use treekeeper_core::report;
 use treekeeper_core::report::conclusion::Conclusion;
-use treekeeper_core::report::drift::Compared;
+use treekeeper_core::status::drift::Compared;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
 use treekeeper_model::skipped::SkippedReplicas;

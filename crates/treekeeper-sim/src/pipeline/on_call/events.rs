@@ -6,7 +6,7 @@ use std::time::Duration;
 use memkeeper::database::Restored;
 use treekeeper_core::controller::Runtime as _;
 use treekeeper_core::promotion::VerdictState;
-use treekeeper_core::report::status::Kind;
+use treekeeper_core::status::Kind;
 use treekeeper_model::pauses::Hold;
 use treekeeper_sync::action::{Action, DrainBody, PauseBody, ResumeBody, RollbackBody};
 use treekeeper_sync::gate::Expected;

@@ -9,7 +9,7 @@ use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _, r
 use treekeeper_core::promotion::{LedgerChange, VerdictState};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::hint::Invocation;
-use treekeeper_core::report::status::{ClusterCondition, ClusterStatus, Kind};
+use treekeeper_core::status::{ClusterCondition, ClusterStatus, Kind};
 use treekeeper_model::Revision;
 use treekeeper_model::cluster::{Drained, RosterEntry};
 use treekeeper_model::pauses::{Hold, Pause};

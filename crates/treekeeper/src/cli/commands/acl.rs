@@ -6,8 +6,8 @@ use treekeeper_app::actor::actor;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::operate::harden::{Hardener, failure};
 use treekeeper_app::session::{on_session, on_writing_session};
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::Line;
-use treekeeper_core::report::exit::Exit;
 use treekeeper_core::znode_path::live_path;
 
 use crate::cli::global::Global;

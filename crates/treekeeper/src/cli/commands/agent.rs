@@ -8,7 +8,7 @@ use tokio::sync::mpsc;
 use treekeeper_app::Problem;
 use treekeeper_app::settings::agent::AgentSettings;
 use treekeeper_app::zk::SessionOptions;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::reply::Nothing;
 use treekeeper_daemon::agent::{self, Agent, Preview};
 use treekeeper_model::printable;

@@ -7,7 +7,7 @@ use std::time::Duration;
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::deploy::plan_file;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_sync::action::Deployer;
 

@@ -3,7 +3,7 @@
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::service::Query;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 
 use crate::cli::client::show;

@@ -10,10 +10,10 @@ use treekeeper_app::operate::create::{Creation, settled_cluster};
 use treekeeper_app::session::{on_session, on_writing_session};
 use treekeeper_app::settings::Settings;
 use treekeeper_app::{Problem, duration};
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::collections::{CollectionRow, CollectionState, CollectionsReport};
-use treekeeper_core::report::counted;
-use treekeeper_core::report::exit::Exit;
 use treekeeper_model::code::Code;
+use treekeeper_model::counted;
 use treekeeper_sync::solr::DeclaredCollection;
 
 use crate::cli::global::Global;

@@ -3,7 +3,7 @@
 use clap::Args;
 use clap_complete::Shell;
 use treekeeper_app::Problem;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 use crate::cli::reply::print_script;

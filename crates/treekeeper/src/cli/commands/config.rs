@@ -10,7 +10,7 @@ use treekeeper_app::Problem;
 use treekeeper_app::config::{self, ConfigReport, Origin, ValueReport};
 use treekeeper_app::service::check;
 use treekeeper_app::settings::fleet_settings::FleetSettings;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::printable;
 
 use crate::cli::global::{Global, flag_of};

@@ -16,8 +16,8 @@ use serde::Serialize;
 use treekeeper_app::authoring::validate::TreeFiles;
 use treekeeper_app::settings::Settings;
 use treekeeper_app::{Problem, git};
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::diagnostics;
-use treekeeper_core::report::exit::Exit;
 use treekeeper_model::{DesiredTree, printable, quoted};
 
 use crate::cli::global::Global;

@@ -3,9 +3,10 @@
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::doctor::{DoctorOptions, repository, zookeeper};
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::OutcomeWord;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::findings::{FindingsReport, Level};
-use treekeeper_core::report::reply::{OutcomeWord, Reply};
+use treekeeper_core::report::reply::Reply;
 use treekeeper_sync::operation::{Failure, Timestamp};
 
 use crate::cli::global::Global;

@@ -5,9 +5,10 @@
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_core::explain;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::OutcomeWord;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::page::{self, Catalogue, EntryReport, ExitPage};
-use treekeeper_core::report::reply::{OutcomeWord, Reply};
+use treekeeper_core::report::reply::Reply;
 use treekeeper_model::printable;
 
 use crate::cli::global::Global;

@@ -8,7 +8,7 @@ use treekeeper_app::promotion::wait::for_stage;
 use treekeeper_app::remote::parsed;
 use treekeeper_app::service::fleet;
 use treekeeper_app::{Problem, duration};
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_model::{Revision, listed, printable, quoted};
 

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use treekeeper_app::Problem;
 use treekeeper_app::service::Query;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_sync::action::{Action, DrainBody, HostBody};
 
 use crate::cli::action::ActionArgs;

@@ -7,8 +7,8 @@ use treekeeper_app::Problem;
 use treekeeper_app::authoring::edit::{ImportRequest, graft, import, import_place};
 use treekeeper_app::files::source_file::{rules_for, source_file};
 use treekeeper_app::service::ClusterService;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::diagnostics::{self, NOTHING_WRITTEN};
-use treekeeper_core::report::exit::Exit;
 
 use crate::cli::edit::edit;
 use crate::cli::flags::LockWait;

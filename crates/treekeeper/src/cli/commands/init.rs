@@ -13,11 +13,10 @@ use treekeeper_app::progress::Progress;
 use treekeeper_app::session::on_session;
 use treekeeper_app::settings::Settings;
 use treekeeper_core::adoption::{AdoptedSubtree, Form, Secret, Skipped, System, mount_existing, repository};
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::acl_rules::ExportedRules;
-use treekeeper_core::report::counted;
-use treekeeper_core::report::exit::Exit;
 use treekeeper_model::secrets::is_unsearchable;
-use treekeeper_model::{NAMED_MAX, ZnodePath, listed, printable};
+use treekeeper_model::{NAMED_MAX, ZnodePath, counted, listed, printable};
 use treekeeper_sync::solr::is_essential;
 
 use crate::cli::global::Global;

@@ -8,9 +8,8 @@ use clap_mangen::Man;
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::Problem;
-use treekeeper_core::report::counted;
-use treekeeper_core::report::exit::Exit;
-use treekeeper_model::printable;
+use treekeeper_core::outcome::exit::Exit;
+use treekeeper_model::{counted, printable};
 
 use crate::cli::global::Global;
 use crate::cli::reply::{print_ok, print_script};

@@ -56,7 +56,7 @@ pub mod validate;
 
 use clap::Subcommand;
 use treekeeper_app::Problem;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 
 use crate::cli::global::Global;
 

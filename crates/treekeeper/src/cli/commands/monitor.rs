@@ -7,7 +7,7 @@ use clap::Args;
 use treekeeper_app::service::{Format, Query, View};
 use treekeeper_app::session::on_session;
 use treekeeper_app::{Problem, duration, zk};
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::published::Published;
 use treekeeper_core::report::status::MonitorReport;
 #[cfg(feature = "agent")]

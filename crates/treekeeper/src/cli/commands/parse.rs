@@ -6,8 +6,8 @@ use std::sync::Arc;
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::files::source_file::{rules_for, source_file};
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::diagnostics;
-use treekeeper_core::report::exit::Exit;
 use treekeeper_core::report::reply::{Nothing, Reply};
 use treekeeper_sources::treefile;
 

@@ -6,7 +6,7 @@ use serde::Serialize;
 use treekeeper_app::Problem;
 use treekeeper_app::inspect::resolve;
 use treekeeper_app::session::on_session;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::absolute;
 use treekeeper_model::printable;
 

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use treekeeper_app::Problem;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::pauses::Hold;
 use treekeeper_sync::action::{Action, PauseBody, ResumeBody};

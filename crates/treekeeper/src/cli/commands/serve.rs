@@ -8,7 +8,7 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::Problem;
 use treekeeper_app::config::{MetricsKey, ServeKeys};
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_daemon::daemon::{self, Configuration, LoadedConfiguration, Log};
 use treekeeper_daemon::supervisor::Notice;
 use treekeeper_sync::reconciler::{Drift, Syncing};

@@ -10,7 +10,7 @@ use treekeeper_app::authoring::edit::{settable, setting};
 use treekeeper_app::files::file_error::FileError;
 use treekeeper_app::inspect::resolve;
 use treekeeper_app::session::on_session;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::absolute;
 
 use crate::cli::edit::{change, replace};

@@ -3,7 +3,7 @@
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::service::{Query, View};
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 
 use crate::cli::client::show;
 use crate::cli::global::Global;

@@ -2,7 +2,7 @@
 
 use clap::Args;
 use treekeeper_app::Problem;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_sync::action::Action;
 
 use crate::cli::action::ActionArgs;

@@ -3,7 +3,7 @@
 use clap::Args;
 use treekeeper_app::Problem;
 use treekeeper_app::service::{Preview, Query, SyncPreview};
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::hint::Scope;
 use treekeeper_sync::action::{Action, Deployer, SyncBody};
 

@@ -3,7 +3,7 @@
 use clap::{Args, Subcommand};
 use treekeeper_app::Problem;
 use treekeeper_app::settings::tokens;
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_sync::access::{Role, TokenHolder};
 
 use crate::cli::flags::choice;

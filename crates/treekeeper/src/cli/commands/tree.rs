@@ -6,11 +6,12 @@ use serde::Serialize;
 use treekeeper_app::Problem;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::session::on_session;
-use treekeeper_core::report::counted;
-use treekeeper_core::report::exit::Exit;
-use treekeeper_core::report::reply::{OutcomeWord, Reply};
+use treekeeper_core::outcome::OutcomeWord;
+use treekeeper_core::outcome::exit::Exit;
+use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::live_path;
 use treekeeper_model::code::Code;
+use treekeeper_model::counted;
 use treekeeper_model::remedy::Fix;
 use treekeeper_sources::treefile::PrintOptions;
 

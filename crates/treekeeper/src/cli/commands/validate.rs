@@ -6,8 +6,9 @@ use clap::{Args, ValueEnum};
 use treekeeper_app::Problem;
 use treekeeper_app::authoring::validate::TreeFiles;
 use treekeeper_app::authoring::worktree::nearest_tree;
-use treekeeper_core::report::exit::Exit;
-use treekeeper_core::report::reply::{OutcomeWord, Reply};
+use treekeeper_core::outcome::OutcomeWord;
+use treekeeper_core::outcome::exit::Exit;
+use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::{diagnostics, sarif};
 use treekeeper_sources::treefile::Label;
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use treekeeper_app::session::on_session;
 use treekeeper_app::{Problem, zk};
-use treekeeper_core::report::exit::Exit;
+use treekeeper_core::outcome::exit::Exit;
 use treekeeper_model::cluster::{HOSTS_PATH, RosterEntry};
 use treekeeper_model::{Text, Value, ZnodePath};
 use treekeeper_sync::exchange::remember_host;

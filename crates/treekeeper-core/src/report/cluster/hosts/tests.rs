@@ -1,7 +1,7 @@
 //! The table of hosts, as text.
 
 use treekeeper_model::cluster::{Drained, Fleet, HostsNode, Rollout};
-use treekeeper_model::{DataVersion, Observed, Text};
+use treekeeper_model::{ClusterVersion, DataVersion, Observed, Text};
 
 use super::*;
 use crate::observation::ClusterObservation;
@@ -130,8 +130,8 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
         panic!("no rollout")
     };
     rollout.skipped = vec!["db-1".to_owned()];
-    let drift = crate::report::drift::Drift::Known(Default::default());
-    let status = crate::report::reading::Reading::of(
+    let drift = crate::status::drift::Drift::Known(Default::default());
+    let status = crate::status::reading::Reading::of(
         ClusterObservation::without_records(reading.clone()),
         drift,
         Timestamp::UNIX_EPOCH,

@@ -1,10 +1,10 @@
 //! The one-sentence summary of a cluster's state.
 
-use treekeeper_model::cluster::{ClusterReading, Host, Phase};
+use treekeeper_model::cluster::{ClusterReading, Phase};
 use treekeeper_model::{ClusterVersion, printable};
 use treekeeper_sync::gate::{self, Blocker, HostConvergence, Policy};
 
-use crate::report::hosts::missing;
+use crate::status::hosts::missing;
 
 /// Summarizes the state of a cluster in one sentence.
 pub(super) fn sentence(cluster: &ClusterReading, convergence: &HostConvergence) -> String {
@@ -94,14 +94,4 @@ fn stop_sentence(cluster: &ClusterReading) -> String {
         several => format!(" {several} hosts report errors."),
     };
     format!("ALL STOP, {note}.{failing}")
-}
-
-/// Returns the version that hosts should run, unless the cluster is stopped, paused or broken.
-fn expected(cluster: &ClusterReading) -> Option<ClusterVersion> {
-    let version = cluster.version().ok()?;
-    (!matches!(version, ClusterVersion::Stop | ClusterVersion::Paused)).then_some(version)
-}
-
-pub(super) fn is_behind(host: &Host, cluster: &ClusterReading) -> bool {
-    expected(cluster).is_some_and(|expected| !host.runs(&expected))
 }

@@ -6,7 +6,7 @@ use treekeeper_sync::plan::Counts;
 
 use super::*;
 use crate::observation::ClusterObservation;
-use crate::report::drift::UnknownDrift;
+use crate::status::drift::UnknownDrift;
 
 fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {
     let data = format!("{{\"version\":{version}}}");

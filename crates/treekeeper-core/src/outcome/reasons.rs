@@ -1,12 +1,13 @@
 //! The word, the messages and the codes of an operation's outcome.
 
 use treekeeper_model::code::Code;
+use treekeeper_model::secrets::SecretNames;
+use treekeeper_sources::treefile::Diagnostic;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{LockHeld, Outcome, Receipt, Refusal, Stale};
 
-use crate::report::blockers::{Reason, reasons};
-use crate::report::diagnostics;
-use crate::report::reply::OutcomeWord;
+use crate::outcome::OutcomeWord;
+use crate::outcome::blockers::{Reason, reasons};
 
 pub(crate) fn word(outcome: &Outcome) -> OutcomeWord {
     match outcome {
@@ -35,7 +36,7 @@ pub(crate) fn sentences(receipt: &Receipt) -> Vec<String> {
         Outcome::Stale(stale) => vec![stale.message()],
         Outcome::LockHeld(held) => vec![held.to_string()],
         Outcome::Invalid(found) => {
-            let one_line = |found| diagnostics::in_one_line(found, &receipt.secrets);
+            let one_line = |found| in_one_line(found, &receipt.secrets);
             found.iter().map(one_line).collect()
         }
         Outcome::Failed(failure) | Outcome::Unknown(failure) => vec![failure.message.clone()],
@@ -84,4 +85,14 @@ pub fn needs_another_commit(outcome: &Outcome) -> bool {
         Outcome::Failed(failure) => failure.code.is_some_and(|code| OF_COMMITS.contains(&code)),
         _ => false,
     }
+}
+
+/// Returns a diagnostic as one line: place and message.
+pub fn in_one_line(found: &Diagnostic, secrets: &SecretNames) -> String {
+    let (line, column) = found.place();
+    format!(
+        "{}:{line}:{column}: {}",
+        found.primary.source.name,
+        found.masked_message(secrets)
+    )
 }

@@ -20,7 +20,7 @@ use super::condition::{Cause, Condition, FailedTree, Kind, NextCommit};
 use super::host_steps;
 use super::observations::HeldBack;
 use crate::promotion::{Rejection, Verdict, Wait};
-use crate::report::drift::UnknownDrift;
+use crate::status::drift::UnknownDrift;
 
 const FALSE_ALARM: &str = "if it was a false alarm, retry";
 const FIXED_ELSEWHERE: &str = "if the fix lies elsewhere or it was a false alarm, retry";

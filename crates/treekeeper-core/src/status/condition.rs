@@ -14,7 +14,7 @@ use treekeeper_sync::plan::Counts;
 use super::attempt::Attempt;
 use super::observations::HeldBack;
 use crate::promotion::{FailedChange, Verdict, Wait};
-use crate::report::drift::{Drift, UnknownDrift};
+use crate::status::drift::{Drift, UnknownDrift};
 
 /// A fact about a cluster that an operator should know. The variants are in the order of their next steps.
 #[derive(Clone, Debug, PartialEq, Eq, EnumDiscriminants)]

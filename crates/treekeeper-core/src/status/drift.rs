@@ -4,13 +4,11 @@ use std::fmt;
 
 use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
-use treekeeper_model::Revision;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
+use treekeeper_model::{Revision, counted};
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::Counts;
-
-use crate::report::and_acls;
 
 /// The measured drift of the live tree from the deployed commit.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
@@ -164,5 +162,13 @@ impl Compared {
             revision,
             meaning: cluster.state.state().and_then(|state| state.meaning.clone()),
         })
+    }
+}
+
+/// Returns `, 2 ACLs`, to follow other counts; nothing if there are none.
+pub(crate) fn and_acls(count: usize) -> String {
+    match count {
+        0 => String::new(),
+        count => format!(", {}", counted(count, "ACL")),
     }
 }

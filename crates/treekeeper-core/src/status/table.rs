@@ -4,8 +4,8 @@ use super::ClusterStatus;
 use super::condition::Condition;
 use super::condition::Kind::{self, *};
 use super::parts::{ClusterCondition, Health, HealthReason, Summary, SyncReason, SyncStatus};
+use crate::outcome::exit::Exit;
 use crate::promotion::Verdict;
-use crate::report::exit::Exit;
 
 /// The meaning of a condition in each view; `None` if it does not affect that view.
 struct Meaning {
@@ -118,7 +118,7 @@ impl ClusterStatus {
     }
 
     /// Returns the condition that determines the health.
-    pub(super) fn health_condition(&self) -> Option<&Condition> {
+    pub(crate) fn health_condition(&self) -> Option<&Condition> {
         self.first_of(HEALTH_RANKING)
     }
 

@@ -13,7 +13,7 @@ use treekeeper_sync::operation::Timestamp;
 use super::attempt::Attempt;
 use crate::observation::ClusterObservation;
 use crate::promotion::{ClusterDecision, FailedChange, StageEvents, SyncTarget, Wait};
-use crate::report::reading::Reading;
+use crate::status::reading::Reading;
 
 /// The facts about a cluster, as a command or a daemon has last observed them.
 ///
@@ -267,7 +267,7 @@ impl Observations {
     }
 
     /// Returns the commit that the stage has released, unless it is deployed.
-    pub(super) fn pending_release(&self) -> Option<&Revision> {
+    pub(crate) fn pending_release(&self) -> Option<&Revision> {
         let current = self.reading()?.reading().current();
         self.released
             .as_ref()

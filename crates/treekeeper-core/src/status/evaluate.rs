@@ -10,11 +10,11 @@ use treekeeper_sync::gate::{Blame, Blocker};
 
 use super::condition::{Cause, Condition, FailedTree, NextCommit};
 use super::observations::Observations;
+use crate::outcome::OutcomeWord;
 use crate::promotion::{Verdict, VerdictState};
-use crate::report::drift::{Drift, UnknownDrift};
-use crate::report::reading::Reading;
-use crate::report::reply::OutcomeWord;
-use crate::report::status::condition::BrokenHosts;
+use crate::status::condition::BrokenHosts;
+use crate::status::drift::{Drift, UnknownDrift};
+use crate::status::reading::Reading;
 
 /// Returns every condition that holds, in the order of their kinds.
 pub(super) fn conditions(known: &Observations) -> Vec<Condition> {

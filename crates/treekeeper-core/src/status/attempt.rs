@@ -7,8 +7,7 @@ use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::{Origin, OrphanReason};
 use treekeeper_sync::remedies::{Command, SyncCommand};
 
-use crate::report::reasons;
-use crate::report::reply::OutcomeWord;
+use crate::outcome::{OutcomeWord, reasons};
 
 /// A sync or a rollback that was tried or planned.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -1,0 +1,243 @@
+//! The status of a cluster: the conditions that follow from its observations, and the next steps that follow from them.
+//!
+//! Text, JSON, pages, the fleet, `monitor`, metrics, notifications and exit codes only render these two lists.
+
+mod attempt;
+mod condition;
+pub mod drift;
+mod evaluate;
+mod host_steps;
+pub mod hosts;
+pub mod next;
+mod observations;
+pub mod owed;
+mod parts;
+pub mod reading;
+mod table;
+
+use std::sync::Arc;
+
+pub use attempt::Attempt;
+pub use condition::{Cause, Condition, FailedTree, Kind};
+pub use observations::{Busy, GitFailure, HeldBack, Newest, Observations, RollbackPlan};
+pub use parts::{
+    ClusterCondition, Health, HealthReason, HealthState, Summary, SyncReason, SyncState, SyncStatus,
+};
+
+use jiff::Timestamp;
+use treekeeper_model::Revision;
+use treekeeper_model::code::Code;
+use treekeeper_sync::action::Step;
+use treekeeper_sync::gate::HostConvergence;
+
+use crate::promotion::{FailedChange, Verdict};
+use crate::status::drift::{Drift, UnknownDrift};
+use crate::status::hosts::MissingReport;
+use crate::status::reading::{HostReport, Reading};
+
+/// The status of a cluster.
+#[derive(Clone, Debug)]
+pub struct ClusterStatus {
+    pub known: Arc<Observations>,
+    /// Every condition that holds, in the order of [`Kind`].
+    pub conditions: Vec<Condition>,
+}
+
+impl ClusterStatus {
+    /// Returns the status that follows from these observations.
+    pub fn of(known: &Observations) -> ClusterStatus {
+        ClusterStatus {
+            conditions: evaluate::conditions(known),
+            known: Arc::new(known.clone()),
+        }
+    }
+
+    /// Returns the status after a change of its observations.
+    pub fn amended(&self, change: impl FnOnce(&mut Observations)) -> ClusterStatus {
+        let mut known = Observations::clone(&self.known);
+        change(&mut known);
+        ClusterStatus {
+            conditions: evaluate::conditions(&known),
+            known: Arc::new(known),
+        }
+    }
+
+    /// Returns the next steps, the safest first.
+    pub fn steps(&self) -> Vec<Step> {
+        next::steps(&self.conditions)
+    }
+
+    /// Returns the first condition of a kind.
+    pub fn find(&self, kind: Kind) -> Option<&Condition> {
+        self.conditions.iter().find(|condition| condition.kind() == kind)
+    }
+
+    /// Returns whether a condition of this kind holds.
+    pub fn has(&self, kind: Kind) -> bool {
+        self.find(kind).is_some()
+    }
+
+    /// Returns the failed commit that is live, if there is one.
+    pub fn failed_tree(&self) -> Option<&FailedTree> {
+        self.conditions.iter().find_map(Condition::failed_tree)
+    }
+
+    /// Returns the last good commit and the failed one, which may be live or rolled back.
+    pub fn failed_range(&self) -> Option<(&Revision, &Revision)> {
+        let judged = self
+            .reading()?
+            .ledger()
+            .and_then(|ledger| ledger.failed_range())
+            .map(|(since, failed)| (since, &failed.commit));
+        match self.failed_tree() {
+            Some(live) if judged.is_none_or(|(_, failed)| *failed != live.commit) => {
+                Some((live.last_good.as_ref()?, &live.commit))
+            }
+            _ => judged,
+        }
+    }
+
+    /// Returns whether the next commit is another one than the failed commit that was rolled back.
+    pub fn holds_successor(&self) -> bool {
+        self.verdict()
+            .is_some_and(|verdict| verdict.rolled_back_to.is_some() && Some(&verdict.commit) != self.target())
+    }
+
+    /// Returns the commits behind the failure, if they are known.
+    pub fn failed_change(&self) -> Option<&FailedChange> {
+        let range = self.failed_range()?;
+        let stored = self
+            .verdict()
+            .and_then(|verdict| verdict.change.as_deref())
+            .filter(|change| !change.commits.is_empty());
+        stored
+            .into_iter()
+            .chain(&self.known.change)
+            .find(|change| (&change.since, &change.failed) == range)
+    }
+
+    /// Returns the last reading.
+    pub fn reading(&self) -> Option<&Reading> {
+        self.known.reading()
+    }
+
+    /// Returns when the cluster was read.
+    pub fn observed_at(&self) -> Option<Timestamp> {
+        self.known.cluster.as_ref().map(|(_, at)| *at)
+    }
+
+    /// Returns the deployed commit.
+    pub fn commit(&self) -> Option<&Revision> {
+        self.reading()?.commit.as_ref()
+    }
+
+    /// Returns the newest commit, as it was last resolved.
+    pub fn target(&self) -> Option<&Revision> {
+        Some(&self.known.newest.as_ref()?.commit)
+    }
+
+    /// Returns the branch that syncs deploy, if it is known.
+    pub fn branch(&self) -> Option<&str> {
+        self.known
+            .branch
+            .as_deref()
+            .or_else(|| self.known.state()?.branch.as_deref())
+    }
+
+    /// Returns the drift.
+    pub fn drift(&self) -> &Drift {
+        self.reading()
+            .map_or(&Drift::Unknown(UnknownDrift::NothingDeployed), |reading| {
+                &reading.drift
+            })
+    }
+
+    /// Returns the verdict on the newest deployment.
+    pub fn verdict(&self) -> Option<&Verdict> {
+        self.reading()?.verdict.as_ref()
+    }
+
+    /// Returns the online hosts, sorted by name.
+    pub fn hosts(&self) -> &[HostReport] {
+        self.reading().map_or(&[], |reading| &reading.hosts)
+    }
+
+    /// Returns the hosts in the roster that are offline and not drained.
+    pub fn missing(&self) -> &[MissingReport] {
+        self.reading().map_or(&[], |reading| &reading.missing)
+    }
+
+    /// Returns why it is unknown whether the hosts have converged.
+    pub fn hosts_unknown(&self) -> Option<&str> {
+        self.reading()?.hosts_unknown.as_deref()
+    }
+
+    /// Returns why the last poll did not deploy the newest commit.
+    pub fn blockers(&self) -> &[String] {
+        self.known.obstacle().map_or(&[], |poll| &poll.reasons)
+    }
+
+    /// Returns the codes of those reasons.
+    pub fn codes(&self) -> &[Code] {
+        self.known.obstacle().map_or(&[], |poll| &poll.codes)
+    }
+
+    /// Returns whether this replica deploys, heals and notifies.
+    pub fn is_leader(&self) -> bool {
+        !self.known.is_standby && !self.has(Kind::Unreachable)
+    }
+
+    /// Returns the hosts' progress with the version.
+    pub fn convergence(&self) -> Option<&HostConvergence> {
+        self.reading().map(Reading::convergence)
+    }
+
+    /// Returns the daemon's current failures; safe to print.
+    pub fn problems(&self) -> Vec<String> {
+        let known = &self.known;
+        let git = known.git_failure.as_ref().map(|GitFailure { since, reason }| {
+            format!("git fetch has been failing since {since}: {reason}")
+        });
+        let heal = known
+            .heal_failure
+            .as_ref()
+            .map(|why| format!("self-healing failed: {why}"));
+
+        let compared = known
+            .cluster
+            .as_ref()
+            .and_then(|(cluster, _)| match &cluster.drift {
+                Drift::Unknown(
+                    why @ (UnknownDrift::Failed(_) | UnknownDrift::Removed(_) | UnknownDrift::Unplannable),
+                ) => Some(format!("the tree cannot be compared: {why}")),
+                _ => None,
+            });
+
+        let steps = known.cluster.iter().flat_map(|(reading, _)| {
+            // The first sentence is about the owed steps, which are no problem until an attempt ends without a
+            // verdict.
+            let is_running = reading.after_sync.owed.is_some() && !reading.after_sync.is_delayed;
+            reading.after_sync.sentences().skip(usize::from(is_running))
+        });
+        let ledger = known.observation().and_then(|it| it.records.ledger.fault());
+        let rejection_warning = self.find(Kind::Suspect).map(Condition::message);
+        let of_leader = known
+            .leader_git_failure
+            .as_ref()
+            .map(|(since, why)| format!("the leader's git fetch has been failing since {since}: {why}"));
+
+        [
+            known.reading().and_then(Reading::rewind_notice),
+            git,
+            of_leader,
+            heal,
+            compared,
+            ledger.map(ToString::to_string),
+            rejection_warning,
+        ]
+        .into_iter()
+        .flatten()
+        .chain(steps)
+        .collect()
+    }
+}

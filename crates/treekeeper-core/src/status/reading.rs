@@ -1,0 +1,220 @@
+//! One read of a cluster: versions, drift, hosts and the lock. `status` evaluates it.
+
+use std::sync::Arc;
+
+use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::Serialize;
+use treekeeper_model::cluster::{ClusterReading, Host, Meaning};
+use treekeeper_model::pauses::Pause;
+use treekeeper_model::rewind::REWOUND;
+use treekeeper_model::{ClusterVersion, RecordFault, Revision, Zxid};
+use treekeeper_sync::gate::HostConvergence;
+
+use super::drift::Drift;
+use super::hosts::{HostState, MissingReport, is_behind, missing};
+use super::owed::FollowUpReport;
+use crate::observation::ClusterObservation;
+use crate::promotion::{Ledger, Verdict, VerdictState};
+
+/// The state of a cluster at one read, with the facts that several views derive from it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Reading {
+    pub observation: Arc<ClusterObservation>,
+    /// The deployed commit.
+    pub commit: Option<Revision>,
+    /// Whether ALL STOP is set.
+    pub stopped: bool,
+    /// Whether hosts deploy nothing until the next sync has ended.
+    pub paused: bool,
+    /// The pauses of automatic syncs and self-healing that have not expired.
+    pub pauses: Vec<Pause>,
+    /// The verdict on the newest deployment.
+    pub verdict: Option<Verdict>,
+    pub after_sync: FollowUpReport,
+    pub drift: Drift,
+    pub ahead: Option<AheadReport>,
+    /// How the configuration reads the files, if the tree was deployed from them in another way.
+    pub files: Option<String>,
+    /// Sorted by name.
+    pub hosts: Vec<HostReport>,
+    /// Why it is unknown whether the hosts have converged.
+    pub hosts_unknown: Option<String>,
+    /// The hosts in the roster that are offline and not drained.
+    pub missing: Vec<MissingReport>,
+}
+
+/// How far the branch is ahead of the deployed commit.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct AheadReport {
+    pub commits: usize,
+    /// The newest commit of the branch.
+    #[schemars(with = "String")]
+    pub target: Revision,
+    /// When the branch was last fetched, in milliseconds since 1970.
+    pub asked_ms: i64,
+}
+
+/// A host.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, JsonSchema)]
+pub struct HostReport {
+    /// The name of the host's znode.
+    pub name: String,
+    /// The version that the host reports.
+    pub version: Option<String>,
+    /// Whether the host is not known to run the version that it should; also true if its `state` is `unknown`.
+    pub behind: bool,
+    pub state: HostState,
+    /// The error that the host reports.
+    pub error: Option<String>,
+    /// Why its agent cannot repair the deployed files.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub repair_error: Option<String>,
+}
+
+impl Reading {
+    /// Returns the report of a cluster.
+    pub fn of(observation: ClusterObservation, drift: Drift, now: Timestamp) -> Reading {
+        let ClusterObservation {
+            cluster,
+            records,
+            follow_ups,
+            ..
+        } = &observation;
+        let version = cluster.version();
+        let host = |host: &Host| HostReport {
+            name: host.name.clone(),
+            version: host.known_version().map(ToString::to_string),
+            behind: is_behind(host, cluster),
+            state: HostState::of(host, cluster),
+            error: host.error.clone(),
+            repair_error: host.truncated_repair_error(),
+        };
+        let pauses = records
+            .pauses
+            .partial()
+            .into_iter()
+            .flat_map(|pauses| pauses.lasting(now));
+        let pauses: Vec<Pause> = pauses.cloned().collect();
+
+        Reading {
+            commit: cluster.deployed(),
+            stopped: version == Ok(ClusterVersion::Stop),
+            paused: version == Ok(ClusterVersion::Paused),
+            pauses,
+            verdict: shown_verdict(&observation),
+            after_sync: FollowUpReport::of(follow_ups, cluster.current().as_ref()),
+            drift,
+            ahead: None,
+            files: None,
+            hosts: cluster.hosts.iter().map(host).collect(),
+            hosts_unknown: cluster.host_fault_summary(),
+            missing: missing(cluster),
+            observation: Arc::new(observation),
+        }
+    }
+
+    /// Returns the version that hosts should run, if `/hosts` can be read.
+    pub fn version(&self) -> Option<String> {
+        self.reading().version().ok().map(|version| version.to_string())
+    }
+
+    /// Returns the znodes that ACLs forbid reading.
+    pub(crate) fn denied(&self) -> Vec<String> {
+        let records = self
+            .observation
+            .record_faults()
+            .into_iter()
+            .filter(|fault| fault.is_denied());
+        self.reading()
+            .denied
+            .iter()
+            .chain(records.map(RecordFault::path))
+            .map(|path| path.as_str().to_owned())
+            .collect()
+    }
+
+    /// Returns the hosts' progress with the version.
+    pub fn convergence(&self) -> &HostConvergence {
+        &self.observation.convergence
+    }
+
+    /// Returns the notice of a restore of ZooKeeper, for as long as one of its pauses lasts.
+    pub(crate) fn rewind_notice(&self) -> Option<String> {
+        let pause = self.pauses.iter().find(|pause| pause.is_of_a_rewind())?;
+        Some(format!(
+            "history rewound at {}: {REWOUND}, so later syncs, verdicts and approvals are lost",
+            pause.at
+        ))
+    }
+
+    /// Returns the verdicts and approvals, if the cluster is watched and they are known.
+    pub fn ledger(&self) -> Option<&Arc<Ledger>> {
+        self.observation.known_verdicts()
+    }
+
+    /// Adds how this configuration reads the files of a commit, if the tree was deployed from them in another way: a
+    /// sync of it is refused, also at the same commit.
+    pub fn with_files(self, ours: Option<&Meaning>) -> Reading {
+        let state = self.observation.cluster.state.state();
+        let differs = ours.and_then(|ours| Some((state?.other_meaning(ours)?, ours)));
+        let files = differs.map(|(recorded, ours)| {
+            let (recorded, ours) = recorded.against(ours);
+            format!("the tree was deployed from {recorded}, but this configuration reads {ours}")
+        });
+        Reading { files, ..self }
+    }
+
+    /// Returns a transaction that the reading includes; it may include later ones.
+    pub fn zxid(&self) -> Option<Zxid> {
+        self.observation.cluster.hosts_node.as_ref()?.zxid
+    }
+
+    /// Returns the verdict on the cluster's commit if that has failed, or on the commit whose rollback has not helped.
+    pub fn failure(&self) -> Option<&Verdict> {
+        let verdict = self
+            .verdict
+            .as_ref()
+            .filter(|it| it.state == VerdictState::Failed);
+        verdict.filter(|it| {
+            Some(&it.commit) == self.observation.cluster.current().as_ref() || it.still_unhealthy.is_some()
+        })
+    }
+
+    /// Returns whether a sync has batches left.
+    pub fn is_applying(&self) -> bool {
+        self.observation.cluster.state.is_applying()
+    }
+
+    /// Returns whether `/hosts` or the state cannot be understood.
+    pub(crate) fn is_broken(&self) -> bool {
+        self.observation.cluster.version().is_err() || self.observation.cluster.state.fault().is_some()
+    }
+
+    /// Returns whether hosts are told to run something other than the deployed commit.
+    pub(crate) fn names_another_version(&self) -> bool {
+        let named = self
+            .observation
+            .cluster
+            .version()
+            .ok()
+            .and_then(|version| version.revision());
+        !self.stopped && !self.paused && self.commit.is_some() && named != self.observation.cluster.deployed()
+    }
+
+    /// Returns the reading that the report is based on.
+    pub fn reading(&self) -> &ClusterReading {
+        &self.observation.cluster
+    }
+}
+
+/// Returns the verdict on the newest deployment, with the unreadable hosts that it waits for.
+fn shown_verdict(observation: &ClusterObservation) -> Option<Verdict> {
+    // Without the state, it is unknown which deployment is the newest.
+    observation.cluster.state.known().ok()?;
+    let mut verdict = observation.known_verdicts()?.latest()?.clone();
+    if verdict.state == VerdictState::Watching && verdict.failures == 0 && verdict.differs.is_none() {
+        verdict.differs = observation.cluster.host_fault_summary();
+    }
+    Some(verdict)
+}

@@ -17,9 +17,9 @@ use treekeeper_sync::reconciler::{Heals, StoredHeals};
 
 use crate::promotion::{ClusterBlocker, ClusterHealth, Ledger, WatchRules};
 
-/// The state of a cluster, apart from its managed tree.
+/// A [`ClusterReading`] with the lock and the other records: everything but the managed tree.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct ClusterObservation {
+pub struct ReadingWithRecords {
     pub cluster: ClusterReading,
     pub convergence: HostConvergence,
     /// The queue of the lock, starting with its holder.
@@ -43,10 +43,10 @@ pub struct Records {
     pub deletions: i64,
 }
 
-impl ClusterObservation {
+impl ReadingWithRecords {
     /// Returns the observation of a cluster that has only the znodes of this reading.
-    pub fn without_records(cluster: ClusterReading) -> ClusterObservation {
-        ClusterObservation {
+    pub fn without_records(cluster: ClusterReading) -> ReadingWithRecords {
+        ReadingWithRecords {
             convergence: HostConvergence::of(&cluster, &HostRules::default(), Timestamp::UNIX_EPOCH),
             cluster,
             contenders: Vec::new(),

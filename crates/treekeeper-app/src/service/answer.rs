@@ -18,7 +18,7 @@ use treekeeper_core::report::reading::Rows;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::report::status::MonitorReport;
 use treekeeper_core::report::znode::{LevelReport, SearchReport};
-use treekeeper_core::status::{ClusterStatus, Observations};
+use treekeeper_core::status::{ClusterStatus, StatusInputs};
 use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{ZnodePath, printable_json};
 use treekeeper_sync::operation::Timestamp;
@@ -142,9 +142,9 @@ impl StatusAnswer {
     }
 
     pub(super) fn unreachable(problem: Problem) -> StatusAnswer {
-        let known = Observations {
+        let known = StatusInputs {
             outage: Some(problem.message().to_owned()),
-            ..Observations::default()
+            ..StatusInputs::default()
         };
         StatusAnswer {
             problem: Some(problem),

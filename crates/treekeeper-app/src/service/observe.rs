@@ -7,8 +7,8 @@ use treekeeper_core::admission::{SyncRequest, Trigger};
 use treekeeper_core::controller::{Service, deploy, foresight};
 use treekeeper_core::promotion::{Facts, SyncTarget};
 use treekeeper_core::status::drift::{Compared, Drift, UnknownDrift};
-use treekeeper_core::status::reading::{AheadReport, Reading};
-use treekeeper_core::status::{Attempt, ClusterStatus, GitFailure, Observations};
+use treekeeper_core::status::reading::{AheadReport, ReadingWithDrift};
+use treekeeper_core::status::{Attempt, ClusterStatus, GitFailure, StatusInputs};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Revision, whole_seconds};
@@ -61,17 +61,17 @@ impl ClusterService {
         timeout: Option<Duration>,
         run: &mut Run<'_>,
     ) -> Result<StatusAnswer, Problem> {
-        let mut known = Observations {
+        let mut known = StatusInputs {
             // Unlike a daemon, a command has no further observations to wait for.
             is_complete: true,
-            ..Observations::default()
+            ..StatusInputs::default()
         };
         let at = whole_seconds(Timestamp::now());
         let mut reading = match unless(run.cancel, self.read_cluster(run.connection.session())).await {
             Ok(reading) => reading,
             Err(problem) => return Ok(StatusAnswer::unreachable(problem)),
         };
-        self.observe_branch(reading.reading(), &mut known).await;
+        self.observe_branch(reading.cluster(), &mut known).await;
         if fetch == Fetch::First && self.has_repository && self.newest.is_none() {
             engine::resolve(self.repository()?.source(None), run.cancel).await?;
         }
@@ -89,7 +89,7 @@ impl ClusterService {
             cancel: &cancel,
         };
 
-        let (drift, warnings) = self.measure(reading.reading(), &mut limited).await;
+        let (drift, warnings) = self.measure(reading.cluster(), &mut limited).await;
         known.drift_at = matches!(drift, Drift::Known(_)).then_some(at);
         reading.drift = match drift {
             Drift::Unknown(UnknownDrift::Failed(_))
@@ -136,10 +136,10 @@ impl ClusterService {
     pub(super) async fn incident(&self, run: &mut Run<'_>) -> Option<ClusterStatus> {
         let observe = async {
             let reading = self.read_cluster(run.connection.session()).await.ok()?;
-            let mut known = Observations {
+            let mut known = StatusInputs {
                 is_complete: true,
                 cluster: Some((reading, Timestamp::now())),
-                ..Observations::default()
+                ..StatusInputs::default()
             };
             if self.stage().is_some() {
                 self.observe_fleet(None, &mut known, run.cancel).await;
@@ -157,11 +157,11 @@ impl ClusterService {
     async fn observe_fleet(
         &self,
         tip: Option<&Revision>,
-        known: &mut Observations,
+        known: &mut StatusInputs,
         cancel: &CancellationToken,
     ) -> Option<SyncTarget> {
         let gates = self.gates.as_ref()?;
-        let current = known.reading()?.reading().current();
+        let current = known.reading()?.cluster().current();
         let facts = match tip.or(current.as_ref()) {
             Some(newest) if self.stage().is_some() => gates.fleet.facts(Some(newest), cancel).await.ok()?,
             _ => Facts {
@@ -192,7 +192,7 @@ impl ClusterService {
         Some(Meaning::new(repository.path(), rules.overlay).with_mounts(rules.mounts.clone()))
     }
 
-    pub(super) async fn read_cluster(&self, session: &Session) -> Result<Reading, Problem> {
+    pub(super) async fn read_cluster(&self, session: &Session) -> Result<ReadingWithDrift, Problem> {
         self.health()?;
         let rules = self.rules();
         let mut observation = status::observe(session, &rules).await?;
@@ -203,7 +203,7 @@ impl ClusterService {
             memory.compare(&mut observation.cluster);
         }
 
-        let report = Reading::of(
+        let report = ReadingWithDrift::of(
             observation,
             Drift::Unknown(UnknownDrift::NotCompared),
             Timestamp::now(),
@@ -212,7 +212,7 @@ impl ClusterService {
     }
 
     /// Records the branch that syncs deploy, and whether a clone has other commits checked out.
-    async fn observe_branch(&self, cluster: &ClusterReading, known: &mut Observations) {
+    async fn observe_branch(&self, cluster: &ClusterReading, known: &mut StatusInputs) {
         let Ok(repository) = self.repository() else {
             return;
         };
@@ -255,8 +255,8 @@ impl ClusterService {
 
     /// Returns how far the branch is ahead, according to the last known tip of the remote. Fetches if the cluster shows
     /// that tip to be outdated.
-    async fn ahead(&self, reading: &Reading, fetch: Fetch, run: &Run<'_>) -> Option<AheadReport> {
-        let cluster = reading.reading();
+    async fn ahead(&self, reading: &ReadingWithDrift, fetch: Fetch, run: &Run<'_>) -> Option<AheadReport> {
+        let cluster = reading.cluster();
         let repository = self.repository().ok()?;
         // This compares with the tip of the last fetch, without contacting the remote.
         let noted = async || {
@@ -293,7 +293,7 @@ impl ClusterService {
     async fn plan_newest_commit(
         &self,
         ahead: Option<AheadReport>,
-        known: &mut Observations,
+        known: &mut StatusInputs,
         run: &mut Run<'_>,
     ) {
         let noted = ahead.as_ref().map(|ahead| ahead.target.clone());
@@ -363,5 +363,5 @@ async fn is_overtaken(status: &ClusterStatus, run: &Run<'_>) -> bool {
         .cancel
         .run_until_cancelled(zk::read_cluster(run.connection.session(), Depth::Versions))
         .await;
-    matches!(now, Some(Ok(now)) if progress(&now) != progress(before.reading()))
+    matches!(now, Some(Ok(now)) if progress(&now) != progress(before.cluster()))
 }

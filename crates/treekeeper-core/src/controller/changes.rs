@@ -6,7 +6,7 @@ use strum::{IntoStaticStr, VariantArray};
 use treekeeper_sync::operation::Timestamp;
 
 use crate::status::ClusterStatus;
-use crate::status::reading::Reading;
+use crate::status::reading::ReadingWithDrift;
 
 /// A part of the published state.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, IntoStaticStr, VariantArray)]
@@ -33,11 +33,11 @@ impl Topic {
                 (
                     old.hosts(),
                     old.hosts_unknown(),
-                    old.reading().and_then(Reading::version),
+                    old.reading().and_then(ReadingWithDrift::version),
                 ) != (
                     new.hosts(),
                     new.hosts_unknown(),
-                    new.reading().and_then(Reading::version),
+                    new.reading().and_then(ReadingWithDrift::version),
                 )
             }
             Topic::History => old.commit() != new.commit(),
@@ -91,7 +91,7 @@ impl Changes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::status::Observations;
+    use crate::status::StatusInputs;
 
     #[test]
     fn a_reader_learns_what_changed_since_it_read() {
@@ -111,7 +111,7 @@ mod tests {
 
     #[test]
     fn a_report_that_is_only_younger_changes_nothing() {
-        let old = ClusterStatus::of(&Observations::default());
+        let old = ClusterStatus::of(&StatusInputs::default());
         let new = old.amended(|known| known.drift_at = Some(Timestamp::UNIX_EPOCH));
         assert_eq!(Topic::differing(&old, &new), []);
         let commit = treekeeper_model::Revision::parse(&"feed".repeat(10)).unwrap();

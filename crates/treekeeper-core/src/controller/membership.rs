@@ -11,7 +11,7 @@ use super::runtime::Runtime;
 use super::source::Source;
 use super::store::status;
 use crate::admission::ServiceRules;
-use crate::observation::ClusterObservation;
+use crate::observation::ReadingWithRecords;
 use crate::problem::Problem;
 use crate::promotion::{Facts, StageRecord};
 
@@ -43,7 +43,7 @@ impl Membership {
         membership: Option<&Membership>,
         session: &impl ClusterClient,
         rules: &ServiceRules,
-    ) -> Result<ClusterObservation, Problem> {
+    ) -> Result<ReadingWithRecords, Problem> {
         let Some(Membership { name, promoter, .. }) = membership else {
             return status::observe(session, rules).await;
         };

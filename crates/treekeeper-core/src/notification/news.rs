@@ -17,7 +17,7 @@ use super::{Event, TEXT_MAX, shown};
 use crate::promotion::VerdictState;
 use crate::report::fleet::{approval_required, stage_stuck};
 use crate::status::drift::Drift;
-use crate::status::reading::Reading;
+use crate::status::reading::ReadingWithDrift;
 use crate::status::{ClusterStatus, Kind, Summary};
 
 /// The most failing hosts that are remembered by name.
@@ -195,7 +195,7 @@ impl NotifiedState {
 
     /// Returns the sentence about the `[[allow]]` entries of a new deployment, and records them as notified.
     fn of_allowances(&mut self, report: &ClusterStatus) -> Option<String> {
-        let cluster = report.reading()?.reading();
+        let cluster = report.reading()?.cluster();
         let notified = self.allowed.take();
         let used = cluster
             .state
@@ -278,7 +278,7 @@ impl NotifiedState {
 
     /// Returns the messages about new failures of reloads and commands, and records them as notified.
     fn of_steps(&mut self, report: &ClusterStatus) -> Vec<String> {
-        let Some(Reading {
+        let Some(ReadingWithDrift {
             after_sync: steps, ..
         }) = report.reading()
         else {

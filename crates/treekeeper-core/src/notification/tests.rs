@@ -8,10 +8,10 @@ use treekeeper_sync::plan::Counts;
 use treekeeper_sync::remedies::Command;
 
 use super::*;
-use crate::observation::ClusterObservation;
+use crate::observation::ReadingWithRecords;
 use crate::status::drift::Drift;
-use crate::status::reading::Reading;
-use crate::status::{Attempt, ClusterStatus, GitFailure, Observations};
+use crate::status::reading::ReadingWithDrift;
+use crate::status::{Attempt, ClusterStatus, GitFailure, StatusInputs};
 
 const OLD: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEW: &str = "feed1234feed1234feed1234feed1234feed1234";
@@ -22,26 +22,26 @@ fn now() -> Timestamp {
 }
 
 /// A cluster that is as deployed.
-fn report(commit: &str) -> Observations {
+fn report(commit: &str) -> StatusInputs {
     with_hosts(Some(commit), Vec::new())
 }
 
 /// A cluster with this version, which is `None` for ALL STOP.
-fn with_hosts(version: Option<&str>, hosts: Vec<Host>) -> Observations {
+fn with_hosts(version: Option<&str>, hosts: Vec<Host>) -> StatusInputs {
     let data = serde_json::json!({ "version": version }).to_string();
     let cluster = ClusterReading {
         hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
         hosts,
         ..ClusterReading::never_synced()
     };
-    let reading = Reading::of(
-        ClusterObservation::without_records(cluster),
+    let reading = ReadingWithDrift::of(
+        ReadingWithRecords::without_records(cluster),
         Drift::Known(Counts::default()),
         now(),
     );
-    let mut known = Observations {
+    let mut known = StatusInputs {
         cluster: Some((reading, now())),
-        ..Observations::default()
+        ..StatusInputs::default()
     };
     poll(&mut known, version.unwrap_or_default(), Outcome::InSync);
     known
@@ -57,11 +57,11 @@ fn host(name: &str, commit: &str, error: Option<&str>) -> Host {
     }
 }
 
-fn reading(known: &mut Observations) -> &mut Reading {
+fn reading(known: &mut StatusInputs) -> &mut ReadingWithDrift {
     &mut known.cluster.as_mut().unwrap().0
 }
 
-fn poll(known: &mut Observations, commit: &str, outcome: Outcome) {
+fn poll(known: &mut StatusInputs, commit: &str, outcome: Outcome) {
     let receipt = Receipt {
         outcome,
         revision: Revision::parse(commit),
@@ -100,7 +100,7 @@ fn forge(until: Until) -> Sink {
 }
 
 /// Shows a state to an outbox, takes the messages for this sink out of it, and returns them as lines.
-fn said(outbox: &mut Outbox, sink: &Sink, report: &Observations) -> String {
+fn said(outbox: &mut Outbox, sink: &Sink, report: &StatusInputs) -> String {
     outbox.observe(&ClusterStatus::of(report), now(), "x", std::slice::from_ref(sink));
     // The next leader reads the same outbox.
     *outbox = Outbox::read(&outbox.data());
@@ -120,7 +120,7 @@ fn said(outbox: &mut Outbox, sink: &Sink, report: &Observations) -> String {
 #[test]
 fn every_event_is_said_once_when_it_begins() {
     let (mut outbox, sink) = (Outbox::default(), people());
-    let mut said = |report: &Observations| {
+    let mut said = |report: &StatusInputs| {
         let first = said(&mut outbox, &sink, report);
         assert_eq!(said(&mut outbox, &sink, report), "", "nothing is new");
         first
@@ -196,7 +196,7 @@ fn what_is_not_known_is_neither_new_nor_over() {
     let (mut outbox, sink) = (Outbox::default(), people());
     let state = with_hosts(None, Vec::new());
     said(&mut outbox, &sink, &state);
-    let unknown = Observations::default();
+    let unknown = StatusInputs::default();
     assert_eq!(said(&mut outbox, &sink, &unknown), "");
     assert_eq!(said(&mut outbox, &sink, &state), "");
 }
@@ -204,7 +204,7 @@ fn what_is_not_known_is_neither_new_nor_over() {
 #[test]
 fn a_commit_has_a_status_until_its_last_word() {
     let (mut outbox, sink) = (Outbox::default(), forge(Until::Converged));
-    let mut said = |report: &Observations| said(&mut outbox, &sink, report);
+    let mut said = |report: &StatusInputs| said(&mut outbox, &sink, report);
     let mut state = report(OLD);
     insta::assert_snapshot!(said(&state), @"0def Success: Deployed.");
     poll(&mut state, NEW, Outcome::Planned);

@@ -12,7 +12,7 @@ use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 use treekeeper_sync::plan::Counts;
 
 use super::attempt::Attempt;
-use super::observations::HeldBack;
+use super::inputs::HeldBack;
 use crate::promotion::{FailedChange, Verdict, Wait};
 use crate::status::drift::{Drift, UnknownDrift};
 

@@ -9,15 +9,15 @@ use treekeeper_model::{ClusterVersion, Revision};
 use treekeeper_sync::gate::{Blame, Blocker};
 
 use super::condition::{Cause, Condition, FailedTree, NextCommit};
-use super::observations::Observations;
+use super::inputs::StatusInputs;
 use crate::outcome::OutcomeWord;
 use crate::promotion::{Verdict, VerdictState};
 use crate::status::condition::BrokenHosts;
 use crate::status::drift::{Drift, UnknownDrift};
-use crate::status::reading::Reading;
+use crate::status::reading::ReadingWithDrift;
 
 /// Returns every condition that holds, in the order of their kinds.
-pub(super) fn conditions(known: &Observations) -> Vec<Condition> {
+pub(super) fn conditions(known: &StatusInputs) -> Vec<Condition> {
     let mut all = match (&known.outage, known.reading()) {
         (None, None) => vec![Condition::Starting],
         (Some(why), _) => vec![Condition::Unreachable(why.clone())],
@@ -34,7 +34,7 @@ pub(super) fn conditions(known: &Observations) -> Vec<Condition> {
 
     // Losing ZooKeeper ends none of these.
     if let Some(reading) = known.reading().filter(|reading| reading.stopped) {
-        all.push(Condition::Stopped(reading.reading().stop_note().cloned()));
+        all.push(Condition::Stopped(reading.cluster().stop_note().cloned()));
     } else if known.is_stop_due {
         all.push(Condition::StopDue);
     }
@@ -55,8 +55,8 @@ pub(super) fn conditions(known: &Observations) -> Vec<Condition> {
 }
 
 /// Returns the pauses, the pin, the lock, and an incomplete sync.
-fn holds(reading: &Reading) -> Vec<Condition> {
-    let cluster = reading.reading();
+fn holds(reading: &ReadingWithDrift) -> Vec<Condition> {
+    let cluster = reading.cluster();
     let mut all = Vec::from_iter(cluster.pin().cloned().map(Condition::Pinned));
     if reading.is_applying() {
         all.push(Condition::Applying {
@@ -89,8 +89,8 @@ fn holds(reading: &Reading) -> Vec<Condition> {
 }
 
 /// Returns the failures of the live commit, and of a newer one that was rolled back.
-fn failures(known: &Observations, reading: &Reading) -> Vec<Condition> {
-    let current = reading.reading().current();
+fn failures(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
+    let current = reading.cluster().current();
     let on_hosts = reading
         .convergence()
         .failure
@@ -131,7 +131,7 @@ fn failures(known: &Observations, reading: &Reading) -> Vec<Condition> {
                 .filter(|plan| plan.attempt.commit == last_good && plan.holds_for(reading))
                 .map(|plan| Arc::clone(&plan.attempt)),
             last_good,
-            is_first: is_first_deployment(reading.reading(), commit),
+            is_first: is_first_deployment(reading.cluster(), commit),
             hosts: Box::new(reading.convergence().clone()),
             stage: reading
                 .ledger()
@@ -189,7 +189,7 @@ fn is_first_deployment(cluster: &ClusterReading, commit: &Revision) -> bool {
 }
 
 /// Returns why the hosts have not converged, unless the commit is at fault.
-fn hosts(reading: &Reading) -> Vec<Condition> {
+fn hosts(reading: &ReadingWithDrift) -> Vec<Condition> {
     let hosts = reading.convergence();
     let mut all = Vec::from_iter(broken_hosts(reading).map(Condition::HostsBroken));
     if hosts.is_waiting() {
@@ -210,8 +210,8 @@ fn hosts(reading: &Reading) -> Vec<Condition> {
 }
 
 /// Returns the hosts whose failure is their own.
-fn broken_hosts(reading: &Reading) -> Option<BrokenHosts> {
-    let cluster = reading.reading();
+fn broken_hosts(reading: &ReadingWithDrift) -> Option<BrokenHosts> {
+    let cluster = reading.cluster();
     let hosts = reading.convergence();
     let failure = hosts
         .failure
@@ -230,7 +230,7 @@ fn broken_hosts(reading: &Reading) -> Option<BrokenHosts> {
 }
 
 /// Returns what the deployment still waits for, and the evidence that cannot be read.
-fn progress(known: &Observations, reading: &Reading) -> Vec<Condition> {
+fn progress(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
     let mut all = Vec::from_iter(known.unread().map(Condition::UnreadRecord));
     if reading.is_broken() {
         all.push(Condition::Broken);
@@ -239,7 +239,7 @@ fn progress(known: &Observations, reading: &Reading) -> Vec<Condition> {
         .observation
         .follow_ups
         .known_owed()
-        .zip(reading.reading().current())
+        .zip(reading.cluster().current())
         && owed.attempt.is_some()
         && owed
             .reloads()
@@ -279,7 +279,7 @@ fn progress(known: &Observations, reading: &Reading) -> Vec<Condition> {
 }
 
 /// Returns why the cluster does not have the commit that it should have.
-fn commits(known: &Observations, reading: &Reading) -> Vec<Condition> {
+fn commits(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
     let mut all = Vec::from_iter(next_commit(known, reading));
     all.extend(reading.files.clone().map(Condition::OtherFiles));
     all.extend(known.held_back.iter().cloned().map(Condition::HeldBack));
@@ -296,7 +296,7 @@ fn commits(known: &Observations, reading: &Reading) -> Vec<Condition> {
 }
 
 /// Returns why the commit of the last poll is not deployed.
-fn next_commit(known: &Observations, reading: &Reading) -> Option<Condition> {
+fn next_commit(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Condition> {
     let is_behind = known.is_behind();
     let next = NextCommit {
         commit: known.newest.as_ref().map(|newest| newest.commit.clone()),
@@ -322,7 +322,7 @@ fn next_commit(known: &Observations, reading: &Reading) -> Option<Condition> {
 
     Some(if is_behind && poll.codes.contains(&Code::PROMOTION) {
         Condition::Withheld(next)
-    } else if reading.reading().pin().is_some() {
+    } else if reading.cluster().pin().is_some() {
         Condition::BlockedByPin(next)
     } else if is_only_stopped {
         Condition::BlockedByStop(next)
@@ -334,7 +334,7 @@ fn next_commit(known: &Observations, reading: &Reading) -> Option<Condition> {
 }
 
 /// Returns why the tree is not known to be that of the deployed commit.
-fn tree(known: &Observations, reading: &Reading) -> Vec<Condition> {
+fn tree(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
     let mut all = Vec::new();
     match &reading.drift {
         Drift::Known(counts) if reading.drift.is_found() => {
@@ -346,7 +346,7 @@ fn tree(known: &Observations, reading: &Reading) -> Vec<Condition> {
             all.push(Condition::Drifted {
                 counts: *counts,
                 repairable: if is_plain {
-                    reading.reading().current()
+                    reading.cluster().current()
                 } else {
                     None
                 },

@@ -8,8 +8,8 @@ pub mod drift;
 mod evaluate;
 mod host_steps;
 pub mod hosts;
+mod inputs;
 pub mod next;
-mod observations;
 pub mod owed;
 mod parts;
 pub mod reading;
@@ -19,7 +19,7 @@ use std::sync::Arc;
 
 pub use attempt::Attempt;
 pub use condition::{Cause, Condition, FailedTree, Kind};
-pub use observations::{Busy, GitFailure, HeldBack, Newest, Observations, RollbackPlan};
+pub use inputs::{Busy, GitFailure, HeldBack, Newest, RollbackPlan, StatusInputs};
 pub use parts::{
     ClusterCondition, Health, HealthReason, HealthState, Summary, SyncReason, SyncState, SyncStatus,
 };
@@ -33,19 +33,19 @@ use treekeeper_sync::gate::HostConvergence;
 use crate::promotion::{FailedChange, Verdict};
 use crate::status::drift::{Drift, UnknownDrift};
 use crate::status::hosts::MissingReport;
-use crate::status::reading::{HostReport, Reading};
+use crate::status::reading::{HostReport, ReadingWithDrift};
 
 /// The status of a cluster.
 #[derive(Clone, Debug)]
 pub struct ClusterStatus {
-    pub known: Arc<Observations>,
+    pub known: Arc<StatusInputs>,
     /// Every condition that holds, in the order of [`Kind`].
     pub conditions: Vec<Condition>,
 }
 
 impl ClusterStatus {
     /// Returns the status that follows from these observations.
-    pub fn of(known: &Observations) -> ClusterStatus {
+    pub fn of(known: &StatusInputs) -> ClusterStatus {
         ClusterStatus {
             conditions: evaluate::conditions(known),
             known: Arc::new(known.clone()),
@@ -53,8 +53,8 @@ impl ClusterStatus {
     }
 
     /// Returns the status after a change of its observations.
-    pub fn amended(&self, change: impl FnOnce(&mut Observations)) -> ClusterStatus {
-        let mut known = Observations::clone(&self.known);
+    pub fn amended(&self, change: impl FnOnce(&mut StatusInputs)) -> ClusterStatus {
+        let mut known = StatusInputs::clone(&self.known);
         change(&mut known);
         ClusterStatus {
             conditions: evaluate::conditions(&known),
@@ -117,7 +117,7 @@ impl ClusterStatus {
     }
 
     /// Returns the last reading.
-    pub fn reading(&self) -> Option<&Reading> {
+    pub fn reading(&self) -> Option<&ReadingWithDrift> {
         self.known.reading()
     }
 
@@ -189,7 +189,7 @@ impl ClusterStatus {
 
     /// Returns the hosts' progress with the version.
     pub fn convergence(&self) -> Option<&HostConvergence> {
-        self.reading().map(Reading::convergence)
+        self.reading().map(ReadingWithDrift::convergence)
     }
 
     /// Returns the daemon's current failures; safe to print.
@@ -227,7 +227,7 @@ impl ClusterStatus {
             .map(|(since, why)| format!("the leader's git fetch has been failing since {since}: {why}"));
 
         [
-            known.reading().and_then(Reading::rewind_notice),
+            known.reading().and_then(ReadingWithDrift::rewind_notice),
             git,
             of_leader,
             heal,

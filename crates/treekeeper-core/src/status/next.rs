@@ -18,7 +18,7 @@ use treekeeper_sync::remedies::{Command, SyncCommand, consequence, overrides_of}
 use super::attempt::Attempt;
 use super::condition::{Cause, Condition, FailedTree, Kind, NextCommit};
 use super::host_steps;
-use super::observations::HeldBack;
+use super::inputs::HeldBack;
 use crate::promotion::{Rejection, Verdict, Wait};
 use crate::status::drift::UnknownDrift;
 

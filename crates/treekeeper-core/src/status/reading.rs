@@ -14,13 +14,13 @@ use treekeeper_sync::gate::HostConvergence;
 use super::drift::Drift;
 use super::hosts::{HostState, MissingReport, is_behind, missing};
 use super::owed::FollowUpReport;
-use crate::observation::ClusterObservation;
+use crate::observation::ReadingWithRecords;
 use crate::promotion::{Ledger, Verdict, VerdictState};
 
-/// The state of a cluster at one read, with the facts that several views derive from it.
+/// A [`ReadingWithRecords`] with the drift of the managed tree, and the facts that several views derive from it.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Reading {
-    pub observation: Arc<ClusterObservation>,
+pub struct ReadingWithDrift {
+    pub observation: Arc<ReadingWithRecords>,
     /// The deployed commit.
     pub commit: Option<Revision>,
     /// Whether ALL STOP is set.
@@ -72,10 +72,10 @@ pub struct HostReport {
     pub repair_error: Option<String>,
 }
 
-impl Reading {
-    /// Returns the report of a cluster.
-    pub fn of(observation: ClusterObservation, drift: Drift, now: Timestamp) -> Reading {
-        let ClusterObservation {
+impl ReadingWithDrift {
+    /// Adds the drift to a reading.
+    pub fn of(observation: ReadingWithRecords, drift: Drift, now: Timestamp) -> ReadingWithDrift {
+        let ReadingWithRecords {
             cluster,
             records,
             follow_ups,
@@ -97,7 +97,7 @@ impl Reading {
             .flat_map(|pauses| pauses.lasting(now));
         let pauses: Vec<Pause> = pauses.cloned().collect();
 
-        Reading {
+        ReadingWithDrift {
             commit: cluster.deployed(),
             stopped: version == Ok(ClusterVersion::Stop),
             paused: version == Ok(ClusterVersion::Paused),
@@ -116,7 +116,7 @@ impl Reading {
 
     /// Returns the version that hosts should run, if `/hosts` can be read.
     pub fn version(&self) -> Option<String> {
-        self.reading().version().ok().map(|version| version.to_string())
+        self.cluster().version().ok().map(|version| version.to_string())
     }
 
     /// Returns the znodes that ACLs forbid reading.
@@ -126,7 +126,7 @@ impl Reading {
             .record_faults()
             .into_iter()
             .filter(|fault| fault.is_denied());
-        self.reading()
+        self.cluster()
             .denied
             .iter()
             .chain(records.map(RecordFault::path))
@@ -155,14 +155,14 @@ impl Reading {
 
     /// Adds how this configuration reads the files of a commit, if the tree was deployed from them in another way: a
     /// sync of it is refused, also at the same commit.
-    pub fn with_files(self, ours: Option<&Meaning>) -> Reading {
+    pub fn with_files(self, ours: Option<&Meaning>) -> ReadingWithDrift {
         let state = self.observation.cluster.state.state();
         let differs = ours.and_then(|ours| Some((state?.other_meaning(ours)?, ours)));
         let files = differs.map(|(recorded, ours)| {
             let (recorded, ours) = recorded.against(ours);
             format!("the tree was deployed from {recorded}, but this configuration reads {ours}")
         });
-        Reading { files, ..self }
+        ReadingWithDrift { files, ..self }
     }
 
     /// Returns a transaction that the reading includes; it may include later ones.
@@ -202,14 +202,14 @@ impl Reading {
         !self.stopped && !self.paused && self.commit.is_some() && named != self.observation.cluster.deployed()
     }
 
-    /// Returns the reading that the report is based on.
-    pub fn reading(&self) -> &ClusterReading {
+    /// Returns `/hosts` and the state, as they were read.
+    pub fn cluster(&self) -> &ClusterReading {
         &self.observation.cluster
     }
 }
 
 /// Returns the verdict on the newest deployment, with the unreadable hosts that it waits for.
-fn shown_verdict(observation: &ClusterObservation) -> Option<Verdict> {
+fn shown_verdict(observation: &ReadingWithRecords) -> Option<Verdict> {
     // Without the state, it is unknown which deployment is the newest.
     observation.cluster.state.known().ok()?;
     let mut verdict = observation.known_verdicts()?.latest()?.clone();

@@ -13,7 +13,7 @@ use treekeeper_core::controller::daemon::Controls;
 use treekeeper_core::controller::signal::Receiver;
 use treekeeper_core::report::activity::ActivityReport;
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::status::{ClusterStatus, Observations};
+use treekeeper_core::status::{ClusterStatus, StatusInputs};
 use treekeeper_model::ZnodePath;
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Expected;
@@ -32,7 +32,7 @@ const ANSWERED_WITHIN: Duration = Duration::from_secs(4);
 /// The daemon's last published status.
 #[derive(Clone, Debug, smart_default::SmartDefault)]
 pub struct Snapshot {
-    #[default(ClusterStatus::of(&Observations::default()))]
+    #[default(ClusterStatus::of(&StatusInputs::default()))]
     pub report: ClusterStatus,
     pub counters: Counters,
     /// Why the cluster can't be read now.
@@ -228,12 +228,12 @@ impl Snapshot {
     /// Returns the snapshot of a cluster whose first commit a hook has refused with this output.
     pub fn blocked(
         output: Vec<String>,
-        change: impl FnOnce(&mut treekeeper_core::status::reading::Reading),
+        change: impl FnOnce(&mut treekeeper_core::status::reading::ReadingWithDrift),
     ) -> Snapshot {
-        use treekeeper_core::observation::ClusterObservation;
+        use treekeeper_core::observation::ReadingWithRecords;
         use treekeeper_core::status::Attempt;
         use treekeeper_core::status::drift::Drift;
-        use treekeeper_core::status::reading::Reading;
+        use treekeeper_core::status::reading::ReadingWithDrift;
         use treekeeper_model::Revision;
         use treekeeper_model::cluster::ClusterReading;
         use treekeeper_sync::gate::Blocker;
@@ -241,17 +241,17 @@ impl Snapshot {
         use treekeeper_sync::remedies::Command;
 
         let now = Timestamp::UNIX_EPOCH;
-        let mut reading = Reading::of(
-            ClusterObservation::without_records(ClusterReading::never_synced()),
+        let mut reading = ReadingWithDrift::of(
+            ReadingWithRecords::without_records(ClusterReading::never_synced()),
             Drift::Known(Default::default()),
             now,
         );
         change(&mut reading);
-        let mut known = Observations {
+        let mut known = StatusInputs {
             cluster: Some((reading, now)),
             behind: Some(2),
             contested: output.clone(),
-            ..Observations::default()
+            ..StatusInputs::default()
         };
         let veto = Blocker::Vetoed {
             program: "check".to_owned(),

@@ -11,7 +11,7 @@ use prometheus_client::metrics::histogram::Histogram;
 use prometheus_client::registry::Registry;
 use treekeeper_app::service::ClusterService;
 use treekeeper_core::controller::Service;
-use treekeeper_core::status::reading::Reading;
+use treekeeper_core::status::reading::ReadingWithDrift;
 use treekeeper_model::Revision;
 use treekeeper_sync::operation::{Outcome, Receipt, Timestamp};
 
@@ -166,7 +166,7 @@ impl DaemonMetrics {
     }
 
     /// Records the hosts' convergence.
-    pub(super) fn read(&self, cluster: &Reading) {
+    pub(super) fn read(&self, cluster: &ReadingWithDrift) {
         let mut times = self.times();
         if cluster.stopped || cluster.paused {
             times.behind_since = None;
@@ -303,7 +303,7 @@ impl DaemonMetrics {
 mod tests {
     use prometheus_client::encoding::text::encode;
     use treekeeper_app::git::GitError;
-    use treekeeper_core::observation::ClusterObservation;
+    use treekeeper_core::observation::ReadingWithRecords;
     use treekeeper_core::status::drift::{Drift, UnknownDrift};
     use treekeeper_core::status::reading::HostReport;
     use treekeeper_model::cluster::ClusterReading;
@@ -319,10 +319,10 @@ mod tests {
         }
     }
 
-    fn cluster(behind: bool) -> Reading {
+    fn cluster(behind: bool) -> ReadingWithDrift {
         let drift = Drift::Unknown(UnknownDrift::NotCompared);
-        let mut report = Reading::of(
-            ClusterObservation::without_records(ClusterReading::never_synced()),
+        let mut report = ReadingWithDrift::of(
+            ReadingWithRecords::without_records(ClusterReading::never_synced()),
             drift,
             Timestamp::UNIX_EPOCH,
         );

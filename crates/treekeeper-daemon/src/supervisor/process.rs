@@ -13,7 +13,7 @@ use treekeeper_core::controller::changes::Topic;
 use treekeeper_core::controller::daemon::{Notice, Observer, ObserverTask, Process, Progress};
 use treekeeper_core::report::activity::ActivityKind;
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::status::{ClusterStatus, Observations};
+use treekeeper_core::status::{ClusterStatus, StatusInputs};
 use treekeeper_model::ZnodePath;
 use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Ending;
@@ -49,7 +49,7 @@ impl Process for ThisProcess {
         format!("{{\"by\":\"{actor}\",\"pid\":{}}}", std::process::id())
     }
 
-    fn publish(&self, known: &Observations, drifted: Option<&Arc<[ZnodePath]>>) {
+    fn publish(&self, known: &StatusInputs, drifted: Option<&Arc<[ZnodePath]>>) {
         let report = ClusterStatus::of(known);
         let changed = Topic::differing(&self.published.borrow().report, &report);
         let summary =

@@ -17,7 +17,7 @@ use crate::controller::signal::Receiver;
 use crate::controller::source::{Fetched, Source};
 use crate::problem::Problem;
 use crate::promotion::{ClusterDecision, SyncTarget};
-use crate::status::{GitFailure, Observations};
+use crate::status::{GitFailure, StatusInputs};
 
 /// A cluster's view of its source and its stage.
 pub(super) struct FleetSubscription {
@@ -120,7 +120,7 @@ impl<P: Process> Daemon<P> {
 
         let fetched = following.fetched.take().clone();
         let in_stage = following.decision.take().clone().unwrap_or_default();
-        let shown = |known: &Observations| {
+        let shown = |known: &StatusInputs| {
             (
                 known.held_back.clone(),
                 known.stage_news.clone(),

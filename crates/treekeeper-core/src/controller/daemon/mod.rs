@@ -44,7 +44,7 @@ use super::runtime::Runtime;
 use super::service::Service;
 use super::signal::{Receiver, Signal};
 use crate::admission::ServiceRules;
-use crate::status::Observations;
+use crate::status::StatusInputs;
 use crate::status::drift::Compared;
 
 pub use actions::{aborted, queue};
@@ -75,7 +75,7 @@ pub struct Daemon<P: Process> {
     publisher: Arc<StatusPublisher<P>>,
     /// The connection, while there is a session.
     connection: Option<ConnectionOf<P>>,
-    known: Observations,
+    known: StatusInputs,
     /// A time up to which the running task has accounted for every write to the tree.
     accounted_at: Option<Timestamp>,
     /// The commit that the known drift is measured against.
@@ -147,7 +147,7 @@ impl<P: Process> Daemon<P> {
             process,
             connection: None,
             // The remaining fields are filled in as the daemon reads the cluster and runs tasks.
-            known: Observations::default(),
+            known: StatusInputs::default(),
             accounted_at: None,
             compared: None,
             synced: None,

@@ -23,8 +23,8 @@ use crate::controller::service::{Run, Service, Task};
 use crate::controller::store::status;
 use crate::problem::Problem;
 use crate::status::drift::{Drift, UnknownDrift};
-use crate::status::reading::Reading;
-use crate::status::{Busy, Observations};
+use crate::status::reading::ReadingWithDrift;
+use crate::status::{Busy, StatusInputs};
 
 /// The delay between two reads, and before the first.
 pub(super) const PAUSE: Duration = Duration::from_millis(500);
@@ -163,7 +163,7 @@ impl<P: Process> Observer<P> {
                 // If the pauses have become unreadable, keep their last known value.
                 observation.records.pauses.remember(&earlier.records.pauses);
             }
-            let mut read = Reading::of(
+            let mut read = ReadingWithDrift::of(
                 observation,
                 Drift::Unknown(UnknownDrift::NotCompared),
                 self.runtime().time(),
@@ -202,7 +202,7 @@ impl<P: Process> Observer<P> {
 
     /// Compares the znodes that other clients write while the status shows no drift. If the task is itself a
     /// comparison, only marks the tree as unverified.
-    async fn follow_tree(&self, before: &Observations, edition: PublicationId, ended: &CancelOf<P>) {
+    async fn follow_tree(&self, before: &StatusInputs, edition: PublicationId, ended: &CancelOf<P>) {
         let Some((cluster, _)) = before
             .cluster
             .as_ref()
@@ -276,7 +276,7 @@ impl<P: Process> Observer<P> {
     async fn measure(
         &self,
         connection: &mut Option<ConnectionOf<P>>,
-        before: &Reading,
+        before: &ReadingWithDrift,
         changes: &WatchedChanges,
         ended: &CancelOf<P>,
     ) -> Option<Drift> {

@@ -14,8 +14,8 @@ use crate::controller::service::{Cancel, Service, Session};
 use crate::controller::signal::Signal;
 use crate::problem::Problem;
 use crate::report::audit::AuditEntry;
-use crate::status::Observations;
-use crate::status::reading::Reading;
+use crate::status::StatusInputs;
+use crate::status::reading::ReadingWithDrift;
 
 pub(super) type RuntimeOf<P> = <<P as Process>::Service as Service>::Runtime;
 pub(super) type ConnectionOf<P> = <<P as Process>::Service as Service>::Connection;
@@ -33,7 +33,7 @@ pub trait Process: Clone {
     /// Returns the data of this replica's candidate in the election.
     fn identity(&self, actor: &str) -> String;
     /// Publishes the status. `drifted` lists the first drifted znodes, if they have changed.
-    fn publish(&self, known: &Observations, drifted: Option<&Arc<[ZnodePath]>>);
+    fn publish(&self, known: &StatusInputs, drifted: Option<&Arc<[ZnodePath]>>);
     /// Logs a notice.
     async fn announce(&self, notice: Notice);
     /// Updates the metrics and the recent activities.
@@ -88,7 +88,7 @@ pub enum Progress<'a> {
     Healed(&'a Receipt, Duration),
     /// The daemon starts to read the cluster.
     Reading,
-    Read(&'a Reading),
+    Read(&'a ReadingWithDrift),
     /// One of the cluster's records cannot be read.
     Unreadable(&'a Problem),
     /// The audit log has a new entry.

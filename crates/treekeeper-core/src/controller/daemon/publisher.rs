@@ -13,7 +13,7 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::Signal;
 use crate::promotion::{ClusterBlocker, ClusterHealth};
-use crate::status::Observations;
+use crate::status::StatusInputs;
 
 /// The codes of blockers that the fleet view shows in another way, or that clear by themselves.
 const NOT_BLOCKING: [Code; 6] = [
@@ -30,7 +30,7 @@ pub(super) struct StatusPublisher<P: Process> {
     process: P,
     settings: Signal<Settings<P::Service>>,
     /// The published observations, and the number of times that the daemon has replaced them.
-    known: Mutex<(Observations, PublicationId)>,
+    known: Mutex<(StatusInputs, PublicationId)>,
 }
 
 /// The sequence number of a publication. It prevents an observer from amending a later publication than its own.
@@ -52,7 +52,7 @@ impl<P: Process> StatusPublisher<P> {
     }
 
     /// Publishes new observations. `drifted` lists the first drifted znodes.
-    pub(super) fn publish(&self, known: &Observations, drifted: &Arc<[ZnodePath]>) {
+    pub(super) fn publish(&self, known: &StatusInputs, drifted: &Arc<[ZnodePath]>) {
         let mut current = self.lock();
         *current = (known.clone(), PublicationId(current.1.0 + 1));
         self.process.publish(known, Some(drifted));
@@ -60,12 +60,12 @@ impl<P: Process> StatusPublisher<P> {
     }
 
     /// Returns the published observations and their sequence number.
-    pub(super) fn known(&self) -> (Observations, PublicationId) {
+    pub(super) fn known(&self) -> (StatusInputs, PublicationId) {
         self.lock().clone()
     }
 
     /// Amends the published observations, unless the daemon has replaced them since `edition`.
-    pub(super) fn amend(&self, edition: PublicationId, change: impl FnOnce(&mut Observations)) {
+    pub(super) fn amend(&self, edition: PublicationId, change: impl FnOnce(&mut StatusInputs)) {
         let mut current = self.lock();
         if current.1 == edition {
             change(&mut current.0);
@@ -75,7 +75,7 @@ impl<P: Process> StatusPublisher<P> {
     }
 
     /// Reports the cluster's health to the promoter, if the cluster belongs to a fleet.
-    fn report_to_fleet(&self, known: &Observations) {
+    fn report_to_fleet(&self, known: &StatusInputs) {
         let Settings {
             service,
             schedule,
@@ -97,14 +97,14 @@ impl<P: Process> StatusPublisher<P> {
         membership.promoter.report(&membership.name, health);
     }
 
-    fn lock(&self) -> MutexGuard<'_, (Observations, PublicationId)> {
+    fn lock(&self) -> MutexGuard<'_, (StatusInputs, PublicationId)> {
         // No thread panics while holding the lock.
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
 
 /// Adds the reasons why the daemon's polls do not deploy the newest commit, which no znode shows.
-fn add_poll_blockers(health: &mut ClusterHealth, known: &Observations, syncing: Syncing) {
+fn add_poll_blockers(health: &mut ClusterHealth, known: &StatusInputs, syncing: Syncing) {
     let current = health.ledger.current.as_ref();
     if known
         .newest

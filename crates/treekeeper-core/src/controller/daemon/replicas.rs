@@ -14,7 +14,7 @@ use super::actions::{QueueEntry, aborted};
 use super::process::{Process, Progress, SessionOf};
 use super::{Daemon, Notice};
 use crate::controller::runtime::Runtime;
-use crate::observation::ClusterObservation;
+use crate::observation::ReadingWithRecords;
 use crate::problem::Problem;
 
 /// How long unreadable pauses hold the daemon. Every read renews or ends the hold, so it only has to outlast a poll.
@@ -25,7 +25,7 @@ impl<P: Process> Daemon<P> {
     pub(super) async fn coordinate_replicas(
         &mut self,
         session: &SessionOf<P>,
-        observation: &ClusterObservation,
+        observation: &ReadingWithRecords,
     ) -> Result<(), Problem> {
         // The election also shares the leader's name and its git failure, which a standby shows in its
         // status.
@@ -67,7 +67,7 @@ impl<P: Process> Daemon<P> {
     }
 
     /// Applies the pauses. While they are unreadable, automatic syncs and self-healing count as paused.
-    fn hold(&mut self, ClusterObservation { cluster, records, .. }: &ClusterObservation) {
+    fn hold(&mut self, ReadingWithRecords { cluster, records, .. }: &ReadingWithRecords) {
         let now = self.runtime.time();
         let hosts = cluster.are_hosts_paused();
         let pauses = match records.pauses.known() {

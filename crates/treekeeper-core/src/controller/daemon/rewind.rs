@@ -58,7 +58,7 @@ impl<P: Process> Daemon<P> {
         {
             let state =
                 self.last_state
-                    .updated(observed.reading(), &observed.observation.records, self.time());
+                    .updated(observed.cluster(), &observed.observation.records, self.time());
             if state.has_hold() {
                 self.advance_last_state(state);
             }

@@ -4,12 +4,12 @@ use treekeeper_sync::reconciler::{Event, Role};
 
 use super::process::Process;
 use super::{Daemon, Notice};
-use crate::observation::ClusterObservation;
+use crate::observation::ReadingWithRecords;
 use crate::promotion::{HostsState, Verdict, VerdictState};
 
 impl<P: Process> Daemon<P> {
     /// Wakes the watcher if it has work, and logs a verdict that the previous observation did not have.
-    pub(super) async fn note_verdicts(&mut self, observation: &ClusterObservation) {
+    pub(super) async fn note_verdicts(&mut self, observation: &ReadingWithRecords) {
         // A retry may admit the commit that the last poll has refused.
         if self
             .known
@@ -33,7 +33,7 @@ impl<P: Process> Daemon<P> {
     }
 }
 
-fn has_new_retry(previous: &ClusterObservation, observation: &ClusterObservation) -> bool {
+fn has_new_retry(previous: &ReadingWithRecords, observation: &ReadingWithRecords) -> bool {
     let Some((before, after)) = previous.known_verdicts().zip(observation.known_verdicts()) else {
         return false;
     };
@@ -44,7 +44,7 @@ fn has_new_retry(previous: &ClusterObservation, observation: &ClusterObservation
             .any(|commit| !before.retried.contains(commit))
 }
 
-fn needs_watcher(observation: &ClusterObservation) -> bool {
+fn needs_watcher(observation: &ReadingWithRecords) -> bool {
     let Some(ledger) = observation.known_verdicts() else {
         return false;
     };
@@ -65,7 +65,7 @@ fn needs_watcher(observation: &ClusterObservation) -> bool {
 }
 
 /// Returns the verdict on the newest deployment, once its watch and the response to it have ended.
-fn final_verdict(observation: &ClusterObservation) -> Option<&Verdict> {
+fn final_verdict(observation: &ReadingWithRecords) -> Option<&Verdict> {
     let verdict = observation.known_verdicts()?.latest();
     verdict.filter(|verdict| verdict.state != VerdictState::Watching && !verdict.is_responding())
 }

@@ -19,11 +19,11 @@ use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
 use crate::controller::service::{Run, Service};
 use crate::controller::store::records;
-use crate::observation::ClusterObservation;
+use crate::observation::ReadingWithRecords;
 use crate::problem::Problem;
 use crate::status::ClusterStatus;
 use crate::status::drift::Compared;
-use crate::status::reading::Reading;
+use crate::status::reading::ReadingWithDrift;
 
 impl<P: Process> Daemon<P> {
     /// Runs a task to completion, and then reads the cluster unless the task only checked changes in the managed tree.
@@ -299,7 +299,7 @@ impl<P: Process> Daemon<P> {
         &mut self,
         connection: &mut ConnectionOf<P>,
         cancel: &CancelOf<P>,
-    ) -> Result<ClusterObservation, Problem> {
+    ) -> Result<ReadingWithRecords, Problem> {
         self.process.record(Progress::Reading);
         self.adopt_observed_hold();
         let mut observation =
@@ -333,9 +333,9 @@ impl<P: Process> Daemon<P> {
     /// Makes an observation the current one, and tells the reconciler if another client has deployed.
     fn record_observation(
         &mut self,
-        observation: ClusterObservation,
+        observation: ReadingWithRecords,
         at: Timestamp,
-    ) -> Arc<ClusterObservation> {
+    ) -> Arc<ReadingWithRecords> {
         // `compared` is the commit that drift is measured against, and `synced` is the one that our task
         // deployed.
         let compared = Compared::of(&observation.cluster).ok();
@@ -346,7 +346,7 @@ impl<P: Process> Daemon<P> {
             self.handle_event(Event::CompareBy(self.now()));
         }
 
-        let report = Reading::of(observation, self.drift(), self.runtime.time())
+        let report = ReadingWithDrift::of(observation, self.drift(), self.runtime.time())
             .with_files(self.service.meaning().as_ref());
         self.process.record(Progress::Read(&report));
         let before = self.known.cluster.as_ref().map(|(before, _)| &before.commit);

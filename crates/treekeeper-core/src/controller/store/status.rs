@@ -13,7 +13,7 @@ use treekeeper_sync::operation::Depth;
 use super::{follow_ups, ledger, records};
 use crate::admission::ServiceRules;
 use crate::controller::connection::ClusterClient;
-use crate::observation::{ClusterObservation, Records};
+use crate::observation::{ReadingWithRecords, Records};
 use crate::problem::Problem;
 use crate::status::drift::Compared;
 
@@ -24,7 +24,7 @@ use crate::status::drift::Compared;
 pub async fn observe(
     session: &impl ClusterClient,
     rules: &ServiceRules,
-) -> Result<ClusterObservation, Problem> {
+) -> Result<ReadingWithRecords, Problem> {
     let records = records::read(session).await?;
     observe_with(session, rules, records).await
 }
@@ -37,7 +37,7 @@ pub async fn observe_with<C: ClusterClient>(
     session: &C,
     rules: &ServiceRules,
     records: Records,
-) -> Result<ClusterObservation, Problem> {
+) -> Result<ReadingWithRecords, Problem> {
     let mut cluster = session.read_cluster(Depth::Permitted).await?;
 
     // A record of owed steps is created with its commit, so it must be read after the cluster.
@@ -70,7 +70,7 @@ pub async fn observe_with<C: ClusterClient>(
         Some(Observed::Known(ledger)) => ledger.convergence(&cluster, &rules.hosts, session.time()),
         _ => HostConvergence::of(&cluster, &rules.hosts, session.time()),
     };
-    Ok(ClusterObservation {
+    Ok(ReadingWithRecords {
         convergence,
         cluster,
         contenders,

@@ -13,7 +13,7 @@ use crate::report::hosts::{RolloutReport, skipped_canaries, skipped_text};
 use crate::report::lock::CandidateReport;
 use crate::status::drift::Drift;
 use crate::status::hosts::{HostState, is_behind};
-use crate::status::reading::Reading;
+use crate::status::reading::ReadingWithDrift;
 
 /// The most rows for hosts, and for denied znodes.
 const ROWS_MAX: usize = 10;
@@ -26,10 +26,10 @@ pub enum Rows {
     All,
 }
 
-impl Reading {
+impl ReadingWithDrift {
     /// Summarizes the state in ZooKeeper, such as "Converged: 3 of 3 hosts at ...".
     pub(crate) fn sentence(&self) -> String {
-        sentence(self.reading(), self.convergence())
+        sentence(self.cluster(), self.convergence())
     }
 
     /// Returns the report's rows in a status, with the row of the `branch`.

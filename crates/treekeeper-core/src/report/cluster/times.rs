@@ -6,7 +6,7 @@ use serde::Serialize;
 use treekeeper_model::{printable, whole_seconds};
 use treekeeper_sync::gate::ConvergenceState;
 
-use crate::status::reading::Reading;
+use crate::status::reading::ReadingWithDrift;
 
 /// The times of a commit's milestones, as far as they are known; RFC 3339.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, JsonSchema)]
@@ -23,9 +23,9 @@ pub struct Times {
 
 impl Times {
     /// Returns the times of a cluster whose newest commit was first seen at `seen`.
-    pub(crate) fn of(seen: Option<Timestamp>, cluster: Option<&Reading>) -> Times {
+    pub(crate) fn of(seen: Option<Timestamp>, cluster: Option<&ReadingWithDrift>) -> Times {
         let deployed = cluster.filter(|cluster| cluster.commit.is_some());
-        let deployed = deployed.and_then(|cluster| cluster.reading().state.state());
+        let deployed = deployed.and_then(|cluster| cluster.cluster().state.state());
         Times {
             seen,
             deployed: deployed.map(|state| printable(&state.at).into_owned()),
@@ -34,7 +34,7 @@ impl Times {
     }
 }
 
-fn converged_at(cluster: &Reading) -> Option<Timestamp> {
+fn converged_at(cluster: &ReadingWithDrift) -> Option<Timestamp> {
     if cluster.convergence().state != ConvergenceState::Converged {
         return None;
     }

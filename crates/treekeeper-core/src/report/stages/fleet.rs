@@ -258,7 +258,7 @@ impl ClusterReport {
     fn of((member, status): &MemberStatus) -> ClusterReport {
         // Without its ledger, only the status knows a cluster's commit.
         let commit = match (&member.unavailable, status.reading()) {
-            (Some(Unavailable::Unreadable(_)), Some(reading)) => reading.reading().current(),
+            (Some(Unavailable::Unreadable(_)), Some(reading)) => reading.cluster().current(),
             _ => member.current().cloned(),
         };
         let reader = if member.has_section {

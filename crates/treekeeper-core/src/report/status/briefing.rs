@@ -158,7 +158,7 @@ impl ClusterStatus {
     pub fn hold_origin(&self, hold: &Condition) -> Option<String> {
         match hold {
             Condition::Stopped(_) => self.stop_origin(),
-            Condition::HostsPaused => self.reading()?.reading().pause_origin(),
+            Condition::HostsPaused => self.reading()?.cluster().pause_origin(),
             Condition::Pinned(pin) => Some(treekeeper_model::cluster::hold_origin(
                 &pin.by,
                 &pin.at,

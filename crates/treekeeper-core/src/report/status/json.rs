@@ -22,7 +22,7 @@ use crate::report::times::Times;
 use crate::status::drift::Drift;
 use crate::status::hosts::MissingReport;
 use crate::status::owed::FollowUpReport;
-use crate::status::reading::{AheadReport, HostReport, Reading};
+use crate::status::reading::{AheadReport, HostReport, ReadingWithDrift};
 use crate::status::{
     Busy, Cause, ClusterCondition, ClusterStatus, Condition, Health, HeldBack, Kind, Summary, SyncStatus,
     next,
@@ -312,9 +312,9 @@ impl ClusterStatus {
             target: self.target().cloned(),
             branch: self.branch().map(str::to_owned),
             unfollowed: known.unfollowed.clone(),
-            version: reading.and_then(Reading::version),
+            version: reading.and_then(ReadingWithDrift::version),
             observed_at: self.observed_at(),
-            zxid: reading.and_then(Reading::zxid).map(|zxid| zxid.0),
+            zxid: reading.and_then(ReadingWithDrift::zxid).map(|zxid| zxid.0),
             behind: known.behind,
             drift: self.drift().clone(),
             contested: known.contested.clone(),
@@ -332,7 +332,7 @@ impl ClusterStatus {
             pauses: known.pauses().to_vec(),
             git_stale_since: known.git_failure.as_ref().map(|failure| failure.since),
             missing: self.missing().to_vec(),
-            rollout: reading.and_then(|reading| RolloutReport::of(reading.reading())),
+            rollout: reading.and_then(|reading| RolloutReport::of(reading.cluster())),
             times: self.times(),
             observed: self.observation_times(),
             holds: last_read.holds(reader),
@@ -383,8 +383,8 @@ impl ClusterStatus {
     }
 
     /// Returns the fields that only the JSON without a daemon has in this form.
-    fn reading_report(&self, reading: &Reading, reader: &Invocation) -> ReadingReport {
-        let cluster = reading.reading();
+    fn reading_report(&self, reading: &ReadingWithDrift, reader: &Invocation) -> ReadingReport {
+        let cluster = reading.cluster();
         let state = cluster.state.state();
         // The first contender holds the lock, and the others wait for it.
         let lock: Vec<CandidateReport> = reading

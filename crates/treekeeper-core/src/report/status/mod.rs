@@ -17,6 +17,6 @@ pub use sentence::{HEAL_WITHHELD, capitalized};
 #[doc(hidden)]
 pub use crate::status::{
     Attempt, Busy, Cause, ClusterCondition, ClusterStatus, Condition, FailedTree, GitFailure, Health,
-    HealthReason, HealthState, HeldBack, Kind, Newest, Observations, RollbackPlan, Summary, SyncReason,
+    HealthReason, HealthState, HeldBack, Kind, Newest, RollbackPlan, StatusInputs, Summary, SyncReason,
     SyncState, SyncStatus, next,
 };

@@ -52,7 +52,7 @@ impl ClusterStatus {
         };
 
         // Start from the finding about the version and the hosts. A problem with `Level::Ok` only adds text to it.
-        let found = monitor::cluster(reading.reading(), reading.convergence(), now);
+        let found = monitor::cluster(reading.cluster(), reading.convergence(), now);
         let mut found = match (self.health_condition().map(Kind::from), health.reason) {
             // The level of a host's failure grows with the time that the host is late.
             (Some(Kind::FailedOnHosts | Kind::HostsBroken), _) => {

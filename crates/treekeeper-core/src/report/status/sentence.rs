@@ -3,8 +3,8 @@
 use treekeeper_model::counted;
 
 use crate::promotion::HEALTH_CHECK;
-use crate::status::reading::Reading;
-use crate::status::{Cause, ClusterStatus, Condition, Kind, Observations};
+use crate::status::reading::ReadingWithDrift;
+use crate::status::{Cause, ClusterStatus, Condition, Kind, StatusInputs};
 
 /// The reason why a daemon with `drift = "heal"` leaves drift.
 pub const HEAL_WITHHELD: &str = "Self-healing only reports it, because on_drift is \"never-overwrite\".";
@@ -114,7 +114,7 @@ pub fn capitalized(text: &str) -> String {
     }
 }
 
-fn drifted(known: &Observations, cluster: &Reading) -> String {
+fn drifted(known: &StatusInputs, cluster: &ReadingWithDrift) -> String {
     let contested = match known.contested.len() {
         0 => String::new(),
         count => format!("; {} drifted again after every heal", counted(count, "znode")),

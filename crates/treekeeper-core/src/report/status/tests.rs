@@ -8,15 +8,15 @@ use treekeeper_sync::operation::{Failure, Outcome, Receipt, Timestamp};
 use treekeeper_sync::plan::Counts;
 use treekeeper_sync::remedies::Command;
 
-use crate::observation::ClusterObservation;
+use crate::observation::ReadingWithRecords;
 use crate::status::drift::{Drift, UnknownDrift};
-use crate::status::reading::Reading;
+use crate::status::reading::ReadingWithDrift;
 use crate::status::*;
 
 const DEPLOYED: &str = "0defaced0defaced0defaced0defaced0defaced";
 const NEWER: &str = "feed1234feed1234feed1234feed1234feed1234";
 
-fn cluster(version: &str, drift: Drift) -> Option<(Reading, Timestamp)> {
+fn cluster(version: &str, drift: Drift) -> Option<(ReadingWithDrift, Timestamp)> {
     let data = format!("{{\"version\":{version}}}");
     let reading = ClusterReading {
         hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
@@ -27,8 +27,8 @@ fn cluster(version: &str, drift: Drift) -> Option<(Reading, Timestamp)> {
         is_state_gone: false,
         ..ClusterReading::never_synced()
     };
-    let report = Reading::of(
-        ClusterObservation::without_records(reading),
+    let report = ReadingWithDrift::of(
+        ReadingWithRecords::without_records(reading),
         drift,
         Timestamp::UNIX_EPOCH,
     );
@@ -44,7 +44,7 @@ fn poll(revision: &str, outcome: Outcome) -> Attempt {
     Attempt::of(&receipt, Command::Serve)
 }
 
-fn said(known: &Observations) -> String {
+fn said(known: &StatusInputs) -> String {
     let report = ClusterStatus::of(known);
     format!("{}: {}", report.summary().into_str(), report.sentence())
 }
@@ -58,17 +58,17 @@ fn drift(set: usize) -> Drift {
 
 #[test]
 fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
-    let known = Observations {
+    let known = StatusInputs {
         cluster: Some((
-            Reading::of(
-                ClusterObservation::without_records(ClusterReading::never_synced()),
+            ReadingWithDrift::of(
+                ReadingWithRecords::without_records(ClusterReading::never_synced()),
                 drift(0),
                 Timestamp::UNIX_EPOCH,
             ),
             Timestamp::UNIX_EPOCH,
         )),
         poll: Some(poll("", Outcome::Failed(Failure::new("git is away"))).into()),
-        ..Observations::default()
+        ..StatusInputs::default()
     };
     insta::assert_snapshot!(said(&known), @"observing: Never synced: /hosts does not exist. No commit is known yet: git is away.");
 }
@@ -76,7 +76,7 @@ fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
 #[test]
 fn one_word_and_one_sentence_say_how_the_cluster_is() {
     let deployed = format!("\"{DEPLOYED}\"");
-    let mut known = Observations::default();
+    let mut known = StatusInputs::default();
     insta::assert_snapshot!(said(&known), @"observing: The daemon is starting.");
     known.outage = Some("no server answers".to_owned());
     insta::assert_snapshot!(said(&known), @"unknown: The cluster cannot be read: no server answers.");
@@ -113,12 +113,12 @@ fn one_word_and_one_sentence_say_how_the_cluster_is() {
 
 #[test]
 fn a_deployed_commit_that_cannot_be_evaluated_is_not_in_sync() {
-    let mut known = Observations {
+    let mut known = StatusInputs {
         cluster: cluster(
             &format!("\"{DEPLOYED}\""),
             Drift::Unknown(UnknownDrift::Unplannable),
         ),
-        ..Observations::default()
+        ..StatusInputs::default()
     };
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"unknown: Drift is unknown: the deployed commit cannot be planned.");
@@ -126,10 +126,10 @@ fn a_deployed_commit_that_cannot_be_evaluated_is_not_in_sync() {
 
 #[test]
 fn a_tree_that_may_have_changed_unseen_is_not_in_sync() {
-    let mut known = Observations {
+    let mut known = StatusInputs {
         cluster: cluster(&format!("\"{DEPLOYED}\""), drift(0)),
         is_unverified: true,
-        ..Observations::default()
+        ..StatusInputs::default()
     };
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
     insta::assert_snapshot!(said(&known), @"observing: At version 0defaced0def. The tree is being compared with the deployed commit.");
@@ -139,12 +139,12 @@ fn a_tree_that_may_have_changed_unseen_is_not_in_sync() {
 
 #[test]
 fn a_blocker_goes_with_its_cause_and_a_bad_commit_is_blocked() {
-    let mut known = Observations {
+    let mut known = StatusInputs {
         cluster: cluster("null", drift(0)),
-        ..Observations::default()
+        ..StatusInputs::default()
     };
     let stopped = treekeeper_sync::gate::stopped(
-        known.cluster.as_ref().unwrap().0.reading(),
+        known.cluster.as_ref().unwrap().0.cluster(),
         &Default::default(),
         None,
     );
@@ -163,10 +163,10 @@ fn a_blocker_goes_with_its_cause_and_a_bad_commit_is_blocked() {
 fn the_sync_status_and_the_health_are_independent() {
     let deployed = format!("\"{DEPLOYED}\"");
     let judged = |version: &str, drift, newest: &str| {
-        let mut known = Observations {
+        let mut known = StatusInputs {
             cluster: cluster(version, drift),
             is_complete: true,
-            ..Observations::default()
+            ..StatusInputs::default()
         };
         known.note_newest(&Revision::parse(newest).unwrap(), Timestamp::UNIX_EPOCH);
         let status = ClusterStatus::of(&known);
@@ -200,11 +200,11 @@ fn the_sync_status_and_the_health_are_independent() {
 
 #[test]
 fn a_released_commit_is_pending_before_a_poll_has_seen_it() {
-    let mut known = Observations {
+    let mut known = StatusInputs {
         cluster: cluster(&format!("\"{DEPLOYED}\""), drift(0)),
         released: Revision::parse(NEWER),
         behind: Some(1),
-        ..Observations::default()
+        ..StatusInputs::default()
     };
     known.record_poll(poll(DEPLOYED, Outcome::InSync), Timestamp::UNIX_EPOCH);
 

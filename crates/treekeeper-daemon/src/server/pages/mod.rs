@@ -293,7 +293,7 @@ fn has_hosts(status: &ClusterStatus) -> bool {
         return true;
     };
 
-    let fleet = reading.reading().fleet.as_ref();
+    let fleet = reading.cluster().fleet.as_ref();
     let has_roster = fleet.is_some_and(|fleet| !fleet.roster.known().is_ok_and(|roster| roster.is_empty()));
     has_roster
         || !status.hosts().is_empty()

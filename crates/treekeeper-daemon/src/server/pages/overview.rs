@@ -278,7 +278,7 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
         git_at: report.known.git_at().map(utc).unwrap_or_default(),
         rollout: report
             .reading()
-            .and_then(|reading| RolloutReport::of(reading.reading()))
+            .and_then(|reading| RolloutReport::of(reading.cluster()))
             .map(|it| it.text(Timestamp::now()))
             .unwrap_or_default(),
         hosts: hosts.take(HOSTS_MAX).collect(),

@@ -13,8 +13,8 @@ use treekeeper_core::controller::daemon::{self, Notice, Observer, ObserverTask, 
 use treekeeper_core::controller::signal::Signal;
 use treekeeper_core::notification::{Content, Event, Sink, Subscription};
 use treekeeper_core::report::audit::AuditEntry;
-use treekeeper_core::status::reading::Reading;
-use treekeeper_core::status::{ClusterStatus, Observations, Summary};
+use treekeeper_core::status::reading::ReadingWithDrift;
+use treekeeper_core::status::{ClusterStatus, StatusInputs, Summary};
 use treekeeper_model::ZnodePath;
 use treekeeper_model::code::Code;
 use treekeeper_sync::operation::{Outcome, Timestamp};
@@ -47,7 +47,7 @@ struct Life {
     /// The status, if the notifier is to see it.
     status: Signal<Option<ClusterStatus>>,
     /// A bug's: the first reading.
-    first_reading: RefCell<Option<(Reading, Timestamp)>>,
+    first_reading: RefCell<Option<(ReadingWithDrift, Timestamp)>>,
 }
 
 impl Drop for Life {
@@ -130,14 +130,14 @@ impl Process {
     }
 
     /// Returns the status, as a bug may have changed it.
-    fn status_of(&self, known: &Observations) -> ClusterStatus {
+    fn status_of(&self, known: &StatusInputs) -> ClusterStatus {
         if self.has_bug(Bug::StaleStatus) {
             let mut first = self.0.first_reading.borrow_mut();
             *first = first
                 .take()
                 .filter(|(it, _)| it.commit.is_some())
                 .or(known.cluster.clone());
-            return ClusterStatus::of(&Observations {
+            return ClusterStatus::of(&StatusInputs {
                 cluster: first.clone(),
                 ..known.clone()
             });
@@ -192,7 +192,7 @@ impl daemon::Process for Process {
         "{}".to_owned()
     }
 
-    fn publish(&self, known: &Observations, _: Option<&Arc<[ZnodePath]>>) {
+    fn publish(&self, known: &StatusInputs, _: Option<&Arc<[ZnodePath]>>) {
         let (Life { world, id, clock, .. }, status) = (&*self.0, self.status_of(known));
         if self.has_bug(Bug::WaitsForHostsAlone) && !status.blockers().is_empty() {
             clock.stopped_at.set(clock.stopped_at.get().or(Some(world.now())));

@@ -4,7 +4,7 @@ use treekeeper_model::cluster::{Drained, Fleet, HostsNode, Rollout};
 use treekeeper_model::{ClusterVersion, DataVersion, Observed, Text};
 
 use super::*;
-use crate::observation::ClusterObservation;
+use crate::observation::ReadingWithRecords;
 
 const NOW: &str = "2026-01-02T04:00:00Z";
 
@@ -131,8 +131,8 @@ fn a_skipped_canary_and_a_failed_repair_are_shown() {
     };
     rollout.skipped = vec!["db-1".to_owned()];
     let drift = crate::status::drift::Drift::Known(Default::default());
-    let status = crate::status::reading::Reading::of(
-        ClusterObservation::without_records(reading.clone()),
+    let status = crate::status::reading::ReadingWithDrift::of(
+        ReadingWithRecords::without_records(reading.clone()),
         drift,
         Timestamp::UNIX_EPOCH,
     );

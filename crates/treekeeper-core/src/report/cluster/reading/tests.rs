@@ -5,7 +5,7 @@ use treekeeper_model::{DataVersion, Observed, Text};
 use treekeeper_sync::plan::Counts;
 
 use super::*;
-use crate::observation::ClusterObservation;
+use crate::observation::ReadingWithRecords;
 use crate::status::drift::UnknownDrift;
 
 fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {
@@ -32,7 +32,7 @@ fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {
 #[test]
 fn one_sentence_says_how_the_cluster_is() {
     let said = |version, hosts: &[_]| {
-        let observed = ClusterObservation::without_records(cluster(version, hosts));
+        let observed = ReadingWithRecords::without_records(cluster(version, hosts));
         sentence(&observed.cluster, &observed.convergence)
     };
     insta::assert_snapshot!(said("\"v1\"", &[("a", Some("v1")), ("b", None)]), @"Converging: 1 of 2 hosts at v1.");
@@ -45,8 +45,8 @@ fn one_sentence_says_how_the_cluster_is() {
 #[test]
 fn a_program_reads_the_counts_of_a_drift_or_nothing() {
     let report = |drift| {
-        Reading::of(
-            ClusterObservation::without_records(cluster("\"v1\"", &[("a", None)])),
+        ReadingWithDrift::of(
+            ReadingWithRecords::without_records(cluster("\"v1\"", &[("a", None)])),
             drift,
             Timestamp::UNIX_EPOCH,
         )
@@ -73,8 +73,8 @@ fn many_hosts_are_summarized_and_those_behind_are_named() {
         .iter()
         .map(|name| (name.as_str(), Some(version(name))))
         .collect();
-    let report = Reading::of(
-        ClusterObservation::without_records(cluster("\"v1\"", &hosts)),
+    let report = ReadingWithDrift::of(
+        ReadingWithRecords::without_records(cluster("\"v1\"", &hosts)),
         Drift::Known(Counts::default()),
         Timestamp::UNIX_EPOCH,
     );

@@ -11,17 +11,17 @@ use treekeeper_model::pauses::Pause;
 use treekeeper_sync::operation::Timestamp;
 
 use super::attempt::Attempt;
-use crate::observation::ClusterObservation;
+use crate::observation::ReadingWithRecords;
 use crate::promotion::{ClusterDecision, FailedChange, StageEvents, SyncTarget, Wait};
-use crate::status::reading::Reading;
+use crate::status::reading::ReadingWithDrift;
 
-/// The facts about a cluster, as a command or a daemon has last observed them.
+/// The last [`ReadingWithDrift`], with the facts from git, the stage and the daemon.
 ///
 /// All times are in whole seconds, because reports compare and print them unchanged.
 #[derive(Clone, Debug, Default)]
-pub struct Observations {
+pub struct StatusInputs {
     /// The cluster, and when it was read.
-    pub cluster: Option<(Reading, Timestamp)>,
+    pub cluster: Option<(ReadingWithDrift, Timestamp)>,
     /// The outcome of the last poll of the newest commit.
     pub poll: Option<Arc<Attempt>>,
     /// The newest commit, as git last reported it.
@@ -84,16 +84,16 @@ pub struct Observations {
 #[derive(Clone, Debug)]
 pub struct RollbackPlan {
     pub attempt: Arc<Attempt>,
-    pub reading: Arc<Reading>,
+    pub reading: Arc<ReadingWithDrift>,
 }
 
 impl RollbackPlan {
     /// Returns whether the cluster still has the commit, the drift and the blockers that the plan has found.
-    pub(super) fn holds_for(&self, now: &Reading) -> bool {
-        let basis = |reading: &Reading| {
+    pub(super) fn holds_for(&self, now: &ReadingWithDrift) -> bool {
+        let basis = |reading: &ReadingWithDrift| {
             (
-                reading.reading().current(),
-                reading.reading().version().ok(),
+                reading.cluster().current(),
+                reading.cluster().version().ok(),
                 reading.drift.clone(),
                 reading.convergence().passes_gate(),
             )
@@ -141,10 +141,10 @@ pub struct Busy {
     pub since: String,
 }
 
-impl Observations {
+impl StatusInputs {
     /// Returns treekeeper's state znode, as last read.
     pub fn state(&self) -> Option<&ClusterState> {
-        self.cluster.as_ref()?.0.reading().state.state()
+        self.cluster.as_ref()?.0.cluster().state.state()
     }
 
     /// Records the newest commit that git has reported.
@@ -192,7 +192,7 @@ impl Observations {
         };
         let is_gone = |code: &Code| match *code {
             Code::STOPPED => !cluster.stopped,
-            Code::PINNED => cluster.reading().pin().is_none(),
+            Code::PINNED => cluster.cluster().pin().is_none(),
             Code::NOT_CONVERGED => cluster.denied().is_empty() && cluster.convergence().passes_gate(),
             Code::LOCK_HELD => cluster.observation.contenders.is_empty() && cluster.denied().is_empty(),
             _ => false,
@@ -206,7 +206,7 @@ impl Observations {
     }
 
     /// Returns the last observation of the cluster.
-    pub fn observation(&self) -> Option<&ClusterObservation> {
+    pub fn observation(&self) -> Option<&ReadingWithRecords> {
         Some(&self.reading()?.observation)
     }
 
@@ -237,7 +237,7 @@ impl Observations {
     }
 
     /// Returns the last reading.
-    pub fn reading(&self) -> Option<&Reading> {
+    pub fn reading(&self) -> Option<&ReadingWithDrift> {
         self.cluster.as_ref().map(|(reading, _)| reading)
     }
 
@@ -256,7 +256,7 @@ impl Observations {
             return false;
         };
 
-        let current = reading.reading().current();
+        let current = reading.cluster().current();
         newest.stays_at.as_ref().or(Some(&newest.commit)) != reading.commit.as_ref()
             && current.is_none_or(|current| current != newest.commit)
     }
@@ -268,7 +268,7 @@ impl Observations {
 
     /// Returns the commit that the stage has released, unless it is deployed.
     pub(crate) fn pending_release(&self) -> Option<&Revision> {
-        let current = self.reading()?.reading().current();
+        let current = self.reading()?.cluster().current();
         self.released
             .as_ref()
             .filter(|released| current.as_ref() != Some(released))

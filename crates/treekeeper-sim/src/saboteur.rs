@@ -75,9 +75,9 @@ impl Saboteur {
                     hide_stop(&mut cluster);
                 }
                 if bug == Bug::AbsentCanarySkipped
-                    && let Some(fleet) = &mut cluster.fleet
+                    && let Some(host_records) = &mut cluster.host_records
                 {
-                    fleet.roster = Observed::Known(Default::default());
+                    host_records.roster = Observed::Known(Default::default());
                 }
                 if bug == Bug::VersionBelieved {
                     believe_version(&mut cluster);

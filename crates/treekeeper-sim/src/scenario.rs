@@ -19,10 +19,10 @@ use crate::repository::Repository;
 use crate::sabotage::Bug;
 use crate::time::{DAEMON_SECOND, MILLISECOND, Micros, SECOND};
 use crate::world::{Executor, Rates, TaskId, Tracing, World};
-use crate::{Counts, Violation, fleet, generate, pipeline};
+use crate::{Counts, Violation, generate, many_hosts, pipeline};
 
 /// One of so many seeds is about many hosts, and not about many syncers.
-const FLEET_EVERY: u64 = 8;
+const MANY_HOSTS_EVERY: u64 = 8;
 /// One of so many is about promotion; it takes as long as all the others together.
 const STAGES_EVERY: u64 = 32;
 
@@ -107,9 +107,9 @@ fn play_one_cluster((seed, mut random): (u64, Random), options: &Options, tracin
         ..Daemons::default()
     };
     roll_out(&mut setting, seed);
-    let is_fleet = seed % FLEET_EVERY == FLEET_EVERY - 1;
-    if is_fleet {
-        fleet::adapt(&mut setting, &mut random);
+    let has_many_hosts = seed % MANY_HOSTS_EVERY == MANY_HOSTS_EVERY - 1;
+    if has_many_hosts {
+        many_hosts::adapt(&mut setting, &mut random);
     }
     setting.data = DataRules {
         has_ownership: seed % 5 == 1,
@@ -123,8 +123,8 @@ fn play_one_cluster((seed, mut random): (u64, Random), options: &Options, tracin
     world.with(|inner| inner.keeps_transactions = options.bug == Some(Bug::RestoreUnnoticed));
     let scene = Scene::new(world.clone(), repository, Rc::new(daemons), setting);
     let mut executor = Executor::new(world.clone());
-    if is_fleet {
-        executor.run(fleet::story(scene, rates))
+    if has_many_hosts {
+        executor.run(many_hosts::story(scene, rates))
     } else {
         executor.run(story(scene, rates, span))
     }

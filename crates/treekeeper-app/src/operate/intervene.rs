@@ -190,15 +190,15 @@ async fn is_sync_running(connection: &Connection) -> Result<bool, Problem> {
 pub async fn may_have_hosts(connection: &Connection) -> bool {
     let read = tokio::time::timeout(
         HOSTS_READ_MAX,
-        zk::read_cluster(connection.session(), Depth::Fleet),
+        zk::read_cluster(connection.session(), Depth::HostRecords),
     );
     let Ok(Ok(cluster)) = read.await else {
         return true;
     };
     !cluster.hosts.is_empty()
         || cluster
-            .fleet
-            .is_some_and(|fleet| !fleet.roster.known().is_ok_and(|roster| roster.is_empty()))
+            .host_records
+            .is_some_and(|host_records| !host_records.roster.known().is_ok_and(|roster| roster.is_empty()))
 }
 
 /// Returns the warning for a pause of the hosts during an interrupted sync.

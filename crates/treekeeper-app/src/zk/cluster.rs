@@ -18,9 +18,9 @@ pub async fn read_cluster(session: &Session, depth: Depth) -> Result<ClusterRead
     let mut reading = session
         .run(&mut ReadCluster::new(depth).at(hosts.as_ref(), *insists))
         .await?;
-    if let Some(fleet) = &mut reading.fleet {
+    if let Some(host_records) = &mut reading.host_records {
         for host in &*session.listed_hosts {
-            fleet.add_listed(host);
+            host_records.add_listed(host);
         }
     }
     Ok(reading)

@@ -1,7 +1,9 @@
 //! The status of a daemon as its clients parse it. The daemon may be another release, so unknown fields are ignored.
 
 use serde::Deserialize;
-use treekeeper_model::cluster::{ClusterReading, Deploying, Fleet, HOSTS_PATH, Host, HostsNode, RosterEntry};
+use treekeeper_model::cluster::{
+    ClusterReading, Deploying, HOSTS_PATH, Host, HostRecords, HostsNode, RosterEntry,
+};
 use treekeeper_model::{ClusterVersion, DataVersion, Observed, RecordFault, printable};
 use treekeeper_sync::gate::{HostConvergence, HostRules};
 use treekeeper_sync::operation::Timestamp;
@@ -173,7 +175,7 @@ impl Published {
         Ok(ClusterReading {
             hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
             hosts: self.hosts.iter().map(host).collect(),
-            fleet: Some(Fleet::of_hosts(self.missing.iter().map(enrolled))),
+            host_records: Some(HostRecords::of_hosts(self.missing.iter().map(enrolled))),
             ..ClusterReading::never_synced()
         })
     }

@@ -218,7 +218,10 @@ fn broken_hosts(reading: &ReadingWithDrift) -> Option<BrokenHosts> {
         .clone()
         .filter(|failure| failure.blame == Blame::Host)?;
     let is_enrolled = |name: &&String| {
-        let entry = cluster.fleet.as_ref().and_then(|fleet| fleet.entry(name));
+        let entry = cluster
+            .host_records
+            .as_ref()
+            .and_then(|records| records.entry(name));
         entry.is_some_and(|entry| entry.drained.is_none())
     };
     Some(BrokenHosts {

@@ -2,7 +2,7 @@
 //!
 //! The shell reads and writes these znodes, and `gate` evaluates them.
 
-mod fleet;
+mod host_records;
 mod hosts_path;
 mod hosts_write;
 mod meaning;
@@ -21,8 +21,8 @@ use crate::{
     ZnodePath, Zxid, decode, encode,
 };
 
-pub use fleet::{
-    Deploying, Drained, Fleet, LastDeploy, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry, SLOTS_PATH,
+pub use host_records::{
+    Deploying, Drained, HostRecords, LastDeploy, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry, SLOTS_PATH,
 };
 pub use hosts_path::HostsPath;
 pub use hosts_write::{CarriedVersion, HostsWrite};
@@ -208,7 +208,7 @@ pub struct ClusterReading {
     /// `/treekeeper/state`.
     pub state: StateReading,
     /// The roster and the rollout; `None` if they were not read.
-    pub fleet: Option<Fleet>,
+    pub host_records: Option<HostRecords>,
     /// The numbers of the entries below [`super::history::HISTORY_PATH`]; `None` if that znode is absent or was not
     /// read.
     pub history: Option<BTreeSet<u64>>,
@@ -249,7 +249,7 @@ impl ClusterReading {
             hosts_node: None,
             hosts: Vec::new(),
             state: Observed::Known(StateNode::Absent),
-            fleet: None,
+            host_records: None,
             history: None,
             edits: None,
             denied: Vec::new(),

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use treekeeper_model::cluster::{
-    ClusterReading, Fleet, Host, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry,
+    ClusterReading, Host, HostRecords, ROLLOUT_PATH, ROSTER_PATH, Rollout, RosterEntry,
 };
 use treekeeper_model::{ClusterVersion, LiveTree, NodeData, Value, ZnodePath, decode};
 
@@ -78,19 +78,24 @@ pub fn canaries_in(live: &LiveTree, rollout: &Rollout, hosts: &ZnodePath) -> Vec
         .partial()
         .and_then(Option::as_ref)
         .filter(|current| current.version == rollout.version);
-    let is_leftover = |name: &&String| {
+    let is_still_canary = |name: &&String| {
         current
             .as_ref()
             .is_none_or(|current| current.canaries.contains(name))
     };
-    rollout.canaries.iter().filter(is_leftover).map(canary).collect()
+    rollout
+        .canaries
+        .iter()
+        .filter(is_still_canary)
+        .map(canary)
+        .collect()
 }
 
 /// Returns the rollout of the version that hosts should run, if it has one, and the state of its canaries.
 pub fn current(reading: &ClusterReading) -> Option<(&Rollout, Vec<Canary>)> {
-    let fleet = reading.fleet.as_ref()?;
+    let host_records = reading.host_records.as_ref()?;
     let version = reading.version().ok()?;
-    let rollout = fleet
+    let rollout = host_records
         .rollout
         .known()
         .ok()?
@@ -107,7 +112,9 @@ pub fn current(reading: &ClusterReading) -> Option<(&Rollout, Vec<Canary>)> {
             name: name.clone(),
             version: host.and_then(|host| host.known_version().cloned().filter(|version| host.runs(version))),
             since_ms: host.and_then(|host| host.modified_ms).unwrap_or_default(),
-            is_drained: fleet.entry(name).is_some_and(|known| known.drained.is_some()),
+            is_drained: host_records
+                .entry(name)
+                .is_some_and(|known| known.drained.is_some()),
         }
     };
     Some((rollout, rollout.canaries.iter().map(canary).collect()))
@@ -198,11 +205,11 @@ impl Parallel {
     }
 
     /// Returns the number for this roster: at least one, or nothing would ever be deployed.
-    pub fn slots(self, fleet: &Fleet) -> usize {
+    pub fn slots(self, host_records: &HostRecords) -> usize {
         match self {
             Parallel::Count(count) => count,
             Parallel::Percent(percent) => {
-                let hosts = fleet
+                let hosts = host_records
                     .entries()
                     .map(|(_, entry)| entry)
                     .filter(|known| known.drained.is_none())
@@ -302,7 +309,7 @@ mod tests {
             };
             (number.to_string(), known)
         };
-        let roster = Fleet::of_hosts((0..9).map(known));
+        let roster = HostRecords::of_hosts((0..9).map(known));
         let slots = |text| Parallel::parse(text).map(|parallel| parallel.slots(&roster));
         let all = ["25%", "1%", "100%", "3", "0", "0%", "101%", "many", "-1"].map(slots);
         assert_eq!(

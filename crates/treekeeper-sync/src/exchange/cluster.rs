@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use treekeeper_model::cluster::{
-    ClusterReading, ClusterState, Fleet, Host, HostsNode, HostsPath, ROLLOUT_PATH, ROOTS_PATH, ROSTER_PATH,
-    STATE_PATH, StateNode, StateReading,
+    ClusterReading, ClusterState, Host, HostRecords, HostsNode, HostsPath, ROLLOUT_PATH, ROOTS_PATH,
+    ROSTER_PATH, STATE_PATH, StateNode, StateReading,
 };
 use treekeeper_model::history::{self, EDITS_PATH, HISTORY_PATH};
 use treekeeper_model::links::{self, KnownZnodes, LinkError};
@@ -48,7 +48,7 @@ struct OwnNodes {
     roots: Option<(SharedBytes, treekeeper_model::DataVersion)>,
     history: Option<BTreeSet<u64>>,
     edits: Option<BTreeSet<u64>>,
-    fleet: Option<Fleet>,
+    host_records: Option<HostRecords>,
     denied: Vec<ZnodePath>,
     is_state_gone: bool,
     is_history_gone: bool,
@@ -140,11 +140,11 @@ impl ReadCluster {
             .hosts_node
             .as_ref()
             .is_some_and(|node| node.version == Ok(ClusterVersion::Stop));
-        // `names` are the registered hosts, and the fleet is the roster and the rollout. `Need` says which
+        // `names` are the registered hosts, and the records are the roster and the rollout. `Need` says which
         // failures are tolerated: none (`Must`), denials (`Permitted`) or all (`May`).
         match self.depth {
-            _ if self.own.names.is_empty() && !self.reads_fleet() => self.end(),
-            Depth::Hosts | Depth::Fleet => self.ask_hosts(Need::Must),
+            _ if self.own.names.is_empty() && !self.reads_host_records() => self.end(),
+            Depth::Hosts | Depth::HostRecords => self.ask_hosts(Need::Must),
             Depth::Permitted => self.ask_hosts(Need::Permitted),
             Depth::Versions if is_stopped => self.ask_hosts(Need::May),
             Depth::Versions => self.end(),
@@ -152,8 +152,8 @@ impl ReadCluster {
     }
 
     /// Returns whether the roster and the rollout are read too; they cannot exist before the first sync.
-    fn reads_fleet(&self) -> bool {
-        matches!(self.depth, Depth::Fleet | Depth::Permitted) && self.own.state.is_some()
+    fn reads_host_records(&self) -> bool {
+        matches!(self.depth, Depth::HostRecords | Depth::Permitted) && self.own.state.is_some()
     }
 
     fn ask_hosts(&mut self, need: Need) -> ExchangeStep<ClusterReading> {
@@ -171,7 +171,7 @@ impl ReadCluster {
             Vec::new(),
             self.own.names.iter().map(|name| self.host(name)).collect(),
         );
-        if self.reads_fleet() {
+        if self.reads_host_records() {
             scope.subtrees.push(ZnodePath::fixed(ROSTER_PATH));
             scope.nodes.push(ZnodePath::fixed(ROLLOUT_PATH));
         }
@@ -218,8 +218,8 @@ impl ReadCluster {
                 followed.learn(path, properties);
             }
         }
-        if self.reads_fleet() {
-            self.own.take_fleet(live);
+        if self.reads_host_records() {
+            self.own.take_host_records(live);
         }
         self.follow(followed, linked.into_iter().rev().collect(), now)
     }
@@ -269,7 +269,7 @@ impl ReadCluster {
             hosts_node: own.hosts_node,
             hosts,
             state: own.state.unwrap_or(Observed::Known(StateNode::Absent)),
-            fleet: own.fleet,
+            host_records: own.host_records,
             history: own.history,
             edits: own.edits,
             denied: own.denied,
@@ -293,8 +293,8 @@ impl OwnNodes {
     }
 
     /// Takes the roster and the rollout.
-    fn take_fleet(&mut self, live: &LiveTree) {
-        self.fleet = Some(Fleet::of(live));
+    fn take_host_records(&mut self, live: &LiveTree) {
+        self.host_records = Some(HostRecords::of(live));
         for path in [ROSTER_PATH, ROLLOUT_PATH] {
             if let Some(top) = live.find(&ZnodePath::fixed(path)) {
                 self.denied.extend(live.unread_from(top).map(|id| live.path(id)));

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::cluster::{ClusterReading, Fleet, Host, LastDeploy};
+use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, LastDeploy};
 use treekeeper_model::{ClusterVersion, NAMED_MAX, Revision, listed, printable};
 
 use super::{Absence, HostRules};
@@ -142,9 +142,9 @@ impl Deploys<'_> {
         let online = self.cluster.hosts.iter().filter(|host| self.reports_commit(host));
         let enrolled = self
             .cluster
-            .fleet
+            .host_records
             .iter()
-            .flat_map(Fleet::entries)
+            .flat_map(HostRecords::entries)
             .map(|(name, _)| name);
         let enrolled = enrolled.filter(|name| self.last_deploy(name).is_some_and(|last| last.has_succeeded));
         BTreeSet::from_iter(online.map(|host| &host.name).chain(enrolled)).len()
@@ -205,7 +205,13 @@ impl Deploys<'_> {
     }
 
     fn last_deploy(&self, name: &str) -> Option<&LastDeploy> {
-        let last = self.cluster.fleet.as_ref()?.entry(name)?.last_deploy.as_ref();
+        let last = self
+            .cluster
+            .host_records
+            .as_ref()?
+            .entry(name)?
+            .last_deploy
+            .as_ref();
         last.filter(|last| last.commit == self.commit.as_str())
     }
 }

@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use jiff::{SignedDuration, Timestamp};
-use treekeeper_model::cluster::{ClusterReading, Fleet, Host, Rollout, RosterEntry};
+use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, Rollout, RosterEntry};
 use treekeeper_model::{NAMED_MAX, Revision, listed, printable};
 
 /// The configured rules about hosts.
@@ -77,7 +77,7 @@ fn missing(hosts: &[MissingHost]) -> String {
 
 impl HostRules {
     /// Returns whether a sync has to read the roster and the rollout.
-    pub fn need_fleet(&self) -> bool {
+    pub fn need_host_records(&self) -> bool {
         self.expected != Expected::Live || !self.canaries.is_empty()
     }
 
@@ -150,7 +150,7 @@ impl HostRules {
                 roster(reading).filter(waited_for).filter_map(missing).collect()
             }
             Expected::Listed(hosts) => {
-                let entry = |name: &str| reading.fleet.as_ref()?.entry(name);
+                let entry = |name: &str| reading.host_records.as_ref()?.entry(name);
                 hosts
                     .iter()
                     .map(|name| (name, entry(name).unwrap_or(&unknown)))
@@ -232,11 +232,11 @@ fn in_service(reading: &ClusterReading) -> impl Iterator<Item = (&String, &Roste
 }
 
 fn roster(reading: &ClusterReading) -> impl Iterator<Item = (&String, &RosterEntry)> {
-    reading.fleet.iter().flat_map(Fleet::entries)
+    reading.host_records.iter().flat_map(HostRecords::entries)
 }
 
 fn is_drained(host: &Host, reading: &ClusterReading) -> bool {
-    let known = reading.fleet.as_ref().and_then(|it| it.entry(&host.name));
+    let known = reading.host_records.as_ref().and_then(|it| it.entry(&host.name));
     known.is_some_and(|known| known.drained.is_some())
 }
 
@@ -290,7 +290,7 @@ mod tests {
         ClusterReading {
             hosts_node: Some(HostsNode::new(data.as_bytes(), DataVersion(0))),
             hosts: there.iter().map(host).collect(),
-            fleet: Some(Fleet::of_hosts(roster.iter().map(known))),
+            host_records: Some(HostRecords::of_hosts(roster.iter().map(known))),
             ..ClusterReading::never_synced()
         }
     }

@@ -136,7 +136,7 @@ impl Deployment<'_> {
         if self.options.mode != Mode::Apply {
             return;
         }
-        let Some(fleet) = &self.cluster.fleet else {
+        let Some(host_records) = &self.cluster.host_records else {
             return;
         };
 
@@ -146,7 +146,9 @@ impl Deployment<'_> {
             _ => None,
         });
         let note = |host: &MissingHost| {
-            let known = fleet.entry(&host.name).filter(|known| known.missed.is_none())?;
+            let known = host_records
+                .entry(&host.name)
+                .filter(|known| known.missed.is_none())?;
             let missed = RosterEntry {
                 missed: Some(now.clone()),
                 ..known.clone()

@@ -179,7 +179,7 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
             ("driver", 8),
             ("acl_phase", 8),
             ("actors", 9),
-            ("fleet", 10),
+            ("many_hosts", 10),
             ("pipeline", 10),
             ("scenario", 11),
             ("programme", 12),

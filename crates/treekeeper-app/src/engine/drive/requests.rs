@@ -132,7 +132,7 @@ impl Shell for Driver<'_> {
     fn read_cluster(&mut self, depth: Depth) -> Pending<'_, ClusterReading> {
         let text = match depth {
             Depth::Versions => "reading the cluster version and treekeeper's state",
-            Depth::Hosts | Depth::Fleet | Depth::Permitted => {
+            Depth::Hosts | Depth::HostRecords | Depth::Permitted => {
                 "reading the hosts, which must all run the deployed commit"
             }
         };

@@ -5,7 +5,7 @@ use std::collections::BTreeSet;
 use jiff::Timestamp;
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::cluster::{ClusterReading, Fleet, Host, RosterEntry};
+use treekeeper_model::cluster::{ClusterReading, Host, HostRecords, RosterEntry};
 use treekeeper_model::{NAMED_MAX, counted, listed, printable, whole_seconds};
 use treekeeper_sync::convergence::rollout::{self, RolloutCondition};
 
@@ -73,7 +73,7 @@ pub struct RolloutReport {
 impl HostsReport {
     /// Returns the report of a cluster that was read together with its roster.
     pub fn of(cluster: &ClusterReading) -> HostsReport {
-        let entry = |name: &str| cluster.fleet.as_ref()?.entry(name);
+        let entry = |name: &str| cluster.host_records.as_ref()?.entry(name);
         let there = cluster
             .hosts
             .iter()
@@ -257,7 +257,7 @@ pub fn skipped_text(canaries: &[String]) -> Option<String> {
 /// Returns the hosts in the roster that are offline.
 fn gone(cluster: &ClusterReading) -> Vec<HostRow> {
     let there: BTreeSet<&str> = cluster.hosts.iter().map(|host| host.name.as_str()).collect();
-    let roster = cluster.fleet.iter().flat_map(Fleet::entries);
+    let roster = cluster.host_records.iter().flat_map(HostRecords::entries);
     roster
         .filter(|(name, _)| !there.contains(name.as_str()))
         .map(|(name, known)| HostRow {

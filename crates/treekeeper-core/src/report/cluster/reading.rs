@@ -238,7 +238,10 @@ fn host_line(host: &Host, cluster: &ClusterReading) -> String {
         .unwrap_or_default();
     let repair = host.truncated_repair_error();
     let repair = repair.map_or_else(String::new, |why| format!("  cannot repair its files: {why}"));
-    let entry = cluster.fleet.as_ref().and_then(|fleet| fleet.entry(&host.name));
+    let entry = cluster
+        .host_records
+        .as_ref()
+        .and_then(|records| records.entry(&host.name));
     let drained = if entry.is_some_and(|entry| entry.drained.is_some()) {
         "  drained"
     } else {

@@ -293,8 +293,9 @@ fn has_hosts(status: &ClusterStatus) -> bool {
         return true;
     };
 
-    let fleet = reading.cluster().fleet.as_ref();
-    let has_roster = fleet.is_some_and(|fleet| !fleet.roster.known().is_ok_and(|roster| roster.is_empty()));
+    let host_records = reading.cluster().host_records.as_ref();
+    let has_roster = host_records
+        .is_some_and(|host_records| !host_records.roster.known().is_ok_and(|roster| roster.is_empty()));
     has_roster
         || !status.hosts().is_empty()
         || !status.missing().is_empty()

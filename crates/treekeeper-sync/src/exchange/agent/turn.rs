@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use futures_util::FutureExt;
-use treekeeper_model::cluster::{Fleet, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
+use treekeeper_model::cluster::{HostRecords, ROLLOUT_PATH, ROSTER_PATH, Rollout, SLOTS_PATH};
 use treekeeper_model::{
     ClusterVersion, NAMED_MAX, Observed, RecordFault, Revision, Value, ZnodePath, listed, printable,
 };
@@ -431,7 +431,7 @@ async fn slots<C: Client>(client: &C, parallel: Parallel) -> Result<usize, C::Er
         return Ok(count);
     }
     let roster = Scope::new(vec![ZnodePath::fixed(ROSTER_PATH)], Vec::new());
-    Ok(parallel.slots(&Fleet::of(&client.observe(&roster).await?)))
+    Ok(parallel.slots(&HostRecords::of(&client.observe(&roster).await?)))
 }
 
 fn hold<W>(

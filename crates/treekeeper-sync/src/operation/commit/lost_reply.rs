@@ -72,7 +72,7 @@ pub async fn read_after_barrier(
     }
     progress.count_lost_reply()?;
     // The reading after a barrier has neither the roster nor the rollout.
-    if !reading.operation.context.hosts.need_fleet() {
+    if !reading.operation.context.hosts.need_host_records() {
         lock.barrier_reading = Some(cluster);
     }
     Err(Setback::Replan)

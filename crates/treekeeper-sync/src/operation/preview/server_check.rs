@@ -134,7 +134,7 @@ fn prepared(read: ClusterReading, hosts: Option<&Absent>, state: Option<&[u8]>) 
             .map(|(_, data)| HostsNode::new(data, new))
             .or(read.hosts_node),
         hosts: read.hosts,
-        fleet: read.fleet,
+        host_records: read.host_records,
         history: read.history.or_else(|| Some(BTreeSet::new())),
         edits: read.edits,
         denied: read.denied,

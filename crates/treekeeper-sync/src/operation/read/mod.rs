@@ -139,8 +139,8 @@ impl Reading<'_> {
 
     /// Returns how much the gates need to read; the roster is read only if it matters.
     pub fn hosts_depth(&self) -> Depth {
-        if self.operation.context.hosts.need_fleet() {
-            Depth::Fleet
+        if self.operation.context.hosts.need_host_records() {
+            Depth::HostRecords
         } else {
             Depth::Hosts
         }

@@ -412,9 +412,9 @@ impl Deployment<'_> {
         let node = ZnodePath::fixed(ROLLOUT_PATH);
         let before = self
             .cluster
-            .fleet
+            .host_records
             .as_ref()
-            .and_then(|fleet| fleet.rollout_version);
+            .and_then(|records| records.rollout_version);
         vec![match before {
             Some(version) => Op::Set(node, rollout.to_bytes(), version),
             None => Op::Create(node, rollout.to_bytes()),

@@ -148,7 +148,7 @@ pub enum Depth {
     /// Also the hosts below `/hosts` and the list of history entries.
     Hosts,
     /// Also the roster and the rollout.
-    Fleet,
+    HostRecords,
     /// All of them except the unreadable ones, for display.
     Permitted,
 }

@@ -1,6 +1,6 @@
 //! The table of hosts, as text.
 
-use treekeeper_model::cluster::{Drained, Fleet, HostsNode, Rollout};
+use treekeeper_model::cluster::{Drained, HostRecords, HostsNode, Rollout};
 use treekeeper_model::{ClusterVersion, DataVersion, Observed, Text};
 
 use super::*;
@@ -43,8 +43,8 @@ fn cluster(version: &str, hosts: Vec<Host>) -> ClusterReading {
     ClusterReading {
         hosts_node: Some(HostsNode::new(version.as_bytes(), DataVersion(1))),
         hosts,
-        fleet: Some(Fleet {
-            roster: Fleet::of_hosts([("db-1".to_owned(), known), ("web-2".to_owned(), drained)]).roster,
+        host_records: Some(HostRecords {
+            roster: HostRecords::of_hosts([("db-1".to_owned(), known), ("web-2".to_owned(), drained)]).roster,
             rollout: Observed::Known(Some(rollout)),
             rollout_version: None,
         }),
@@ -126,7 +126,7 @@ fn the_table_has_missing_hosts_and_says_whom_a_rollout_waits_for() {
 fn a_skipped_canary_and_a_failed_repair_are_shown() {
     let mut reading = cluster(r#"{"version":"new"}"#, vec![host("web-1", "new", "done")]);
     reading.hosts[0].repair_error = Some("disk full".to_owned());
-    let Observed::Known(Some(rollout)) = &mut reading.fleet.as_mut().unwrap().rollout else {
+    let Observed::Known(Some(rollout)) = &mut reading.host_records.as_mut().unwrap().rollout else {
         panic!("no rollout")
     };
     rollout.skipped = vec!["db-1".to_owned()];

@@ -79,7 +79,7 @@ impl super::ClusterReading {
     /// Returns the faults of the roster, and of its entries for offline hosts. Only those show that a host is missing, or
     /// has vanished during a deploy.
     pub fn roster_faults(&self) -> Vec<&RecordFault> {
-        let Some(Fleet { roster, .. }) = &self.fleet else {
+        let Some(HostRecords { roster, .. }) = &self.host_records else {
             return Vec::new();
         };
 
@@ -97,7 +97,7 @@ impl super::ClusterReading {
     /// Returns the faults of the rollout, and the damaged roster entries of online hosts. They do not hide whether the
     /// hosts have converged, but which hosts go first or are drained.
     pub fn rollout_faults(&self) -> Vec<&RecordFault> {
-        let Some(Fleet { roster, rollout, .. }) = &self.fleet else {
+        let Some(HostRecords { roster, rollout, .. }) = &self.host_records else {
             return Vec::new();
         };
         let online = self
@@ -113,7 +113,7 @@ impl super::ClusterReading {
     /// Returns the hosts in the roster that are offline and not drained, sorted by name.
     pub fn missing_hosts(&self) -> impl Iterator<Item = (&String, &RosterEntry)> {
         let online: BTreeSet<&String> = self.hosts.iter().map(|host| &host.name).collect();
-        let roster = self.fleet.iter().flat_map(Fleet::entries);
+        let roster = self.host_records.iter().flat_map(HostRecords::entries);
         roster.filter(move |(name, entry)| entry.drained.is_none() && !online.contains(name))
     }
 
@@ -246,7 +246,7 @@ impl Rollout {
 
 /// The roster and the rollout of a cluster.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Fleet {
+pub struct HostRecords {
     /// By name, safe to print as in [`super::Host`].
     pub roster: Observed<BTreeMap<String, Observed<RosterEntry>>>,
     /// The last rollout, if its znode exists.
@@ -255,9 +255,9 @@ pub struct Fleet {
     pub rollout_version: Option<DataVersion>,
 }
 
-impl Fleet {
+impl HostRecords {
     /// Extracts the roster and the rollout from the znodes that were read below `/treekeeper`.
-    pub fn of(live: &LiveTree) -> Fleet {
+    pub fn of(live: &LiveTree) -> HostRecords {
         let find = |path: &'static str| live.find(&ZnodePath::fixed(path));
         let entry = |id| {
             (
@@ -276,7 +276,7 @@ impl Fleet {
             Some(node) if node.is_unread() => (RecordFault::denied(ROLLOUT_PATH).into(), None),
             Some(node) => (Rollout::observed(Some(&node.data)), Some(node.version)),
         };
-        Fleet {
+        HostRecords {
             roster,
             rollout,
             rollout_version,
@@ -284,11 +284,11 @@ impl Fleet {
     }
 
     /// Returns a readable roster of these hosts, without a rollout.
-    pub fn of_hosts(hosts: impl IntoIterator<Item = (String, RosterEntry)>) -> Fleet {
+    pub fn of_hosts(hosts: impl IntoIterator<Item = (String, RosterEntry)>) -> HostRecords {
         let entries = hosts
             .into_iter()
             .map(|(name, entry)| (name, Observed::Known(entry)));
-        Fleet {
+        HostRecords {
             roster: Observed::Known(entries.collect()),
             rollout: Observed::Known(None),
             rollout_version: None,

@@ -7,7 +7,7 @@
 
 // The paths of earlier releases, which `tidy` forbids in this workspace.
 #[doc(hidden)]
-pub use treekeeper_model::{code, model};
+pub use treekeeper_model::{self as model, code};
 #[doc(hidden)]
 pub use treekeeper_sources::{capture, document, expression, layer, treefile};
 #[doc(hidden)]

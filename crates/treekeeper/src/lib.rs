@@ -4,7 +4,7 @@
 
 // The paths of earlier releases, which `tidy` forbids in this workspace.
 #[doc(hidden)]
-pub use treekeeper_app::{app, engine, git, http, progress, system, zk};
+pub use treekeeper_app::{self as app, engine, git, http, progress, system, zk};
 #[cfg(feature = "agent")]
 #[doc(hidden)]
 pub use treekeeper_daemon::agent;

@@ -31,7 +31,7 @@ pub use crate::status::{drift, owed};
 #[doc(hidden)]
 pub use treekeeper_model::counted;
 #[doc(hidden)]
-pub use treekeeper_model::model::subjects;
+pub use treekeeper_model::subjects;
 #[doc(hidden)]
 pub use treekeeper_sync::remedies::{self, Command};
 

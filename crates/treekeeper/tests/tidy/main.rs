@@ -9,6 +9,7 @@ mod dependencies;
 mod documented;
 mod layers;
 mod links;
+mod old_paths;
 mod outside;
 mod reached;
 mod scan;

@@ -3,7 +3,7 @@
 //! Two layers: [`database`] is a pure state machine (no clock, no input and output: `now` is an argument), and
 //! [`wire`] and `server` speak ZooKeeper's protocol around it, so that any client works.
 //!
-//! A test needs three lines, and no runtime of its own:
+//! Start with [`Server`], and follow a request into [`database`]. A test needs three lines, and no runtime of its own:
 //!
 //! ```
 //! let server = memkeeper::Server::start(memkeeper::ServerOptions::default())?;

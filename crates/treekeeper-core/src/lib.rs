@@ -1,9 +1,11 @@
-//! The pure core of treekeeper: it evaluates tree files, builds a commit's desired tree, plans the changes, and decides
-//! whether they may be applied now.
+//! The top of treekeeper's pure core: admission, promotion, the status, the reports and the daemon's logic.
 //!
 //! Nothing in the core reads a clock, a file, an environment variable or a socket; `now` and everything observed are
-//! arguments. The shell does all input and output. This crate has the top layers, and re-exports the modules of the three
-//! crates below it.
+//! arguments. The shell does all input and output.
+//!
+//! Start with `sync` in `controller/deploy.rs`, which takes a commit from its trigger to its verdict, and asks
+//! [`admission`] for its target and gates. [`status`] decides a cluster's conditions and next steps, and [`report`]
+//! renders them.
 
 // The paths of earlier releases, which `tidy` forbids in this workspace.
 #[doc(hidden)]

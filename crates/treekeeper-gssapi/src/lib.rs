@@ -2,6 +2,8 @@
 //!
 //! All of treekeeper's unsafe code is in this crate. The library is loaded on first use, so it is needed neither to
 //! build treekeeper nor to run it without Kerberos. Every call may block on the KDC.
+//!
+//! Start with the client in this file; `library.rs` declares the C functions that it calls.
 
 mod library;
 

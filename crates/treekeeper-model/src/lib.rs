@@ -1,4 +1,7 @@
 //! The lowest crate of treekeeper's pure core: the data types, and the codes of errors and warnings.
+//!
+//! Start with [`Tree`], which holds both the [`DesiredTree`] of a commit and the [`LiveTree`] in ZooKeeper. Then read
+//! [`cluster::ClusterReading`] for `/hosts` and the state, and [`Observed`] for records that cannot be read.
 
 pub mod code;
 mod commit;

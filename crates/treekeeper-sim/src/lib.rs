@@ -2,6 +2,8 @@
 //!
 //! [`run`] runs one seed: the same seed is always the same run. [`checker`] checks what happens; it shares no
 //! code with the planner, the gates or the parser.
+//!
+//! Start with `scenario.rs`, which turns a seed into a world and its actors.
 
 pub mod acl_phase;
 pub mod actors;

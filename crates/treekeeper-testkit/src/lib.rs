@@ -3,6 +3,8 @@
 //! It must never be a dependency of what is released, and never depend on treekeeper or on treekeeper's
 //! ZooKeeper client: what a test sees must not depend on what it tests. Checks stay with their tests; here
 //! are only servers, proxies and runners.
+//!
+//! Start with [`server`] for a ZooKeeper, [`repository`] for git and [`runner`] for the program; [`proxy`] adds faults.
 
 pub mod http;
 pub mod kind;

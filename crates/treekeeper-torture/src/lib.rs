@@ -4,6 +4,8 @@
 //! Nothing here uses treekeeper's code: it runs the binary, uses the test kit's client, which shares no code
 //! with treekeeper's, and knows what a commit means from the tree that it was made of. The test kit starts,
 //! relays and runs; all checks are here.
+//!
+//! Start with `main.rs`, which lists the suites, and then read one of them, such as [`kills`].
 
 pub mod agents;
 pub mod bugs;

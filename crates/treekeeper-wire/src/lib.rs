@@ -5,6 +5,8 @@
 //! and clients.
 //! The functions at the top are those of a server, and [`client`] has their counterparts.
 //! Fields that are null on the wire (length -1) are read as empty ones where the real server accepts null.
+//!
+//! Start with [`message`] for the values, and [`decode_request`] for how they are read.
 
 pub mod client;
 mod connect;

@@ -3,6 +3,8 @@
 //! [`session`] is the protocol as a state machine without input, output or a clock. [`Client`] is a handle to a task
 //! that drives one session over tokio and rustls. Nothing here retries a request or opens a second session: only
 //! the caller knows whether that is safe.
+//!
+//! Start with the methods of [`Client`], and follow a request through `driver` into [`session`].
 
 mod client;
 mod driver;

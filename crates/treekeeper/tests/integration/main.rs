@@ -24,5 +24,5 @@ mod git_mirror;
 mod git_transport;
 mod operating;
 mod releases;
-mod seed_scenario;
 mod support_works;
+mod zkdeployment_scenario;

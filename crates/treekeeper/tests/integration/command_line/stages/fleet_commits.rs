@@ -130,8 +130,9 @@ fn an_approval_is_requested_once_and_confirmed_on_a_terminal() {
     );
 
     let (status, screen) = fixture.treekeeper.run_on_terminal(&command, "\n");
+    let (before_question, _) = screen.split_once("[y/N]").expect(&screen);
     assert!(
-        status == Some(1) && screen.find("second") < screen.find("[y/N]"),
+        status == Some(1) && before_question.contains("second"),
         "{screen}"
     );
     assert!(fixture.json("prod-1", "/treekeeper/promotion")["approvals"][0].is_null());

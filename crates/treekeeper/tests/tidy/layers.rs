@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use crate::scan::{Source, heads, paths_after, production_sources, report};
+use crate::scan::{Source, heads, paths_after, production_sources, read, report, root};
 
-/// The modules of each crate and the layers they are on (ARCHITECTURE.md). Imports point down only.
+/// The modules of each crate and the layers they are on (the code map). Imports point down only.
 ///
-/// A new top-level module belongs in this table and in ARCHITECTURE.md.
+/// A new top-level module belongs in this table and in docs/internals/code-map.md.
 const LAYERS: &[(&str, &[(&str, u8)])] = &[
     (
         "treekeeper-model",
@@ -105,22 +105,22 @@ const LAYERS: &[(&str, &[(&str, u8)])] = &[
             ("solr", 4),
             ("engine", 5),
             ("actor", 6),
-            ("duration", 6),
             ("problem", 6),
-            ("session", 6),
             ("worker", 6),
-            ("files", 7),
-            ("config", 8),
-            ("repository", 8),
-            ("inspect", 9),
-            ("operate", 10),
-            ("deploy", 11),
-            ("doctor", 11),
-            ("promotion", 12),
-            ("settings", 13),
-            ("authoring", 14),
-            ("service", 14),
-            ("remote", 15),
+            ("duration", 7),
+            ("session", 7),
+            ("files", 8),
+            ("config", 9),
+            ("repository", 9),
+            ("inspect", 10),
+            ("operate", 11),
+            ("deploy", 12),
+            ("doctor", 12),
+            ("promotion", 13),
+            ("settings", 14),
+            ("authoring", 15),
+            ("service", 15),
+            ("remote", 16),
             ("lib", 20),
         ],
     ),
@@ -239,6 +239,26 @@ const SAME_LAYER: &[(&str, &str)] = &[
 fn imports_point_down() {
     let sources = production_sources();
     report(&[faults(&sources), gone(&sources, LAYERS)].concat());
+}
+
+#[test]
+fn the_code_map_has_these_layers() {
+    let map = read(&root().join("docs/internals/code-map.md"));
+    let sections: Vec<&str> = map.split("\n### ").skip(1).collect();
+    assert!(!sections.is_empty());
+
+    for section in sections {
+        let (krate, modules) = LAYERS
+            .iter()
+            .find(|(krate, _)| section.starts_with(krate))
+            .expect(section);
+        for (module, layer) in modules.iter().filter(|(module, _)| *module != "lib") {
+            assert!(
+                section.contains(&format!("| {layer} | `{module}` |")),
+                "{krate}: {module}"
+            );
+        }
+    }
 }
 
 /// Returns the modules of a table that no source is in.

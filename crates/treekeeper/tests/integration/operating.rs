@@ -10,12 +10,13 @@ use crate::support::pages::{PRACTICE_ADDRESSES, Shell, play, play_section, set_u
 
 const MANUAL: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs");
 /// The sections that start from the practice repository.
-const GUIDES: [(&str, &str); 10] = [
+const GUIDES: [(&str, &str); 11] = [
     ("deploy/guards.md", "Limit deletions"),
     ("deploy/guards.md", "Protect znodes"),
     ("deploy/pull-requests.md", "Save a plan"),
     ("deploy/pull-requests.md", "Trace a value"),
     ("deploy/serve.md", "Run the daemon"),
+    ("deploy/agents.md", "Set up an agent"),
     ("deploy/agents.md", "Deploy to a canary first"),
     ("incidents/start.md", "A host has failed"),
     ("incidents/start.md", "A health check has failed"),
@@ -23,7 +24,6 @@ const GUIDES: [(&str, &str); 10] = [
     ("incidents/stuck-lock.md", "Release the lock"),
 ];
 const README: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../README.md");
-const AGENT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/deploy/agents.md");
 const CI: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/deploy/pull-requests.md");
 const ADOPTING: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/adopt/init.md");
 
@@ -150,12 +150,6 @@ fn the_readme_has_no_command_that_nothing_runs() {
         let runner = Path::new(README).with_file_name(runner);
         assert!(runner.exists(), "{command}: {}", runner.display());
     }
-}
-
-#[test]
-fn every_command_of_the_page_on_agents_does_what_the_page_says() {
-    let mut shell = Shell::new();
-    play_section(AGENT, "Set up an agent", &mut shell);
 }
 
 #[test]

@@ -157,8 +157,7 @@ impl Shell {
         }
     }
 
-    /// Runs an action of another client: `create PATH [DATA]`, `set PATH DATA`, `delete PATH`, `converge
-    /// HOST` (to the version of `/hosts`), `fail HOST ERROR`,
+    /// Runs an action of another client: `create PATH [DATA]`, `set PATH DATA`, `delete PATH`,
     /// `candidate PREFIX [DATA]` (of a lock; its session stays open).
     fn meanwhile(&mut self, words: &str) {
         let mut words = words.splitn(3, ' ');
@@ -175,16 +174,6 @@ impl Shell {
                 let made = other.create_candidate(path, data);
                 made.rsplit('/').next().unwrap().clone_into(&mut self.candidate);
                 self.others.push(other);
-            }
-            "converge" => {
-                let version = &self.fixture.session().json("/hosts")["version"];
-                let data = serde_json::json!({ "version": version }).to_string();
-                self.fixture.session().set(path, data.as_bytes());
-            }
-            "fail" => {
-                let mut host = self.fixture.session().json(path);
-                host["error"] = String::from_utf8_lossy(data).into();
-                self.fixture.session().set(path, host.to_string().as_bytes());
             }
             other => panic!("unknown action {other}"),
         }

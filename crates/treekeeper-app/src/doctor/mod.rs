@@ -25,6 +25,7 @@ use treekeeper_sync::remedies::{Command, sentence, sentences};
 use self::verdict::Product;
 use super::problem::Problem;
 use super::repository::Repository;
+use crate::engine::QUICK_FETCH_TIMEOUT;
 use crate::git;
 use crate::repository::memory::{GenerationOrigin, GenerationRecord};
 use crate::solr::{self, Solr};
@@ -77,9 +78,9 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
     let mut scope = Scope::default();
     // This becomes a warning if a file cannot be decrypted here, and then replaces the usual finding.
     let mut sealed = None;
+    let started = Instant::now();
     let inspected = repository.and_then(|repository| {
         let mut source = repository.source(None).with_quick_fetch();
-        let started = Instant::now();
         let (revision, _) = source.fetch(&KnownCommits::default())?;
         let took = started.elapsed();
 
@@ -108,6 +109,13 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
     });
 
     let repository = sealed.unwrap_or_else(|| match inspected {
+        // A higher `git_timeout`, which the error suggests, does not lengthen this fetch.
+        Err(problem) if started.elapsed() >= QUICK_FETCH_TIMEOUT => Finding::fail(
+            "repository",
+            problem.message(),
+            "`doctor` gives a fetch only 10 seconds; if the repository is large or slow, run \
+             `treekeeper plan` first",
+        ),
         Err(problem) => finding_of("repository", &problem),
         Ok((revision, _, (0, 0), _)) => Finding::warning(
             "repository",

@@ -24,7 +24,7 @@ use crate::git::{
 use crate::progress::Progress;
 
 /// How long a read-only command waits for the remote.
-const QUICK_FETCH_TIMEOUT: Duration = Duration::from_secs(10);
+pub(crate) const QUICK_FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A repository, fetched into a bare mirror on first use.
 pub struct RepositorySource {

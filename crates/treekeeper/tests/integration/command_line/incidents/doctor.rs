@@ -242,3 +242,19 @@ fn without_git_it_says_so() {
              fix: pass --url GIT_URL, or set `url` in [git] of the machine configuration (~/.config/treekeeper/treekeeper.toml, or --config FILE); in a clone, `treekeeper plan --worktree` needs neither
     ");
 }
+
+#[test]
+fn a_slow_fetch_is_not_blamed_on_a_limit_that_does_not_apply() {
+    let mut fixture = Fixture::new();
+    fixture.commit("first", &[("a.zk", GOOD)]);
+    let path = fixture
+        .repository
+        .path_with_git(r#"case " $* " in *" fetch "*) sleep 30;; esac"#);
+    fixture.treekeeper = fixture.treekeeper.with_environment("PATH", &path);
+
+    let said = fixture.treekeeper.run(&["doctor"]).expect(1).stdout;
+    assert!(
+        said.contains("only 10 seconds") && !said.contains("git_timeout"),
+        "{said}"
+    );
+}

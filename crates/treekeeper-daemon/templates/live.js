@@ -10,6 +10,7 @@
   const WAIT_MAX = 60000;
   // News can be missed, and an answer may be older than the news: nothing stays wrong for longer.
   const RENEW_MS = 60000;
+  const PRESS_MAX = 30000;
   const all = (selector, root = document) => [...root.querySelectorAll(selector)];
   const news = document.getElementById("news");
   const channel = new BroadcastChannel(CHANNEL);
@@ -71,6 +72,12 @@
     if (same) same.focus({ preventScroll: true });
   }
 
+  // A click is lost if its target is replaced or moved while the button is down. A release can go unreported, as
+  // behind a context menu, so a press delays the news only for a while.
+  let pressedUntil = 0;
+  addEventListener("pointerdown", () => (pressedUntil = Date.now() + PRESS_MAX));
+  for (const end of ["pointerup", "pointercancel", "contextmenu"]) addEventListener(end, () => (pressedUntil = 0));
+
   let due = null;
   const topics = new Set();
   function renew(changed) {
@@ -88,6 +95,7 @@
         if (answer.redirected || answer.status === 401) return tell({ over: true });
         if (!answer.ok) return;
         const page = new DOMParser().parseFromString(await answer.text(), "text/html");
+        if (Date.now() < pressedUntil) return renew([...asked]);
         for (const part of parts) {
           const fresh = page.getElementById(part.id);
           if (fresh) replace(part, document.adoptNode(fresh));

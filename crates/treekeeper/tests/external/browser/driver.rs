@@ -161,6 +161,25 @@ impl Browser {
         self.click_on(text, script);
     }
 
+    /// Clicks the first element, and runs `meanwhile` while the mouse button is down.
+    pub fn click_during(&self, selector: &str, meanwhile: impl FnOnce()) {
+        let path = format!("/session/{}/actions", self.session);
+        let mouse =
+            |actions: Value| json!({ "actions": [{ "type": "pointer", "id": "mouse", "actions": actions }] });
+        let script =
+            "const found = document.querySelector(arguments[0]); found.scrollIntoView(); return found";
+        wait(selector, || {
+            let point =
+                json!({ "type": "pointerMove", "origin": self.ask(script, selector), "x": 0, "y": 0 });
+            let press = json!({ "type": "pointerDown", "button": 0 });
+            self.try_send("POST", &path, &mouse(json!([point, press])))
+                .is_ok()
+        });
+
+        meanwhile();
+        self.post("/actions", &mouse(json!([{ "type": "pointerUp", "button": 0 }])));
+    }
+
     /// Clicks what a script finds, once it does.
     fn click_on(&self, what: &str, script: &str) {
         wait(what, || {

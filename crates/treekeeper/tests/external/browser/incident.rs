@@ -81,13 +81,21 @@ fn a_failed_canary_is_fixed_from_the_page_after_the_leader_has_died() {
     wait("the step for the fix", || browser.has(&deploy));
     browser.click("#other-steps summary");
 
-    leader.signal("-KILL");
-    browser.click(&deploy);
-    // A form does not update itself, and the standby may still be taking over.
-    wait("the plan of the fix", || {
-        open(&format!("/orders/sync?commit={fix}"));
-        browser.text().contains("threads = 0 -> 8")
+    // The takeover updates the page, which must not swallow a click.
+    browser.click_during(&deploy, || {
+        let updates = || {
+            browser
+                .run("return performance.getEntriesByName(location.href).length")
+                .as_u64()
+        };
+        let before = updates();
+        leader.signal("-KILL");
+        wait("the takeover", || {
+            session.children("/treekeeper/leader").len() == 1
+        });
+        wait("an update of the page", || updates() > before);
     });
+    shows("threads = 0 -> 8");
     browser.fill("#reason", "the fix");
     browser.click("input[name=overrides]");
     browser.click("main form button");

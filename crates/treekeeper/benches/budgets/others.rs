@@ -68,25 +68,53 @@ fn changed(count: usize, times_faster: f64, options: &Options, zookeeper: &ZooKe
     let (repository, theirs) = (program.repository(), zookeeper.chroot());
     process::run(&mut program.command(&["sync"]));
     kazoo(repository, &theirs);
-    let turn = |run: usize| {
-        let changed = (0..count / 100).map(|set| Shape::Solr.changed(set, run + 1));
+    let clones = tempfile::tempdir().unwrap();
+    let [checkout, bare] = ["checkout", "bare"].map(|name| clones.path().join(name).display().to_string());
+    repository.git(&["clone", "--quiet", "--no-local", ".", &checkout]);
+    repository.git(&["clone", "--quiet", "--no-local", "--bare", ".", &bare]);
+
+    let mut ours = Vec::new();
+    let mut scripts = Vec::new();
+    let mut with_pulls = Vec::new();
+    let mut fetches = Vec::new();
+    for run in 1..=options.runs {
+        let changed = (0..count / 100).map(|set| Shape::Solr.changed(set, run));
         shape::commit(repository, &changed.collect::<Vec<_>>());
         repository.point_at("main");
-        (
-            process::run(&mut program.command(&["sync", "--branch", "main"])),
-            kazoo(repository, &theirs),
-        )
-    };
-    let times = (0..options.runs).map(turn).unzip();
+
+        ours.push(process::run(&mut program.command(&["sync", "--branch", "main"])));
+        let (pull, _) = timed(|| repository.git(&["-C", &checkout, "pull", "--quiet", "--ff-only"]));
+        let script = kazoo(repository, &theirs);
+        scripts.push(script);
+        with_pulls.push(pull + script);
+        fetches.push(timed(|| repository.git(&["-C", &bare, "fetch", "--quiet", "origin", "main:main"])).0);
+    }
+
     let (name, text) = Shape::Solr.changed(0, options.runs);
     assert_eq!(OtherClient::connect(&theirs).text(&format!("/{name}")), text);
     let zk_cli = zk_cli("set", &files, repository, &theirs);
     add(
         &format!("`sync` of {count} files, 1 % changed"),
-        times,
+        (ours.clone(), scripts),
         zk_cli,
         times_faster,
         report,
+    );
+
+    let [ours, with_pulls, fetches] = [ours, with_pulls, fetches].map(Samples::new);
+    report.add(
+        "the same, times faster",
+        ours.ms(),
+        format!("`git pull` and the script: {}", with_pulls.ms()),
+        with_pulls.median() / ours.median(),
+        Budget::None,
+    );
+    report.add(
+        "the same, times as long",
+        ours.ms(),
+        format!("`git fetch` alone: {}", fetches.ms()),
+        ours.median() / fetches.median(),
+        Budget::None,
     );
 }
 

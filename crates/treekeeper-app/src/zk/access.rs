@@ -43,13 +43,22 @@ pub async fn denied(session: &Session, plan: &Plan) -> Result<Vec<Denial>, ZkErr
     if needs.is_empty() {
         return Ok(Vec::new());
     }
-    let Some(identities) = identities(session).await else {
-        return Ok(Vec::new());
-    };
+
     let mut paths: Vec<ZnodePath> = needs.keys().cloned().collect();
     paths.sort_unstable();
     // For an absent znode or a hidden ACL, the transaction will get the same answer and report it.
     let acls = read_acls(session, &paths).await?;
+
+    // ZooKeeper 3.6 closes the connection when it is asked for the identities, and the sync must then plan again.
+    let is_open = acls
+        .iter()
+        .all(|(path, acl)| needs[path] & !acl.granted_to(&[]) == 0);
+    if is_open {
+        return Ok(Vec::new());
+    }
+    let Some(identities) = identities(session).await else {
+        return Ok(Vec::new());
+    };
     let all = acls
         .iter()
         .flat_map(|(path, acl)| denials(path, acl, needs[path], &identities));

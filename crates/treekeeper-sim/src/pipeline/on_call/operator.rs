@@ -6,12 +6,13 @@ use std::sync::Arc;
 
 use treekeeper_core::controller::store::pauses;
 use treekeeper_core::controller::{Connection as _, Runtime as _, Service as _, rollback};
-use treekeeper_core::promotion::{LedgerChange, VerdictState};
+use treekeeper_core::promotion::{Cause, LedgerChange, VerdictState, Wait};
 use treekeeper_core::report::fleet::FleetReport;
 use treekeeper_core::report::hint::Invocation;
 use treekeeper_core::status::{ClusterCondition, ClusterStatus, Kind};
 use treekeeper_model::Revision;
 use treekeeper_model::cluster::{Drained, RosterEntry};
+use treekeeper_model::code::Code;
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_sync::action::{
     Action, Deployer, HealBody, Overrides, PauseBody, RollbackBody, Step, StepAction, StepKind, Subject,
@@ -294,10 +295,7 @@ impl OnCall {
                 (_, Some(StepAction::Show(Subject::NewStatus))) => {
                     author::push_good(&scene);
                     // The last fix was not near the failed change, which is therefore in the other service.
-                    let is_held = steps
-                        .iter()
-                        .any(|step| step.text.contains("the fix lies elsewhere"));
-                    if is_held && status.holds_successor() {
+                    if holds_failed_change(&status) {
                         author::push_other_service(&scene);
                     }
                 }
@@ -401,6 +399,20 @@ impl OnCall {
             }
         }
     }
+}
+
+/// Returns whether a stage, or else the gate for failed commits, holds the next commit for an earlier one's change.
+fn holds_failed_change(status: &ClusterStatus) -> bool {
+    let is_same_change = |wait: &Wait| match wait {
+        Wait::Rejected(rejection) => matches!(rejection.cause, Cause::SameChange { .. }),
+        _ => false,
+    };
+    status
+        .known
+        .held_back
+        .iter()
+        .any(|held| is_same_change(&held.wait))
+        || (status.holds_successor() && status.codes().contains(&Code::FAILED_COMMIT))
 }
 
 /// Returns a step unless it only shows something. The preview of a rollback that no other step offers ends in that

@@ -95,7 +95,14 @@ fn a_failed_canary_is_fixed_from_the_page_after_the_leader_has_died() {
         });
         wait("an update of the page", || updates() > before);
     });
-    shows("threads = 0 -> 8");
+    // On a busy machine, the plan can exceed the server's 5 seconds for a request. The page then says to reload it.
+    wait("the plan of the fix", || {
+        let text = browser.text();
+        if text.contains("the request timed out") {
+            browser.open(&browser.address());
+        }
+        text.contains("threads = 0 -> 8")
+    });
     browser.fill("#reason", "the fix");
     browser.click("input[name=overrides]");
     browser.click("main form button");

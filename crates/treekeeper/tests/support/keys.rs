@@ -229,6 +229,8 @@ pub fn start_with_sasl_and(user: &str, password: &str, more: &[&str]) -> (ZooKee
     fs::write(&file, text).expect("the temporary directory can be written to");
     let lines = ["authProvider.1=org.apache.zookeeper.server.auth.SASLAuthenticationProvider".to_owned()];
     let mut properties = vec![format!("-Djava.security.auth.login.config={}", file.display())];
+    // 3.9.6 is in FIPS mode by default, in which it offers no DIGEST-MD5.
+    properties.push("-Dzookeeper.fips-mode=false".to_owned());
     properties.extend(more.iter().map(|property| (*property).to_owned()));
     (ZooKeeper::start_with(&lines, &properties), directory)
 }

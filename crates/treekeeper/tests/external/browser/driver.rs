@@ -79,6 +79,8 @@ impl Browser {
             "--disable-sync".to_owned(),
             "--no-first-run".to_owned(),
             "--no-proxy-server".to_owned(),
+            // Chromium looks up its vendor's services even with background networking disabled.
+            "--host-resolver-rules=MAP * ~NOTFOUND, EXCLUDE 127.*, EXCLUDE localhost".to_owned(),
             format!("--window-size={},900", setup.width.max(500)),
         ];
         if is_root() {

@@ -95,7 +95,8 @@ fn a_failed_canary_is_fixed_from_the_page_after_the_leader_has_died() {
         });
         wait("an update of the page", || updates() > before);
     });
-    // On a busy machine, the plan can exceed the server's 5 seconds for a request. The page then says to reload it.
+    // The form needs a plan and a status while the new leader polls, which together start dozens of git processes. On
+    // an overloaded machine that exceeds the server's 5 seconds for a request, and the page says to retry.
     wait("the plan of the fix", || {
         let text = browser.text();
         if text.contains("the request timed out") {

@@ -35,12 +35,14 @@ fn has_short_values(tree: &LiveTree, top: NodeId) -> bool {
     }
 
     // A few other values, such as certificates, do not decide the layout.
-    let values = tree
+    let values: Vec<&[u8]> = tree
         .walk_from(top)
         .map(|id| &tree.content(id).data[..])
-        .filter(|data| !data.is_empty());
-    let (short, other): (Vec<_>, Vec<_>) = values.partition(|data| is_short_line(data));
-    !short.is_empty() && short.len() >= 3 * other.len()
+        .filter(|data| !data.is_empty())
+        .collect();
+    let short = values.iter().filter(|data| is_short_line(data)).count();
+    let other = values.len() - short;
+    short > 0 && short >= 3 * other
 }
 
 fn is_short_line(data: &[u8]) -> bool {

@@ -279,7 +279,7 @@ pub struct NextStep {
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(default)]
 pub struct HoldReport {
-    /// Who set the hold, when and why, if recorded.
+    /// The hold's author, time and reason, if recorded.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub origin: Option<String>,
     /// `stop`, `hosts`, `sync`, `heal` or `pin`.

@@ -11,6 +11,8 @@ mod convergence;
 mod host_failure;
 mod hosts;
 mod pauses;
+#[cfg(test)]
+mod tests;
 mod undone;
 
 use std::collections::BTreeSet;

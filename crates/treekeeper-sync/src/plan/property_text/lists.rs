@@ -247,6 +247,12 @@ mod tests {
     }
 
     #[test]
+    fn one_close_match_beats_a_weak_one_that_comes_later() {
+        let old = r#"[{"n":"a","p":1,"q":1},{"n":"b","p":2,"q":1}]"#;
+        assert_eq!(changes(old, r#"[{"n":"a","p":3,"q":1}]"#), "0~0 -1");
+    }
+
+    #[test]
     fn very_long_lists_are_compared_by_place() {
         let list = |start: usize| {
             format!(

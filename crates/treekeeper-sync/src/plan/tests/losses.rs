@@ -121,3 +121,24 @@ fn a_long_list_is_cut_and_counted() {
     assert_eq!((details.len(), details[20].as_str()), (21, "and 30 more"));
     assert_eq!(found.allowance(), 50);
 }
+
+#[test]
+fn only_deleted_znodes_add_up_across_the_roots_that_need_an_allowance() {
+    let excessive = |lost| {
+        let over = OverBudget {
+            lost,
+            planned: 150,
+            budget: DeleteBudget::default(),
+            roots: vec![
+                ("a".into(), 80, 1000),
+                ("b".into(), 40, 1000),
+                ("c".into(), 30, 40),
+            ],
+            allowance: 150,
+            unused_allowances: Vec::new(),
+        };
+        Vec::from_iter(over.excessive_roots().iter().map(ToString::to_string))
+    };
+    assert_eq!(excessive(LossKind::Znodes), ["/a", "/c"]);
+    assert_eq!(excessive(LossKind::Properties), ["/c"]);
+}

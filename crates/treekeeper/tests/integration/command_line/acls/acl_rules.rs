@@ -64,6 +64,8 @@ fn report_mode_shows_differences_and_changes_none() {
     Nothing to change. 1 ACL differs from its rule.
     Plan for commit <second short> "Edit" (branch main):
     "#);
+    let json = fixture.treekeeper.stdout(&["plan", "--json"]);
+    assert!(json.contains(r#""enforced":false"#), "{json}");
     assert!(
         fixture
             .transcript("sync", 0)

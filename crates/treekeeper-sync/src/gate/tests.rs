@@ -1,0 +1,131 @@
+//! The gates in situations that are hard to arrange with a server and a repository.
+
+use std::sync::Arc;
+
+use treekeeper_model::cluster::HostsNode;
+use treekeeper_model::pauses::{Hold, Pause, Pauses};
+use treekeeper_model::{DesiredNode, DesiredTree, Overlay, RootScope, Tree};
+
+use super::*;
+
+fn commit(digit: char) -> Revision {
+    Revision::parse(&digit.to_string().repeat(40)).unwrap()
+}
+
+fn target(digit: char) -> Target {
+    Target {
+        revision: commit(digit),
+        repository: commit('0'),
+        branch: None,
+        meaning: Meaning::new("", Overlay::Merge),
+        relation: None,
+    }
+}
+
+/// Returns a cluster that has deployed commit 1 from `main`, with this version in `/hosts` and this incomplete sync.
+fn cluster(version: char, applying: Option<char>) -> ClusterReading {
+    let state = ClusterState {
+        repository: Some(commit('0')),
+        branch: Some("main".to_owned()),
+        commit: Some(commit('1')),
+        to: applying.map(commit),
+        ..ClusterState::initial(LockStyle::default(), "", "")
+    };
+    let hosts = serde_json::json!({ "version": commit(version) }).to_string();
+    ClusterReading {
+        state: Observed::Known(StateNode::Present(Box::new(state), DataVersion(0))),
+        hosts_node: Some(HostsNode::new(hosts.as_bytes(), DataVersion(0))),
+        ..ClusterReading::never_synced()
+    }
+}
+
+/// Returns the managed root `/configs` with two configsets, whose configurations have these texts.
+fn configsets(shop: &str, logs: &str) -> DesiredTree {
+    let node = |text: &str| DesiredNode {
+        data: text.as_bytes().into(),
+    };
+    let mut tree = Tree::new(node(""));
+    let configs = tree.add(tree.root(), "configs", node(""));
+    for (name, text) in [("logs", logs), ("shop", shop)] {
+        let configset = tree.add(configs, name, node(""));
+        tree.add(configset, "solrconfig.xml", node(text));
+    }
+    DesiredTree::new(tree, Arc::new([("configs".into(), RootScope::Trim)].into()))
+}
+
+#[test]
+fn a_missing_deployed_commit_means_a_rewrite_only_on_the_followed_remote_branch() {
+    let found = |name: &str, is_of_clone| {
+        let branch = TargetBranch {
+            name: name.to_owned(),
+            choice: BranchChoice::Explicit,
+            is_of_clone,
+        };
+        let target = Target {
+            branch: Some(branch),
+            relation: Some((Relation::Unknown, commit('1'))),
+            ..target('2')
+        };
+        blockers(
+            &cluster('1', None),
+            &target,
+            &Policy::default(),
+            &HostRules::default(),
+            Timestamp::UNIX_EPOCH,
+        )
+    };
+    assert!(matches!(found("main", false)[..], [Blocker::Rewritten { .. }]));
+    assert!(matches!(found("main", true)[..], [Blocker::History { .. }]));
+    assert!(matches!(found("next", false)[..], [Blocker::History { .. }]));
+}
+
+#[test]
+fn a_heal_needs_its_commit_in_the_state_in_the_version_or_in_an_incomplete_sync() {
+    let cluster = cluster('2', Some('3'));
+    for digit in ['1', '2', '3'] {
+        assert_eq!(replaced_before_heal(&cluster, &target(digit)), None);
+    }
+    assert!(replaced_before_heal(&cluster, &target('4')).is_some());
+}
+
+#[test]
+fn a_pause_of_automatic_syncs_does_not_stop_a_heal() {
+    let now = Timestamp::UNIX_EPOCH;
+    let pause = Pause {
+        hold: Hold::Sync {
+            until: Timestamp::MAX,
+        },
+        at: now,
+        by: "operator".to_owned(),
+        reason: None,
+    };
+    let pauses = Observed::Known(Pauses::default().with(pause, now));
+    let refusal = |work| {
+        let automatic = Automatic {
+            work,
+            since: now,
+            spared: Vec::new(),
+        };
+        automatic.refusal(&commit('1'), &cluster('1', None), &pauses)
+    };
+    assert_eq!(refusal(AutomaticWork::Sync), Some("automatic syncs are paused"));
+    assert_eq!(refusal(AutomaticWork::Heal), None);
+}
+
+#[test]
+fn a_change_of_another_configset_in_the_same_root_is_no_fix() {
+    let change = UndoneChange {
+        since: commit('1'),
+        failed: commit('2'),
+        origin: "2222".to_owned(),
+    };
+    let since = configsets("good", "old");
+    let failed = configsets("bad", "old");
+
+    let unrelated = change.recurrence(&since, &failed, &configsets("bad", "new"));
+    assert!(unrelated.unwrap().is_whole);
+    assert_eq!(
+        change.recurrence(&since, &failed, &configsets("fixed", "old")),
+        None
+    );
+}

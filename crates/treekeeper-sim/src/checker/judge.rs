@@ -194,7 +194,9 @@ impl Checker {
         self.judge_bump(operation, &said.revision);
         self.judge_convergence(operation, &said.revision);
         self.judge_order(operation, &said);
-        self.rewound.take_if(|_| said.is_end);
+        if said.is_end {
+            self.end_rewind(operation, &said);
+        }
         self.judge_pin(operation, &said);
         self.judge_history(operation, transaction, &said.revision, said.is_end);
         if !said.is_end {

@@ -35,6 +35,17 @@ impl Checker {
         }
     }
 
+    /// Follows the end of a sync that writes more than a note. A forced sync of an unchanged tree adds to the
+    /// history, but keeps the deployed commit and notes its own.
+    pub(super) fn end_rewind(&mut self, operation: Operation, said: &Said) {
+        match said.state["seen"].as_str() {
+            Some(seen) if seen != said.revision && self.have_one_tree(seen, &said.revision) => {
+                self.note_rewind(operation, seen);
+            }
+            _ => self.rewound = None,
+        }
+    }
+
     /// Follows a sync that only notes a commit with the deployed tree.
     pub(super) fn note_rewind(&mut self, operation: Operation, revision: &str) {
         let is_granted = self.records[operation.0].permit.any_history || self.follows_rewind(revision);

@@ -13,16 +13,23 @@ const SEEDS_MAX: u64 = 10_000;
 
 /// Seeds that have shown the bugs whose search takes longest. A change of the product can outdate one; the search then
 /// starts from 0, and the seed that it prints belongs here.
-const KNOWN_SEEDS: [(Bug, u64); 9] = [
-    (Bug::HistoryOutsideTheLock, 323),
-    (Bug::HastyStop, 1_336),
-    (Bug::HealsNotInherited, 225),
-    (Bug::TwinIgnored, 167),
-    (Bug::FailureNotNotified, 7),
+const KNOWN_SEEDS: [(Bug, u64); 16] = [
+    (Bug::AnyVersion, 428),
+    (Bug::ReplanWithoutReading, 483),
+    (Bug::HastyStop, 131),
+    (Bug::HealsNotInherited, 297),
+    (Bug::LockEndsWithSession, 119),
+    (Bug::RoleEndsWithSession, 199),
+    (Bug::TwinIgnored, 271),
+    (Bug::FailureForgotten, 50),
+    (Bug::FailedTreeRetried, 25),
+    (Bug::HandEditPasses, 18),
+    (Bug::FlappingPasses, 27),
+    (Bug::StagesBypassed, 19),
     (Bug::ApprovesNewest, 67),
-    (Bug::FailureForgotten, 89),
-    (Bug::FlappingPasses, 53),
-    (Bug::FailedTreeRetried, 13),
+    (Bug::ReloadForgotten, 20),
+    (Bug::PauseUnchecked, 32),
+    (Bug::AgentForgetsWrites, 27),
 ];
 
 /// Returns a violation that a bug causes.

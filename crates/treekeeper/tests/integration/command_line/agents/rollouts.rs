@@ -120,6 +120,10 @@ fn hosts_deploy_one_after_another_and_a_killed_one_holds_up_nobody() {
     for name in ["a", "b", "c"] {
         wait("the first version", || host(&fixture, name)["version"] == first);
     }
+    // An agent reports its version before it frees its slot, and a slot outlives a killed agent.
+    wait("the slot to be free", || {
+        !fixture.session().exists("/treekeeper/slots/0")
+    });
     drop(agents);
     wait("the hosts to be gone", || {
         fixture.session().children("/hosts").is_empty()

@@ -186,16 +186,16 @@ impl Checker {
             self.blame("I9", format!("sync {} deploys a broken commit", operation.0));
         }
         if self.is_note(transaction) {
-            self.note_rewind(operation, said.state["seen"].as_str().unwrap_or(&said.revision));
+            self.judge_seen(operation, &said);
             return self.judge_note(operation, transaction, &said.revision);
         }
         self.judge_overtaken(operation, &said.revision);
         self.judge_version(operation, transaction, &said);
         self.judge_bump(operation, &said.revision);
         self.judge_convergence(operation, &said.revision);
-        self.judge_order(operation, &said);
+        self.judge_order(operation, &said.revision);
         if said.is_end {
-            self.end_rewind(operation, &said);
+            self.judge_seen(operation, &said);
         }
         self.judge_pin(operation, &said);
         self.judge_history(operation, transaction, &said.revision, said.is_end);

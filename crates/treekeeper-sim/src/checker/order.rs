@@ -11,8 +11,8 @@ impl Checker {
     ///
     /// The base is what a treekeeper last deployed; if none did, what `/hosts` names. A granted rewind to a commit
     /// with the same tree deploys nothing, and its descendants need no second grant.
-    pub(super) fn judge_order(&mut self, operation: Operation, said: &Said) {
-        let is_granted_to = self.is_granted_to(&said.revision);
+    pub(super) fn judge_order(&mut self, operation: Operation, revision: &str) {
+        let is_granted_to = self.is_granted_to(revision);
         let version = self.mirror.property(HOSTS, "version").and_then(Value::as_str);
         let named = version.or(self.named.as_deref());
         let Some(deployed) = self.deployed.as_deref().or(named) else {
@@ -23,33 +23,29 @@ impl Checker {
         }
         let record = &self.records[operation.0];
         let is_granted = record.permit.any_history
-            || self.follows_rewind(&said.revision)
+            || self.follows_rewind(revision)
             || (self.granted.any_history && is_granted_to);
-        let ancestry = self.repository.ancestry(&said.revision, deployed);
+        let ancestry = self.repository.ancestry(revision, deployed);
         if matches!(ancestry, Ancestry::Ancestor | Ancestry::Diverged) && !is_granted {
             let what = format!(
-                "sync {} moves from {deployed} to {} ({ancestry:?})",
-                operation.0, said.revision
+                "sync {} moves from {deployed} to {revision} ({ancestry:?})",
+                operation.0
             );
             self.blame("I6", what);
         }
     }
 
-    /// Follows the end of a sync that writes more than a note. A forced sync of an unchanged tree adds to the
-    /// history, but keeps the deployed commit and notes its own.
-    pub(super) fn end_rewind(&mut self, operation: Operation, said: &Said) {
-        match said.state["seen"].as_str() {
-            Some(seen) if seen != said.revision && self.have_one_tree(seen, &said.revision) => {
-                self.note_rewind(operation, seen);
-            }
-            _ => self.rewound = None,
+    /// I6 for a commit that has the deployed tree, and that the end of a sync only records as seen.
+    pub(super) fn judge_seen(&mut self, operation: Operation, said: &Said) {
+        let seen = said.state["seen"].as_str().unwrap_or(&said.revision);
+        if seen == said.revision || !self.have_one_tree(seen, &said.revision) {
+            self.rewound = None;
+            return;
         }
-    }
 
-    /// Follows a sync that only notes a commit with the deployed tree.
-    pub(super) fn note_rewind(&mut self, operation: Operation, revision: &str) {
-        let is_granted = self.records[operation.0].permit.any_history || self.follows_rewind(revision);
-        self.rewound = is_granted.then(|| revision.to_owned());
+        self.judge_order(operation, seen);
+        let is_granted = self.records[operation.0].permit.any_history || self.follows_rewind(seen);
+        self.rewound = is_granted.then(|| seen.to_owned());
     }
 
     fn follows_rewind(&self, revision: &str) -> bool {

@@ -1,12 +1,11 @@
 //! The gates in situations that are hard to arrange with a server and a repository.
 
-use std::sync::Arc;
-
 use treekeeper_model::cluster::HostsNode;
 use treekeeper_model::pauses::{Hold, Pause, Pauses};
-use treekeeper_model::{DesiredNode, DesiredTree, Overlay, RootScope, Tree};
+use treekeeper_model::{DesiredTree, Overlay};
 
 use super::*;
+use crate::plan::tests::desired;
 
 fn commit(digit: char) -> Revision {
     Revision::parse(&digit.to_string().repeat(40)).unwrap()
@@ -41,16 +40,14 @@ fn cluster(version: char, applying: Option<char>) -> ClusterReading {
 
 /// Returns the managed root `/configs` with two configsets, whose configurations have these texts.
 fn configsets(shop: &str, logs: &str) -> DesiredTree {
-    let node = |text: &str| DesiredNode {
-        data: text.as_bytes().into(),
-    };
-    let mut tree = Tree::new(node(""));
-    let configs = tree.add(tree.root(), "configs", node(""));
-    for (name, text) in [("logs", logs), ("shop", shop)] {
-        let configset = tree.add(configs, name, node(""));
-        tree.add(configset, "solrconfig.xml", node(text));
-    }
-    DesiredTree::new(tree, Arc::new([("configs".into(), RootScope::Trim)].into()))
+    let nodes = [
+        ("/configs", ""),
+        ("/configs/logs", ""),
+        ("/configs/logs/solrconfig.xml", logs),
+        ("/configs/shop", ""),
+        ("/configs/shop/solrconfig.xml", shop),
+    ];
+    desired(&nodes, &[])
 }
 
 #[test]

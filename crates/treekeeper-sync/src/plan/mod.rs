@@ -31,7 +31,7 @@ mod sides;
 mod spared;
 mod spelling;
 #[cfg(test)]
-mod tests;
+pub(crate) mod tests;
 pub mod text_view;
 mod unnamed;
 

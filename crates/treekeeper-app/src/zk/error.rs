@@ -207,7 +207,10 @@ impl ZkError {
                 "check that a KDC from krb5.conf is reachable, then retry; `serve` and `agent` retry \
                  automatically"
             }
-            ZkError::AuthFailed | ZkError::Sasl(_) => "check the credentials in [auth]",
+            ZkError::AuthFailed => {
+                "check the credentials in [auth]; servers in FIPS mode refuse every `sasl` password"
+            }
+            ZkError::Sasl(_) => "check the credentials in [auth]",
             ZkError::AuthRequired => {
                 "configure credentials in [auth] for the scheme that the servers enforce"
             }

@@ -160,7 +160,7 @@ fn sasl() {
     let wrong = config(&format!("keeper:{CANARY}-wrong\n"));
     assert_snapshot!(run(&fixture, &wrong, &["sync"], 1), @r"
     error[TK1105]: ZooKeeper refused the credentials
-    hint: check the credentials in [auth]
+    hint: check the credentials in [auth]; servers in FIPS mode refuse every `sasl` password
     ");
     assert!(!fixture.session().exists("/hosts"));
     let right = config(&format!("keeper:{CANARY}\n"));

@@ -108,7 +108,7 @@ fn a_server_that_admits_failed_logins_gets_no_anonymous_sync() {
     fixture.configure(&format!("[auth]\nsasl = {{ file = '{}' }}\n", file.display()));
     assert_snapshot!(failure(&fixture, &["sync"]), @"
     error[TK1105]: ZooKeeper refused the credentials
-    hint: check the credentials in [auth]
+    hint: check the credentials in [auth]; servers in FIPS mode refuse every `sasl` password
     ");
     assert!(!fixture.session().exists("/hosts"));
 

@@ -25,7 +25,6 @@ use treekeeper_sync::remedies::{Command, sentence, sentences};
 use self::verdict::Product;
 use super::problem::Problem;
 use super::repository::Repository;
-use crate::engine::QUICK_FETCH_TIMEOUT;
 use crate::git;
 use crate::repository::memory::{GenerationOrigin, GenerationRecord};
 use crate::solr::{self, Solr};
@@ -109,13 +108,6 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
     });
 
     let repository = sealed.unwrap_or_else(|| match inspected {
-        // A higher `git_timeout`, which the error suggests, does not lengthen this fetch.
-        Err(problem) if started.elapsed() >= QUICK_FETCH_TIMEOUT => Finding::fail(
-            "repository",
-            problem.message(),
-            "`doctor` gives a fetch only 10 seconds; if the repository is large or slow, run \
-             `treekeeper plan` first",
-        ),
         Err(problem) => finding_of("repository", &problem),
         Ok((revision, _, (0, 0), _)) => Finding::warning(
             "repository",

@@ -57,7 +57,6 @@ pub use intervene::{intervene, intervene_on};
 pub use live::{CacheClient, CacheRequest};
 pub use mounts::{MountResult, kind, mounted, read_data, within};
 pub use settings::{RepositorySettings, SettingsFault, globs, repository_settings};
-pub(crate) use source::QUICK_FETCH_TIMEOUT;
 pub use source::RepositorySource;
 pub use updates::{Update, UpdateStream, Updates, updates};
 pub use validation::{regular_file, schema_file};

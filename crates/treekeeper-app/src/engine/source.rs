@@ -1,7 +1,6 @@
 //! An operation's access to the git repository: commits, their files and their ancestry.
 
 use std::sync::Arc;
-use std::time::Duration;
 
 use treekeeper_core::controller::Mirrored;
 use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
@@ -22,9 +21,6 @@ use crate::git::{
     BlamedCommit, BranchLead, CommitFiles, CommitMetadata, Entry, GitOptions, Halt, Mirror, ReadLimits,
 };
 use crate::progress::Progress;
-
-/// How long a read-only command waits for the remote.
-pub(crate) const QUICK_FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// A repository, fetched into a bare mirror on first use.
 pub struct RepositorySource {
@@ -110,7 +106,7 @@ impl RepositorySource {
     /// Configures the source for read-only use of a previously deployed commit: it tries the mirror first, then the
     /// remote, once and with a short timeout.
     pub fn with_quick_fetch(mut self) -> RepositorySource {
-        self.options = quick(self.options);
+        self.options = self.options.quick();
         self.asks_mirror_first = true;
         self
     }
@@ -130,7 +126,7 @@ impl RepositorySource {
     /// Tries one short fetch if the mirror has the named commit, because it may still lack the deployed one.
     fn fetch_if_possible(&mut self) -> Result<(), Failure> {
         let name = self.revision.as_deref();
-        let mut mirror = Mirror::open(quick(self.options.clone())).map_err(failure)?;
+        let mut mirror = Mirror::open(self.options.clone().quick()).map_err(failure)?;
         let Some(mirrored) = name.and_then(|name| mirror.resolve_offline(name)) else {
             return Ok(());
         };
@@ -150,7 +146,7 @@ impl RepositorySource {
     /// Returns the commit of an id and the mirror's tip of the branch, if the mirror has both and the remote is down.
     pub(super) fn mirrored(&self) -> Option<Mirrored> {
         let id = self.revision.as_deref().filter(|name| Revision::is_id(name))?;
-        let mut mirror = Mirror::open(quick(self.options.clone())).ok()?;
+        let mut mirror = Mirror::open(self.options.clone().quick()).ok()?;
         let commit = mirror.resolve_offline(id)?;
         if mirror.is_reachable() {
             return None;
@@ -163,7 +159,9 @@ impl RepositorySource {
 
     /// Returns the tip of the branch at the last fetch.
     pub fn last_fetched_tip(&self) -> Option<Revision> {
-        Mirror::open(quick(self.options.clone())).ok()?.last_fetched_tip()
+        Mirror::open(self.options.clone().quick())
+            .ok()?
+            .last_fetched_tip()
     }
 
     /// Fetches the commit that an operation is to deploy, from the branch that its cluster follows.
@@ -657,14 +655,5 @@ impl RepositorySource {
     pub fn read(&mut self, revision: &Revision) -> Result<(Vec<SourceFile>, RepositorySettings), Failure> {
         let limits = self.limits.clone();
         read_files_and_settings(self.mirror_with(revision)?, revision, &limits)
-    }
-}
-
-/// Limits a fetch to one short attempt.
-fn quick(options: GitOptions) -> GitOptions {
-    GitOptions {
-        retries: 0,
-        fetch_max: options.fetch_max.min(QUICK_FETCH_TIMEOUT),
-        ..options
     }
 }

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use strum::Display;
 use treekeeper_model::code::Code;
-use treekeeper_model::{listed, shell_word};
+use treekeeper_model::{Phrase, listed, phrase, shell_word};
 
 use super::complaint::fetch_hint;
 use super::text::escape;
@@ -169,6 +169,9 @@ pub enum GitError {
         /// The limit's value, with its unit.
         allowed: String,
     },
+    /// A quick fetch was stopped by its time limit, which no setting raises.
+    #[error("a quick fetch was stopped: its running time exceeded the limit of {} s", allowed.as_secs())]
+    QuickFetchTimedOut { allowed: Duration },
     /// The mirror lacks a required object, or has a damaged one.
     #[error("the mirror {} is damaged: {detail}", shown(path))]
     MirrorDamaged {
@@ -307,6 +310,7 @@ impl GitError {
             | GitError::RepositoryMissing { .. }
             | GitError::RemoteShallow { .. }
             | GitError::RemotePartial { .. }
+            | GitError::QuickFetchTimedOut { .. }
             | GitError::LimitExceeded { .. } => Code::FETCH_FAILED,
             GitError::NotFetched { .. }
             | GitError::RepositoryEmpty { .. }
@@ -324,8 +328,8 @@ impl GitError {
     }
 
     /// Returns the user's next step: a command or a setting.
-    pub fn hint(&self) -> Option<String> {
-        Some(match self {
+    pub fn hint(&self) -> Option<Phrase> {
+        let text = match self {
             GitError::GitMissing => "install git, or add its directory to PATH".to_owned(),
             // Expressions are never passed to git; the user's own git can resolve them.
             GitError::NameRefused { name } if name.contains(['~', '^']) => {
@@ -408,8 +412,16 @@ impl GitError {
             GitError::TreeTooLarge { .. } => {
                 "raise repository_bytes in [limits] of the machine configuration".to_owned()
             }
-            _ => return self.fetch_hint(),
-        })
+            GitError::QuickFetchTimedOut { allowed } => {
+                return Some(phrase!(
+                    "this fetch gets only {} seconds; if the repository is large or slow, run \
+                     `treekeeper plan` first",
+                    allowed.as_secs()
+                ));
+            }
+            _ => self.fetch_hint()?,
+        };
+        Some(text.into())
     }
 
     /// Returns the hint for a remote that can't be fetched.

@@ -16,6 +16,8 @@ use super::url::GitUrl;
 pub const RETRIES: u32 = 3;
 /// The default pause before a fetch is repeated.
 pub const RETRY_PAUSE: Duration = Duration::from_secs(3);
+/// How long a read-only command waits for the remote.
+const QUICK_FETCH_TIMEOUT: Duration = Duration::from_secs(10);
 
 /// Where the tree files are and how git is run.
 #[derive(Clone, Debug)]
@@ -31,6 +33,8 @@ pub struct GitOptions {
     pub limits: ProcessLimits,
     /// How long a complete fetch may take, with waiting for the mirror's lock, all attempts and their pauses.
     pub fetch_max: Duration,
+    /// Whether `fetch_max` is the fixed limit of [`GitOptions::quick`] instead of the configured one.
+    pub is_fetch_max_fixed: bool,
     /// Retries of a failed fetch.
     pub retries: u32,
     /// The pause before each retry.
@@ -55,6 +59,7 @@ impl GitOptions {
             mirror: mirror.into(),
             limits: ProcessLimits::default(),
             fetch_max: Duration::from_secs(300),
+            is_fetch_max_fixed: false,
             retries: RETRIES,
             retry_pause: RETRY_PAUSE,
             repack_from_bytes: 64 << 20,
@@ -62,6 +67,16 @@ impl GitOptions {
             halt: Halt::default(),
             lacks_history: false,
         })
+    }
+
+    /// Limits a fetch to one short attempt.
+    pub fn quick(self) -> GitOptions {
+        GitOptions {
+            retries: 0,
+            fetch_max: self.fetch_max.min(QUICK_FETCH_TIMEOUT),
+            is_fetch_max_fixed: self.fetch_max >= QUICK_FETCH_TIMEOUT,
+            ..self
+        }
     }
 
     /// Checks the branch and the path without running git.

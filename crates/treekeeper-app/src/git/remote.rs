@@ -9,7 +9,7 @@ use std::time::{Duration, Instant};
 use treekeeper_model::Revision;
 
 use super::complaint::{is_disk_full, is_object_error, is_permanent, was_cut_off};
-use super::error::GitError;
+use super::error::{GitError, Limit};
 use super::mirror::{LIST_BYTES_MAX, Mirror};
 use super::options::GitOptions;
 use super::place::Lock;
@@ -297,6 +297,13 @@ impl Mirror {
             };
             let (url, detail) = match attempt(self, attempt_limits) {
                 Err(GitError::FetchFailed { url, detail, .. }) => (url, detail),
+                Err(GitError::LimitExceeded {
+                    limit: Limit::Wall, ..
+                }) if self.options.is_fetch_max_fixed => {
+                    return Err(GitError::QuickFetchTimedOut {
+                        allowed: self.options.fetch_max,
+                    });
+                }
                 other => return other,
             };
 

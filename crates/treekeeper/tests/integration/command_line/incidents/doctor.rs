@@ -245,16 +245,29 @@ fn without_git_it_says_so() {
 
 #[test]
 fn a_slow_fetch_is_not_blamed_on_a_limit_that_does_not_apply() {
-    let mut fixture = Fixture::new();
-    fixture.commit("first", &[("a.zk", GOOD)]);
+    let mut fixture = Fixture::synced(&[("a.zk", "/app\n  size = 1\n")]);
+    // A machine without a mirror has to fetch the deployed commit.
+    fixture.treekeeper = Treekeeper::new(fixture.connect(), fixture.repository.path());
     let path = fixture
         .repository
         .path_with_git(r#"case " $* " in *" fetch "*) sleep 30;; esac"#);
     fixture.treekeeper = fixture.treekeeper.with_environment("PATH", &path);
 
+    let doctor = fixture.treekeeper.run(&["doctor"]).expect(1).stdout;
+    let blame = fixture
+        .treekeeper
+        .run(&["blame", "/app", "--branch", "main"])
+        .expect(1)
+        .stderr;
+    assert!(blame.contains("`treekeeper plan --branch main`"), "{blame}");
+    for said in [doctor, blame] {
+        assert!(
+            said.contains("only 10 seconds") && !said.contains("git_timeout"),
+            "{said}"
+        );
+    }
+
+    fixture.configure("[limits]\ngit_timeout = '1s'\n");
     let said = fixture.treekeeper.run(&["doctor"]).expect(1).stdout;
-    assert!(
-        said.contains("only 10 seconds") && !said.contains("git_timeout"),
-        "{said}"
-    );
+    assert!(said.contains("raise git_timeout"), "{said}");
 }

@@ -257,6 +257,7 @@ fn name_of_git(error: &GitError) -> &'static str {
         | GitError::RepositoryMissing { .. }
         | GitError::RemoteShallow { .. }
         | GitError::RemotePartial { .. }
+        | GitError::QuickFetchTimedOut { .. }
         | GitError::LimitExceeded { .. } => "fetch-failed",
         GitError::NotFetched { .. }
         | GitError::RepositoryEmpty { .. }

@@ -260,7 +260,10 @@ impl Mirror {
         let result = self.retry(deadline, attempt);
         match &result {
             Ok(_) => drop(std::fs::remove_file(self.place.beside(FAILURE))),
-            Err(GitError::Interrupted | GitError::MirrorDamaged { .. }) => {}
+            // None of these tells whether a sync can fetch from the remote.
+            Err(
+                GitError::Interrupted | GitError::MirrorDamaged { .. } | GitError::QuickFetchTimedOut { .. },
+            ) => {}
             Err(error) => {
                 let since = self
                     .last_failure()

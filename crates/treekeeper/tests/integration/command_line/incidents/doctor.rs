@@ -266,8 +266,12 @@ fn a_slow_fetch_is_not_blamed_on_a_limit_that_does_not_apply() {
             "{said}"
         );
     }
+    let status = fixture.treekeeper.run(&["status"]).expect(0).stdout;
+    assert!(!status.contains("git fetch has been failing"), "{status}");
 
     fixture.configure("[limits]\ngit_timeout = '1s'\n");
     let said = fixture.treekeeper.run(&["doctor"]).expect(1).stdout;
     assert!(said.contains("raise git_timeout"), "{said}");
+    let status = fixture.treekeeper.run(&["status"]).stdout;
+    assert!(status.contains("git fetch has been failing"), "{status}");
 }

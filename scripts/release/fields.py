@@ -9,6 +9,8 @@ TYPES = {bool: "boolean", int: "number", float: "number", str: "string", list: "
 
 # Fields whose values are words that scripts compare.
 KEYWORDS = ("outcome", "action", "kind", "why", "live", "role", "level", "origin", "codes[]")
+# Fields with such a name whose values are sentences.
+SENTENCES = (".holds[].origin",)
 
 
 def of_value(value: Any, path: str = "") -> Iterator[str]:
@@ -21,7 +23,7 @@ def of_value(value: Any, path: str = "") -> Iterator[str]:
     elif isinstance(value, list):
         for item in value:
             yield from of_value(item, f"{path}[]")
-    elif isinstance(value, str) and path.rpartition(".")[2] in KEYWORDS:
+    elif isinstance(value, str) and path.rpartition(".")[2] in KEYWORDS and not path.endswith(SENTENCES):
         yield f"{path} = {value}"
 
 

@@ -25,8 +25,9 @@ def write(program: Path, record: Path) -> None:
     since_0_4_0 = (owed, hardened, stored_stop)
     since_0_5_0 = (moved, skipped, remembered)
     since_0_6_0 = (remembered_stop,)
+    since_0_7_0 = (holding, reasons)
     first = (synced, half_applied, stopped, pinned, paused, services)
-    for scene in (*first, *since_0_3_0, *since_0_4_0, *since_0_5_0, *since_0_6_0):
+    for scene in (*first, *since_0_3_0, *since_0_4_0, *since_0_5_0, *since_0_6_0, *since_0_7_0):
         with open_lab(program) as lab:
             if scene in since_0_3_0 and not lab.has("promote"):
                 continue
@@ -35,6 +36,8 @@ def write(program: Path, record: Path) -> None:
             if scene in since_0_5_0 and "--allow-reindex" not in lab.output("sync --help"):
                 continue
             if scene in since_0_6_0 and not lab.has("collections"):
+                continue
+            if scene in since_0_7_0 and lab.run("help states").returncode != 0:
                 continue
             lab.output("sync")
             lab.commit(SECOND)
@@ -296,6 +299,36 @@ def remembered_stop(lab: Lab, record: Path) -> None:
     file = lab.home / "mirror.seen.daemon.json"
     wait("the daemon's file", file.exists)
     (record / "stopped.seen.daemon.json").write_text(file.read_text().replace(lab.address, "CLUSTER"))
+
+
+def holding(lab: Lab, record: Path) -> None:
+    """An agent runs the second commit, and holds it although /hosts names the first; CREATED is the ctime of /hosts.
+
+    The in-memory server cannot be restored, so the agent is told that it has seen a later write of /hosts.
+    """
+    lab.configure(f'[agent]\nhost = "web-1"\nrun_directory = "{lab.home}/run"\ndeploy = ["true"]')
+    lab.output("sync")
+    lab.output("agent --once")
+
+    file = lab.home / "run/hosts_seen"
+    seen = json.loads(file.read_text())
+    later = {"data_version": 100, "at_ms": 4_102_444_800_000}
+    file.write_text(json.dumps(seen | {"last": later, "floor": later}))
+    lab.output("rollback 1")
+    lab.run("agent --once")
+
+    file.write_text(file.read_text().replace(str(seen["created_ms"]), "CREATED"))
+    shutil.copytree(lab.home / "run", record / "holding-run-directory")
+    dump(lab, record, "holding")
+
+
+def reasons(lab: Lab, record: Path) -> None:
+    """A pin, a pause of the hosts and a pause of automatic syncs each have a reason."""
+    lab.output("sync")
+    lab.output("rollback 1 --reason 'checkout errors'")
+    lab.output("pause --reason 'kernel upgrade'")
+    lab.output("pause --sync --until 2100-01-01T00:00:00Z --reason 'database migration'")
+    dump(lab, record, "reasons")
 
 
 def expect_exit(lab: Lab, line: str, code: int) -> None:

@@ -44,7 +44,7 @@ fn the_default_values_give_a_daemon_without_an_ingress() {
 fn the_values_of_the_readme_are_valid() {
     let objects = rendered(&examples("contrib/helm/treekeeper/README.md")[0]);
     let image = &container(&objects)["image"];
-    assert_eq!(image, "registry.example.com/treekeeper:0.7.0");
+    assert_eq!(image, "registry.example.com/treekeeper:0.8.0");
 }
 
 #[test]

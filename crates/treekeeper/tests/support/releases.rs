@@ -19,7 +19,7 @@ impl Release {
             directory: entry.path(),
         };
         let releases: Vec<Release> = entries.flatten().map(release).collect();
-        assert!(releases.len() >= 6, "0.1.0 to 0.6.0 are recorded");
+        assert!(releases.len() >= 7, "0.1.0 to 0.7.0 are recorded");
         releases
     }
 
@@ -48,6 +48,11 @@ impl Release {
     /// Returns the releases whose daemons remember stops and the ids of syncs.
     pub fn with_remembered_stops() -> impl Iterator<Item = Release> {
         Release::with_branches().filter(|release| release.version != "0.5.0")
+    }
+
+    /// Returns the releases whose agents hold their version after a restore, and whose holds have reasons.
+    pub fn with_holding_agents() -> impl Iterator<Item = Release> {
+        Release::with_remembered_stops().filter(|release| release.version != "0.6.0")
     }
 
     pub fn path(&self, name: &str) -> String {

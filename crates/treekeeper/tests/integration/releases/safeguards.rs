@@ -355,3 +355,50 @@ fn a_remembered_stop_is_written_again_after_a_restore() {
         assert_eq!(cluster.session.json("/treekeeper/state")["commit"], FIRST);
     }
 }
+
+#[test]
+fn an_agent_keeps_the_version_that_it_held_after_a_restore() {
+    for release in Release::with_holding_agents() {
+        let cluster = Cluster::restore(&release, "holding.json");
+        let created_ms = cluster.session.try_get("/hosts").unwrap().1.ctime.to_string();
+        let home = cluster.treekeeper.home();
+        std::fs::create_dir(home.join("run")).unwrap();
+        for name in ["host_version", "hosts_seen", "status"] {
+            let text = release.read(&format!("holding-run-directory/{name}"));
+            cluster
+                .treekeeper
+                .file(&format!("run/{name}"), text.replace("CREATED", &created_ms));
+        }
+        cluster.treekeeper.configure(&format!(
+            "[agent]\nhost = 'web-1'\nrun_directory = {:?}\ndeploy = ['touch', {:?}]\n",
+            home.join("run"),
+            home.join("deployed")
+        ));
+
+        cluster.treekeeper.run(&["agent", "--once"]);
+        assert!(!home.join("deployed").exists());
+
+        std::fs::remove_file(home.join("run/hosts_seen")).unwrap();
+        cluster.treekeeper.run(&["agent", "--once"]).expect(0);
+        assert!(home.join("deployed").exists());
+    }
+}
+
+#[test]
+fn the_reasons_of_holds_are_shown() {
+    for release in Release::with_holding_agents() {
+        let cluster = Cluster::restore(&release, "reasons.json");
+        // The note of the pause names a write of `/hosts` by its time, which a copy of the znodes lacks.
+        let mut state = cluster.session.json("/treekeeper/state");
+        let written_ms = cluster.session.try_get("/hosts").unwrap().1.mtime;
+        state["carried"]["chosen"]["at_ms"] = written_ms.into();
+        state["pause"]["chosen"]["at_ms"] = written_ms.into();
+        cluster
+            .session
+            .set("/treekeeper/state", state.to_string().as_bytes());
+        let status = cluster.treekeeper.stdout(&["status"]);
+        for reason in ["checkout errors", "kernel upgrade", "database migration"] {
+            assert!(status.contains(reason), "{status}");
+        }
+    }
+}

@@ -46,7 +46,7 @@ fn the_file_is_readable_and_for_its_owner() {
     {
     "kind":"treekeeper-plan",
     "schema":1,
-    "treekeeper":"0.7.0",
+    "treekeeper":"0.8.0",
     "created":{"at":"TIME","by":"MACHINE"},
     "zookeeper":"SERVER/CHROOT",
     "repository":"<first>",

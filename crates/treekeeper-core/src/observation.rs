@@ -5,6 +5,8 @@
 use std::sync::Arc;
 
 use jiff::Timestamp;
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::follow_up::FollowUps;
 use treekeeper_model::lock_queue::Contender;
@@ -41,6 +43,43 @@ pub struct Records {
     pub change_zxids: [Option<i64>; 2],
     /// A number that rises when a record is deleted, but not when one is created.
     pub deletions: i64,
+    pub daemon: DaemonPresence,
+}
+
+/// Whether a daemon serves a cluster, as the znode of its election shows.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+#[serde(rename_all = "lowercase")]
+pub enum DaemonPresence {
+    Running,
+    /// A daemon has served the cluster, and none is running.
+    Down,
+    /// No daemon has served the cluster, or it was retired.
+    None,
+    /// The znode cannot be read.
+    #[default]
+    #[serde(other)]
+    Unknown,
+}
+
+impl DaemonPresence {
+    /// Describes the presence, in lower case and without a full stop.
+    pub fn message(self) -> &'static str {
+        match self {
+            Self::Running => "a daemon is running",
+            Self::Down => {
+                "no daemon is running, so nothing is deployed, checked or rolled back automatically"
+            }
+            Self::None => "no daemon serves the cluster",
+            Self::Unknown => {
+                "it is unknown whether a daemon is running, because /treekeeper/leader cannot be read"
+            }
+        }
+    }
+
+    /// Returns whether an operator must be told.
+    pub fn is_notable(self) -> bool {
+        matches!(self, Self::Down | Self::Unknown)
+    }
 }
 
 impl ReadingWithRecords {
@@ -70,6 +109,7 @@ impl ReadingWithRecords {
             rewind,
             change_zxids: _,
             deletions: _,
+            daemon: _,
         } = &self.records;
         let mut faults = Vec::from_iter(ledger.fault());
         faults.extend(self.follow_ups.faults());
@@ -148,6 +188,7 @@ impl Records {
             rewind: Observed::Known(None),
             change_zxids: [None; 2],
             deletions: 0,
+            daemon: DaemonPresence::None,
         }
     }
 

@@ -44,6 +44,8 @@ pub enum Bug {
     ConvergenceOutsideTheLock,
     /// History is compared before the lock is taken, not inside it.
     HistoryOutsideTheLock,
+    /// A commit with the deployed tree is recorded as seen, whatever its history.
+    SameTreeSkipsHistory,
     /// A plan that became stale is made again from the earlier read.
     ReplanWithoutReading,
     /// Ephemeral nodes are deleted like others.

@@ -42,6 +42,16 @@ impl Saboteur {
         }
     }
 
+    /// Returns the relation of a commit to the deployed one, as the bug reports it.
+    pub fn relation(&self, relation: Relation, has_same_tree: impl FnOnce() -> bool) -> Relation {
+        let is_skipped = self.bug == Some(Bug::SameTreeSkipsHistory) && relation != Relation::Same;
+        if is_skipped && has_same_tree() {
+            Relation::Forward
+        } else {
+            relation
+        }
+    }
+
     /// The bug: when the session is lost, the sync opens another one, creates its candidates again, and
     /// continues.
     pub async fn second_session(&self, session: &Session, candidates: &[ZnodePath]) -> Option<Session> {

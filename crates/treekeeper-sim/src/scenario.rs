@@ -95,7 +95,7 @@ fn play_one_cluster((seed, mut random): (u64, Random), options: &Options, tracin
     let (mut setting, rates) = setting(&mut random, options);
     let span = random.between(5, 25) * SECOND;
     let root = (random.below(8) == 0).then(|| format!("/{}", random.pick(&["app", "db", "web"])));
-    if random.below(3) == 0 {
+    if random.below(3) == 0 || setting.bug == Some(Bug::SameTreeSkipsHistory) {
         setting.bump = Bump::Tree;
     }
     setting.protect = root

@@ -133,6 +133,8 @@ pub enum Ending {
     Unpinned {
         /// The removed pin, and the reading of the cluster that contained it.
         pin: Option<(Pin, Box<ClusterReading>)>,
+        /// The commit that was rolled back, if it stays out without the pin. The caller adds it from the ledger.
+        rejected: Option<Revision>,
     },
     /// The cluster's state does not allow the intervention.
     Refused(Refusal),

@@ -10,6 +10,7 @@ pub use self::command::Command;
 use self::fixes::{fixing, of_file};
 use self::safe_steps::safe_steps;
 pub use self::sync_command::{SyncCommand, consequence, overrides_of};
+use treekeeper_model::AllowKind;
 use treekeeper_model::remedy::{CandidateRemedy, Inspect, Remedy, Retry};
 use treekeeper_model::{Phrase, Revision, phrase, printable, shell_word};
 
@@ -21,6 +22,15 @@ pub const ORPHANS_GO_BY: &str = "--prune-roots deletes it";
 
 /// The hint where a plan omits lines, which names the flag that shows values in full.
 pub const REST_SHOWN_BY: &str = "--full shows all";
+/// Returns the hint beside an orphan in a cluster that accepts these kinds of `[[allow]]` entries.
+pub fn orphans_go_by(accepted: &[AllowKind]) -> &'static str {
+    if accepted.contains(&AllowKind::Prune) {
+        "an [[allow]] entry or --prune-roots deletes it"
+    } else {
+        ORPHANS_GO_BY
+    }
+}
+
 /// Joins the hints for several next steps; `None` if there are no steps.
 pub fn sentences(remedies: &[Remedy], command: Command) -> Option<Phrase> {
     remedies
@@ -188,21 +198,6 @@ pub fn new_branch(former: &str, branch: &TargetBranch) -> String {
         branch.name
     ))
     .into_owned()
-}
-
-/// Returns whether git's message says that the host has refused a credential, or has asked for one in vain.
-pub fn is_refused_credential(message: &str) -> bool {
-    const WORDS: [&str; 8] = [
-        "uthentication fail",
-        "could not read Username",
-        "could not read Password",
-        "ermission denied (",
-        "ccess denied",
-        "nvalid credentials",
-        "returned error: 401",
-        "returned error: 403",
-    ];
-    WORDS.iter().any(|words| message.contains(words))
 }
 
 /// Returns the warning for a pruning sync that a pin refuses.

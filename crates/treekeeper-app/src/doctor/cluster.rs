@@ -3,7 +3,9 @@
 use std::borrow::Cow;
 use std::fmt;
 
+use treekeeper_core::observation::DaemonPresence;
 use treekeeper_core::report::findings::Finding;
+use treekeeper_core::report::status::DAEMON_DOWN_HINT;
 use treekeeper_model::cluster::{ClusterReading, HostsPath, LockStyle, StateNode};
 use treekeeper_model::lock_queue::{Contender, Queue};
 use treekeeper_model::{LiveTree, Observed, ZnodePath, counted, listed, phrase, printable};
@@ -92,6 +94,16 @@ pub fn state(cluster: &ClusterReading) -> Finding {
             format!("the state is readable and manages {}", roots(state.roots.len())),
         ),
     }
+}
+
+/// Reports a daemon that is down, or that may be.
+pub fn daemon(presence: DaemonPresence) -> Option<Finding> {
+    let fix = match presence {
+        DaemonPresence::Down => DAEMON_DOWN_HINT,
+        DaemonPresence::Unknown => "grant read permission to treekeeper's identity",
+        DaemonPresence::Running | DaemonPresence::None => return None,
+    };
+    Some(Finding::warning("daemon", presence.message(), fix))
 }
 
 /// Reports that the cluster was rewound since an earlier command.

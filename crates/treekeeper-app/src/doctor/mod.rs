@@ -12,6 +12,7 @@ use std::time::{Duration, Instant};
 
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::status;
+use treekeeper_core::observation::ReadingWithRecords;
 use treekeeper_core::report::findings::{Finding, Level};
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH, STATE_PATH};
 use treekeeper_model::hardening::Hardening;
@@ -243,12 +244,8 @@ async fn check_on_session(
         findings.push(finding_of("records", &fault.into()));
     }
 
-    if let Some(memory) = &subject.memory
-        && let Some(state) = cluster.state.state()
-        && let Some(warning) = memory.note_generation(state.generation, GenerationOrigin::Read)
-    {
-        findings.push(cluster::rewound(warning));
-    }
+    findings.extend(cluster::daemon(observation.records.daemon));
+    findings.extend(restore_warning(subject, &observation).map(cluster::rewound));
 
     // Check the roots that are managed now, and those that the newest commit defines.
     let mut managed = cluster::managed(cluster);
@@ -350,4 +347,14 @@ async fn large_requests(bytes: usize, options: &SessionOptions, product: Product
         taken
     };
     verdict::large_requests(bytes, request.await, product)
+}
+
+/// Returns the warning of a restore of ZooKeeper that this machine has noticed, unless a daemon has recorded it.
+fn restore_warning(subject: &DoctorOptions<'_>, observation: &ReadingWithRecords) -> Option<String> {
+    let memory = subject.memory.as_ref()?;
+    let generation = observation.cluster.state.state()?.generation;
+    if let Ok(Some(rewind)) = observation.records.rewind.known() {
+        memory.note_restore(rewind, generation);
+    }
+    memory.note_generation(generation, GenerationOrigin::Read)
 }

@@ -1,10 +1,13 @@
 //! An operation's access to the git repository: commits, their files and their ancestry.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use treekeeper_core::controller::Mirrored;
+use treekeeper_core::status::GitFailure;
 use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
 use treekeeper_sources::layer::{DeclaredMount, Rules, Vault};
+use treekeeper_sources::treefile::named_files;
 use treekeeper_sources::treefile::{Diagnostic, SourceFile};
 use treekeeper_sync::gate::Relation;
 use treekeeper_sync::operation::{Evaluation, Failure, Fetched, KnownCommits, ValidFiles};
@@ -578,21 +581,31 @@ impl RepositorySource {
     }
 
     /// See [`Mirror::last_failure`].
-    pub fn last_failure(&mut self) -> Option<(jiff::Timestamp, String)> {
+    pub fn last_failure(&mut self) -> Option<GitFailure> {
         self.mirror().ok()?.last_failure()
     }
 
-    /// See [`Mirror::parents_between`].
+    /// Returns the commits between two commits that touch the files of either, oldest first and with their parents.
     ///
     /// # Errors
     /// Fails if the mirror lacks one of the commits.
-    pub fn parents_between(
+    pub fn commits_touching_files(
         &mut self,
         older: &Revision,
         newer: &Revision,
+        rules: &Rules,
     ) -> Result<Vec<(Revision, Vec<Revision>)>, Failure> {
+        // Mounted files and value files can lie outside the directories of the tree files.
+        let mut others = BTreeSet::new();
+        for commit in [older, newer] {
+            let (files, settings) = self.read(commit)?;
+            others.extend(files.iter().flat_map(named_files));
+            let mounts = settings.with_configured(rules).mounts;
+            others.extend(mounts.into_iter().map(|declared| declared.mount.from));
+        }
+
         let mirror = self.mirror()?;
-        mirror.parents_between(older, newer).map_err(failure)
+        mirror.commits_touching(older, newer, &others).map_err(failure)
     }
 
     /// Returns the metadata of these commits, skipping commits that the mirror lacks.

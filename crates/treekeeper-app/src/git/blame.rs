@@ -69,7 +69,7 @@ impl Mirror {
     }
 
     /// Returns the path of a file in the directory of the tree files, relative to the repository's root.
-    fn full_path(&self, file: &str) -> String {
+    pub(super) fn full_path(&self, file: &str) -> String {
         let mut names: Vec<&str> = self.directory.iter().map(String::as_str).collect();
         if file != "." {
             names.push(file);

@@ -2,7 +2,50 @@
 //!
 //! Git runs with `LC_ALL=C`, so its messages are never translated. An unknown error may be transient, so it is retried.
 
-use treekeeper_sync::remedies::is_refused_credential;
+/// Messages that say that the host has refused a credential, or has asked for one in vain.
+const CREDENTIALS: &[&str] = &[
+    "uthentication fail",
+    "could not read Username",
+    "could not read Password",
+    "ermission denied (",
+    "ccess denied",
+    "nvalid credentials",
+    "key has expired",
+    "token has expired",
+    "returned error: 401",
+    "returned error: 403",
+];
+
+/// Messages of a network or a host that is down or overloaded.
+const OUTAGES: &[&str] = &[
+    "onnection refused",
+    "onnection reset",
+    "onnection closed",
+    "ailed to connect",
+    "ouldn't connect",
+    "imed out",
+    "ould not resolve host",
+    "etwork is unreachable",
+    "No route to host",
+    "Empty reply",
+    "returned error: 429",
+    "returned error: 5",
+];
+
+/// Git's messages for a file of the mirror that it cannot write.
+const UNWRITABLE: &[&str] = &[
+    "Read-only file system",
+    "insufficient permission for adding an object",
+    "nable to create",
+    "cannot open 'FETCH_HEAD'",
+    "cannot open FETCH_HEAD",
+];
+
+/// The advice for a failed fetch about which nothing more is known.
+pub(super) const UNKNOWN_FIX: &str = "fix the cause of the failed fetch";
+
+/// The hint for every file error of the mirror.
+pub(super) const MOVE_MIRROR: &str = "move the mirror with --tree-directory";
 
 /// Messages of permanent errors, from git, ssh, curl and the well-known forges.
 const LASTING: &[&str] = &[
@@ -55,6 +98,15 @@ pub(super) fn is_permanent(detail: &str) -> bool {
         || LASTING.iter().any(|words| detail.contains(words))
 }
 
+/// Returns whether the error is known to pass by itself. An unknown one is retried, but nobody is told to wait for it.
+pub(super) fn is_outage(detail: &str) -> bool {
+    !is_permanent(detail) && (was_cut_off(detail) || OUTAGES.iter().any(|words| detail.contains(words)))
+}
+
+fn is_refused_credential(detail: &str) -> bool {
+    CREDENTIALS.iter().any(|words| detail.contains(words))
+}
+
 /// Returns whether the error is about a bad object, which may be on a branch that treekeeper does not need.
 pub(super) fn is_object_error(detail: &str) -> bool {
     OBJECTS.iter().any(|words| detail.contains(words))
@@ -69,8 +121,13 @@ pub(super) fn was_cut_off(detail: &str) -> bool {
 
 /// Returns whether git could not write, for lack of space on this machine.
 pub(super) fn is_disk_full(detail: &str) -> bool {
+    is_local(detail, FULL)
+}
+
+/// Returns whether git on this machine, and not the remote, has printed one of these messages.
+fn is_local(detail: &str, messages: &[&str]) -> bool {
     let mut lines = detail.split("; ").filter(|line| !line.starts_with("remote:"));
-    lines.any(|line| FULL.iter().any(|words| line.contains(words)))
+    lines.any(|line| messages.iter().any(|words| line.contains(words)))
 }
 
 /// Returns the most likely fix; if that is unclear, the command that shows the failure.
@@ -78,6 +135,8 @@ pub(super) fn fetch_hint(url: &str, detail: &str) -> String {
     let mentions = |text: &str| detail.contains(text);
     if mentions("Host key verification failed") {
         "connect once with ssh as this user, and verify the host key before you accept it".to_owned()
+    } else if is_local(detail, UNWRITABLE) {
+        format!("let this user write to the mirror, or {MOVE_MIRROR}")
     } else if is_refused_credential(detail) {
         format!("renew the git credential of this user, and check it: git ls-remote {url}")
     } else if mentions("dubious ownership") {

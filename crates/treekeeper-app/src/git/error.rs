@@ -10,6 +10,7 @@ use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, listed, phrase, shell_word};
 
 use super::complaint::fetch_hint;
+use super::complaint::{MOVE_MIRROR, UNKNOWN_FIX, is_outage};
 use super::text::escape;
 
 /// The kind of an entry in a git tree or a directory.
@@ -120,6 +121,14 @@ pub enum GitError {
     #[error("cannot {action} {}", shown(path))]
     Io {
         /// The attempted action, such as `read`.
+        action: &'static str,
+        path: PathBuf,
+        #[source]
+        source: std::io::Error,
+    },
+    /// The same for the mirror, or a file beside it.
+    #[error("cannot {action} {}", shown(path))]
+    MirrorIo {
         action: &'static str,
         path: PathBuf,
         #[source]
@@ -305,7 +314,7 @@ impl GitError {
             GitError::MirrorOccupied { .. }
             | GitError::MirrorBusy { .. }
             | GitError::MirrorDamaged { .. } => Code::MIRROR,
-            GitError::Io { .. } | GitError::DiskFull { .. } => Code::FILE_SYSTEM,
+            GitError::MirrorIo { .. } | GitError::Io { .. } | GitError::DiskFull { .. } => Code::FILE_SYSTEM,
             GitError::FetchFailed { .. }
             | GitError::RepositoryMissing { .. }
             | GitError::RemoteShallow { .. }
@@ -341,6 +350,7 @@ impl GitError {
                 let path = shown(path);
                 format!("choose another directory with --tree-directory, or move {path} elsewhere")
             }
+            GitError::MirrorIo { .. } => format!("let this user write there, or {MOVE_MIRROR}"),
             GitError::MirrorBusy { path, .. } => {
                 format!(
                     "find the process with `fuser {}`",
@@ -362,7 +372,7 @@ impl GitError {
             GitError::MirrorDamaged { path, .. } => {
                 let path = shown(path);
                 format!(
-                    "check the disk; the mirror is safe to delete: `rm -r {}`",
+                    "check the disk, or {MOVE_MIRROR}; it is safe to delete: `rm -r {}`",
                     shell_word(&path)
                 )
             }
@@ -424,6 +434,22 @@ impl GitError {
         Some(text.into())
     }
 
+    /// Returns the advice for a fetch that has failed with this error, unless that is known to pass by itself.
+    pub fn fix(&self) -> Option<String> {
+        match self {
+            GitError::FetchFailed { detail, .. } if is_outage(detail) => None,
+            GitError::Interrupted
+            | GitError::MirrorBusy { .. }
+            | GitError::LimitExceeded {
+                limit: Limit::Idle, ..
+            } => None,
+            _ => Some(
+                self.hint()
+                    .map_or(UNKNOWN_FIX.to_owned(), |hint| hint.to_string()),
+            ),
+        }
+    }
+
     /// Returns the hint for a remote that can't be fetched.
     fn fetch_hint(&self) -> Option<String> {
         Some(match self {
@@ -443,7 +469,7 @@ impl GitError {
                                                the missing files"
                 .to_owned(),
             GitError::DiskFull { path, .. } => format!(
-                "free some space (`df -h {}`), or move the mirror with --tree-directory",
+                "free some space (`df -h {}`), or {MOVE_MIRROR}",
                 path.parent().map(shown).unwrap_or_default()
             ),
             _ => return None,

@@ -2,6 +2,7 @@
 //!
 //! Facts only: the gates decide whether a rewind is allowed.
 
+use std::collections::BTreeSet;
 use std::time::SystemTime;
 
 use treekeeper_model::Revision;
@@ -118,23 +119,41 @@ impl Mirror {
             .collect())
     }
 
-    /// Returns the commits that `newer` has and `older` lacks, oldest first, each with its parents.
+    /// Returns the commits between two commits that touch a tree file, a repository file, or one of these other files
+    /// or directories. They are oldest first, each with its parents.
     ///
     /// # Errors
     /// A git that can't be run, a commit that the mirror lacks.
-    pub fn parents_between(
+    pub fn commits_touching(
         &self,
         older: &Revision,
         newer: &Revision,
+        others: &BTreeSet<String>,
     ) -> Result<Vec<(Revision, Vec<Revision>)>, GitError> {
-        let range = format!("{older}..{newer}");
-        let output = self.git(
-            ["rev-list", "--topo-order", "--reverse", "--parents", &range, "--"],
-            Input::Empty,
-        )?;
+        let mut input = format!("{older}..{newer}\n--\n");
+        for layer in &self.layers {
+            let names = self.directory.iter().chain(layer);
+            let directory: String = names.map(|name| glob_escaped(name) + "/").collect();
+            for pattern in ["*.zk", "*.zkx", super::SETTINGS_FILE] {
+                input += &format!(":(glob){directory}{pattern}\n");
+            }
+        }
+        for path in others.iter().filter(|path| !path.contains('\n')) {
+            input += &format!(":(literal){}\n", self.full_path(path));
+        }
+
+        // Unlike `--parents`, the format prints a commit's own parents, also those that touch no such file.
+        let arguments = [
+            "rev-list",
+            "--topo-order",
+            "--reverse",
+            "--format=%H %P",
+            "--stdin",
+        ];
+        let output = self.git(arguments, Input::Bytes(input.into_bytes()))?;
         let with_parents = |line: &str| {
-            let mut ids = line.split(' ').filter_map(Revision::parse);
-            Some((ids.next()?, ids.collect()))
+            let mut ids = line.split(' ').map(Revision::parse);
+            Some((ids.next()??, ids.flatten().collect()))
         };
         Ok(String::from_utf8_lossy(&output)
             .lines()
@@ -329,6 +348,15 @@ enum Ancestry {
     NotBehind,
     /// Git failed with this message, most likely because one of the commits is missing.
     Unclear(String),
+}
+
+/// Escapes the characters that have a meaning in a glob of git.
+fn glob_escaped(name: &str) -> String {
+    let escaped = |character| match character {
+        '*' | '?' | '[' | '\\' => format!("\\{character}"),
+        _ => String::from(character),
+    };
+    name.chars().map(escaped).collect()
 }
 
 fn joined<T>(thread: std::thread::ScopedJoinHandle<'_, T>) -> T {

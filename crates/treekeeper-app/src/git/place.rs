@@ -64,7 +64,7 @@ impl Lock {
 impl MirrorLocation {
     /// Returns the location of a mirror at `path`, which need not exist.
     pub(crate) fn new(path: &Path, halt: &Halt) -> Result<MirrorLocation, GitError> {
-        let mirror = std::path::absolute(path).map_err(io_error("name", path))?;
+        let mirror = std::path::absolute(path).map_err(mirror_error("name", path))?;
         Ok(MirrorLocation {
             mirror,
             halt: halt.clone(),
@@ -85,7 +85,7 @@ impl MirrorLocation {
     pub(crate) fn lock(&self, mode: LockMode, deadline: Instant) -> Result<Lock, GitError> {
         if let Some(parent) = self.mirror.parent() {
             let make = DirBuilder::new().recursive(true).mode(0o700).create(parent);
-            make.map_err(io_error("create", parent))?;
+            make.map_err(mirror_error("create", parent))?;
         }
 
         let path = self.beside("lock");
@@ -97,7 +97,7 @@ impl MirrorLocation {
             .mode(0o600)
             .custom_flags(OFlags::NOFOLLOW.bits() as i32)
             .open(&path);
-        let file = open.map_err(io_error("open", &path))?;
+        let file = open.map_err(mirror_error("open", &path))?;
 
         let started = Instant::now();
         let mut last_orphan_check = started;
@@ -114,7 +114,7 @@ impl MirrorLocation {
                     }
                     return Ok(Lock(file));
                 }
-                Err(TryLockError::Error(source)) => return Err(io_error("lock", &path)(source)),
+                Err(TryLockError::Error(source)) => return Err(mirror_error("lock", &path)(source)),
                 Err(TryLockError::WouldBlock) if Instant::now() >= deadline => {
                     let waited = Duration::from_millis(started.elapsed().as_millis() as u64);
                     return Err(GitError::MirrorBusy {
@@ -144,7 +144,7 @@ impl MirrorLocation {
     pub(crate) fn write_config(&self, is_sha256: bool) -> Result<(), GitError> {
         let config = self.fresh().join("config");
         let text = if is_sha256 { CONFIG_SHA256 } else { CONFIG };
-        fs::write(&config, text).map_err(io_error("write", &config))
+        fs::write(&config, text).map_err(mirror_error("write", &config))
     }
 
     /// Returns whether the mirror's configuration is as it was written.
@@ -200,9 +200,9 @@ impl MirrorLocation {
         DirBuilder::new()
             .mode(0o700)
             .create(&fresh)
-            .map_err(io_error("create", &fresh))?;
+            .map_err(mirror_error("create", &fresh))?;
         let marker = fresh.join(MARKER);
-        fs::write(&marker, MARKER_TEXT).map_err(io_error("write", &marker))?;
+        fs::write(&marker, MARKER_TEXT).map_err(mirror_error("write", &marker))?;
         Ok(fresh)
     }
 
@@ -211,9 +211,9 @@ impl MirrorLocation {
         let old = self.beside("old");
         if self.has_mirror()? {
             remove_ours(&old)?;
-            fs::rename(&self.mirror, &old).map_err(io_error("move away", &self.mirror))?;
+            fs::rename(&self.mirror, &old).map_err(mirror_error("move away", &self.mirror))?;
         }
-        fs::rename(self.fresh(), &self.mirror).map_err(io_error("create", &self.mirror))?;
+        fs::rename(self.fresh(), &self.mirror).map_err(mirror_error("create", &self.mirror))?;
         remove_ours(&old)
     }
 
@@ -275,6 +275,15 @@ pub(crate) fn io_error<'a>(action: &'static str, path: &'a Path) -> impl Fn(io::
     }
 }
 
+/// Like [`io_error`], for the mirror and the files beside it.
+fn mirror_error<'a>(action: &'static str, path: &'a Path) -> impl Fn(io::Error) -> GitError + 'a {
+    move |source| GitError::MirrorIo {
+        action,
+        path: path.to_owned(),
+        source,
+    }
+}
+
 /// Returns whether `directory` is our mirror: false if it is empty or absent, an error if it is anything
 /// else.
 fn is_ours(directory: &Path) -> Result<bool, GitError> {
@@ -283,7 +292,7 @@ fn is_ours(directory: &Path) -> Result<bool, GitError> {
     };
     match fs::symlink_metadata(directory) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
-        Err(error) => return Err(io_error("stat", directory)(error)),
+        Err(error) => return Err(mirror_error("stat", directory)(error)),
         Ok(_) => {}
     }
     if directory.join(MARKER).is_file() {
@@ -293,7 +302,7 @@ fn is_ours(directory: &Path) -> Result<bool, GitError> {
         Ok(true) => Ok(false),
         Ok(false) => Err(occupied()),
         Err(error) if error.kind() == io::ErrorKind::NotADirectory => Err(occupied()),
-        Err(error) => Err(io_error("read", directory)(error)),
+        Err(error) => Err(mirror_error("read", directory)(error)),
     }
 }
 
@@ -305,7 +314,9 @@ fn remove_ours(directory: &Path) -> Result<(), GitError> {
         fs::remove_dir(directory)
     };
     match removed {
-        Err(error) if error.kind() != io::ErrorKind::NotFound => Err(io_error("delete", directory)(error)),
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            Err(mirror_error("delete", directory)(error))
+        }
         _ => Ok(()),
     }
 }

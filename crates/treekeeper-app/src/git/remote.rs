@@ -6,8 +6,10 @@ use std::ffi::OsString;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
+use treekeeper_core::status::GitFailure;
 use treekeeper_model::Revision;
 
+use super::complaint::UNKNOWN_FIX;
 use super::complaint::{is_disk_full, is_object_error, is_permanent, was_cut_off};
 use super::error::{GitError, Limit};
 use super::mirror::{LIST_BYTES_MAX, Mirror};
@@ -230,13 +232,16 @@ impl Mirror {
     }
 
     /// Returns since when and why this machine cannot fetch, if its last attempt has failed.
-    pub fn last_failure(&self) -> Option<(jiff::Timestamp, String)> {
+    pub fn last_failure(&self) -> Option<GitFailure> {
         let text = std::fs::read_to_string(self.place.beside(FAILURE)).ok()?;
-        let (since, reason) = text.split_once(' ')?;
-        Some((
-            jiff::Timestamp::from_second(since.parse().ok()?).ok()?,
-            reason.to_owned(),
-        ))
+        let (since, rest) = text.split_once(' ')?;
+        // The second line is empty for an outage, and earlier releases wrote none.
+        let (reason, fix) = rest.split_once('\n').unwrap_or((rest, UNKNOWN_FIX));
+        Some(GitFailure {
+            since: jiff::Timestamp::from_second(since.parse().ok()?).ok()?,
+            reason: reason.to_owned(),
+            fix: (!fix.is_empty()).then(|| fix.to_owned()),
+        })
     }
 
     /// Returns whether the remote is a clone that has the branches of its own remote.
@@ -267,9 +272,10 @@ impl Mirror {
             Err(error) => {
                 let since = self
                     .last_failure()
-                    .map_or_else(jiff::Timestamp::now, |(since, _)| since);
+                    .map_or_else(jiff::Timestamp::now, |failure| failure.since);
+                let fix = error.fix().unwrap_or_default();
                 self.place
-                    .note(FAILURE, &format!("{} {error}", since.as_second()));
+                    .note(FAILURE, &format!("{} {error}\n{fix}", since.as_second()));
             }
         }
         result

@@ -7,6 +7,7 @@ pub mod hosts;
 pub mod intervene;
 pub mod lock;
 pub mod pause;
+pub mod retire;
 pub mod status;
 
 pub use treekeeper_core::controller::store::ledger;

@@ -3,13 +3,15 @@
 pub use treekeeper_core::controller::store::pauses::update;
 use treekeeper_model::counted;
 use treekeeper_model::pauses::Pause;
+use treekeeper_model::pauses::Pauses;
 use treekeeper_model::secrets::masked_text;
+use treekeeper_model::{NAMED_DETAILED_MAX, listed};
 use treekeeper_sync::operation::Timestamp;
 
 use crate::problem::Problem;
 use crate::zk::Session;
 
-/// Adds a pause, which replaces an earlier pause with the same scope, and returns the message for the user.
+/// Adds a pause, which replaces its author's earlier pause with the same scope, and returns the message for the user.
 ///
 /// # Errors
 /// Fails if there are too many pauses, and on NoAuth or a lost session.
@@ -20,21 +22,47 @@ pub async fn pause(session: &Session, pause: &Pause) -> Result<String, Problem> 
         ..pause.clone()
     };
     let before = update(session, |kept| kept.with(pause.clone(), now)).await?;
+    let after = before.with(pause.clone(), now);
+
     if pause.hold.until().is_some_and(|until| until <= now) {
-        let left = before.with(pause.clone(), now);
-        if let Some(wider) = left.lasting(now).find(|other| other.hold.covers(&pause.hold)) {
-            return Ok(format!("A wider pause still applies. {}", wider.reported()));
-        }
-        if left.lasting(now).count() == before.lasting(now).count() {
-            return Ok("Nothing changed: there is no such pause.".to_owned());
-        }
-        let below = left.lasting(now).filter(|other| pause.hold.covers(&other.hold));
-        if let count @ 1.. = below.count() {
-            let left = counted(count, "narrower pause");
-            return Ok(format!(
-                "The pause has ended; `status` lists the remaining {left}."
-            ));
-        }
+        return Ok(ended(pause, &before, &after, now));
     }
-    Ok(pause.reported_at(now))
+    let is_longer = |other: &&Pause| other.hold.is_of(&pause.hold) && other.hold.until() > pause.hold.until();
+    let longest = after
+        .lasting(now)
+        .filter(is_longer)
+        .max_by_key(|other| other.hold.until());
+    Ok(match longest {
+        Some(other) => format!(
+            "{} A longer pause still applies: {}.",
+            pause.reported(),
+            other.line()
+        ),
+        None => pause.reported(),
+    })
+}
+
+/// Names the pauses that have ended, and says which still apply.
+fn ended(end: &Pause, before: &Pauses, after: &Pauses, now: Timestamp) -> String {
+    let is_gone = |pause: &&Pause| after.lasting(now).all(|left| left != *pause);
+    let gone: Vec<String> = before.lasting(now).filter(is_gone).map(Pause::line).collect();
+    let wider = after.lasting(now).find(|other| other.hold.covers(&end.hold));
+    let narrower = after
+        .lasting(now)
+        .filter(|other| end.hold.covers(&other.hold))
+        .count();
+
+    let result = match (wider, narrower) {
+        (Some(wider), _) => format!("A wider pause still applies. {}", wider.reported()),
+        _ if gone.is_empty() => "Nothing changed: there is no such pause.".to_owned(),
+        (None, 0) => end.reported_at(now),
+        (None, count) => format!(
+            "The pause has ended; `status` lists the remaining {}.",
+            counted(count, "narrower pause")
+        ),
+    };
+    if gone.is_empty() {
+        return result;
+    }
+    format!("{result} Ended: {}.", listed(&gone, NAMED_DETAILED_MAX))
 }

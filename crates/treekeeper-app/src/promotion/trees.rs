@@ -65,7 +65,7 @@ impl TreeReader {
         blocking(read).await
     }
 
-    /// Returns how much of a failed change a commit would bring back; nothing if the change cannot be read.
+    /// Returns how much of a failed change a commit would bring back; `None` if the change cannot be read.
     ///
     /// # Errors
     /// The commit itself cannot be read now.
@@ -86,14 +86,11 @@ impl TreeReader {
     /// Returns the commits behind a failure; `None` if the mirror is busy or lacks them.
     pub async fn failed_change(self, since: &Revision, failed: &Revision) -> Option<FailedChange> {
         let repository = self.repository.clone();
-        let mut change = FailedChange::new(since, failed, Vec::new());
-        let search = blocking(move || {
-            change.commits = self.changing_commits(&change.since, &change.failed)?;
-            Ok(change)
-        });
-        let mut change = tokio::time::timeout(SEARCH_MAX * 2, search).await.ok()?.ok()?;
+        let range = (since.clone(), failed.clone());
+        let search = blocking(move || self.attribute(&range.0, &range.1));
+        let mut change = tokio::time::timeout(SEARCH_MAX * 2, search).await.ok()?.ok()??;
 
-        let named = change.commits.iter().take(FailedChange::NAMED_MAX);
+        let named = change.named_commits();
         change.subjects = repository
             .subjects(named.map(Revision::to_string).collect())
             .await
@@ -101,40 +98,19 @@ impl TreeReader {
         Some(change)
     }
 
-    /// Lists the commits of a range, except for merges and those that are known to keep the tree.
-    fn changing_commits(&self, since: &Revision, until: &Revision) -> Result<Vec<Revision>, Problem> {
-        let mut source = self.repository.clone().with_cache().source(None);
-        let range = source.parents_between(since, until)?;
-        if range.len() <= 1 {
-            return Ok(vec![until.clone()]);
-        }
-
+    /// Reads the commits of a range that touch the cluster's files, for as long as the search may take.
+    fn attribute(&self, since: &Revision, failed: &Revision) -> Result<Option<FailedChange>, Problem> {
         let deadline = Instant::now() + SEARCH_MAX;
-        let mut digests = BTreeMap::new();
-        for commit in range
-            .iter()
-            .flat_map(|(commit, parents)| parents.iter().chain([commit]))
-        {
-            if Instant::now() < deadline
-                && !digests.contains_key(commit)
-                && let Ok(Some(tree)) = source.tree_in_mirror(commit, &self.rules)
-            {
-                digests.insert(commit, TreeDigest::of(&tree).force().to_owned());
-            }
-        }
+        let mut source = self.repository.clone().with_cache().source(None);
+        let candidates = source.commits_touching_files(since, failed, &self.rules)?;
 
-        let keeps_tree = |commit, parent| {
-            digests
-                .get(commit)
-                .is_some_and(|digest| Some(digest) == digests.get(parent))
+        let read = |commit: &Revision| {
+            if Instant::now() > deadline && ![since, failed].contains(&commit) {
+                return None;
+            }
+            source.tree_in_mirror(commit, &self.rules).ok()?.map(Arc::new)
         };
-        let changing = range
-            .iter()
-            .filter(|(commit, parents)| !parents.iter().any(|parent| keeps_tree(commit, parent)));
-        let (merges, others): (Vec<_>, Vec<_>) = changing.partition(|(_, parents)| parents.len() > 1);
-        // A merge is named only if it has made the change itself.
-        let named = if others.is_empty() { merges } else { others };
-        Ok(named.into_iter().map(|(commit, _)| commit.clone()).collect())
+        Ok(FailedChange::attribute(since, failed, &candidates, read))
     }
 
     /// Returns the ownership rules of a commit.

@@ -11,6 +11,7 @@ use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::promotion::{HostsState, Verdict, VerdictState};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_core::report::progress::CommitProgress;
+use treekeeper_core::report::summary;
 use treekeeper_core::report::{Line, Word, follow_up};
 use treekeeper_model::code::Code;
 use treekeeper_model::{ClusterVersion, Phrase, Revision};
@@ -90,7 +91,7 @@ impl Wait {
 
             let watched = Box::pin(watch.step(connection)).await?;
             if let Some(rollback) = &watched.rollback {
-                of_rollback = follow_up::of_rollback(rollback);
+                of_rollback = [summary::drift_notes(rollback), follow_up::of_rollback(rollback)].concat();
             }
 
             // No recovery can be confirmed while a host fails.

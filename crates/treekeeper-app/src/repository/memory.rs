@@ -11,12 +11,15 @@ use serde::Serialize;
 use serde::de::DeserializeOwned;
 use treekeeper_core::controller::LastState;
 use treekeeper_model::cluster::ClusterReading;
+use treekeeper_model::rewind::Rewind;
 
 use crate::files::private_file::replace;
 
 /// The size limit of the file. A larger file was not written by treekeeper.
 const BYTES_MAX: u64 = 1 << 20;
 
+/// The first words of the warning of a restore.
+pub const REWOUND_WARNING: &str = "history rewound";
 /// Follows the mirror's name in the names of the files.
 const SUFFIX: &str = ".seen";
 
@@ -58,7 +61,7 @@ impl GenerationRecord {
 
     /// Records the generation of the state that was read, and returns a warning if a later generation was seen before.
     ///
-    /// The warning repeats until a sync has written a new state. If the file can't be read or written, only the warning
+    /// The warning repeats until a sync has written a new state, or a daemon has recorded the restore. If the file can't be read or written, only the warning
     /// is lost.
     pub fn note_generation(&self, generation: u64, origin: GenerationOrigin) -> Option<String> {
         let mut seen = read::<u64>(&self.file);
@@ -71,10 +74,18 @@ impl GenerationRecord {
         }
         went_back.then(|| {
             format!(
-                "history rewound: the cluster was at generation {before} and is now at \
+                "{REWOUND_WARNING}: the cluster was at generation {before} and is now at \
                  {generation}; was ZooKeeper restored from a backup?"
             )
         })
+    }
+
+    /// Goes back to the cluster's generation if a daemon has noticed a restore since this machine saw a later one.
+    pub fn note_restore(&self, rewind: &Rewind, generation: u64) {
+        let written = fs::metadata(&self.file).and_then(|metadata| metadata.modified());
+        if generation > 0 && written.is_ok_and(|written| written <= rewind.noticed_at.into()) {
+            self.note_generation(generation, GenerationOrigin::Written);
+        }
     }
 
     /// Marks the state as gone if it is absent although a sync was seen before.

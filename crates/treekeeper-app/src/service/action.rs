@@ -6,6 +6,7 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::controller::steps::drop_owed;
+use treekeeper_core::controller::store::ledger;
 use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{self, Runtime, rollback};
 use treekeeper_core::outcome::exit::Exit;
@@ -472,6 +473,18 @@ impl ClusterService {
 
         if let Ending::Stopped { has_hosts, .. } | Ending::Resumed { has_hosts, .. } = &mut ending {
             *has_hosts = intervene::may_have_hosts(run.connection).await;
+        }
+
+        if let Ending::Unpinned {
+            pin: Some(_),
+            rejected,
+        } = &mut ending
+        {
+            let read = run
+                .cancel
+                .run_until_cancelled(ledger::read(run.connection.session()))
+                .await;
+            *rejected = read.and_then(|read| read.ok()?.0.kept_out().cloned());
         }
 
         // The ledger may know that the resumed version has failed.

@@ -13,11 +13,13 @@ use treekeeper_core::promotion::{Comparison, Facts, FailedChange, Member};
 use treekeeper_core::report::conclusion::Conclusion;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::Owed;
+use treekeeper_model::rewind::Rewind;
 use treekeeper_model::skipped::SkippedReplicas;
 use treekeeper_model::{OnDrift, Ownership, Revision, ZnodePath, json_object};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::intervention::{Command, Ending};
+use treekeeper_sync::operation::Failure;
 use treekeeper_sync::operation::{Depth, Event, Outcome, Receipt, Restore};
 use treekeeper_sync::solr::CatchUp;
 
@@ -129,6 +131,12 @@ impl Service for ClusterService {
         }
     }
 
+    fn note_restore(&self, rewind: &Rewind, generation: u64) {
+        if let Some(memory) = self.syncer().ok().and_then(|syncer| syncer.memory.as_ref()) {
+            memory.note_restore(rewind, generation);
+        }
+    }
+
     fn last_generation(&self) -> u64 {
         self.memory().map_or(0, GenerationRecord::last_generation)
     }
@@ -194,6 +202,10 @@ impl Service for ClusterService {
 
     fn has_git_failed(receipt: &Receipt) -> bool {
         matches!(&receipt.outcome, Outcome::Failed(failure) if failure.source().is_some_and(|it| it.is::<GitError>()))
+    }
+
+    fn fetch_fix(failure: &Failure) -> Option<String> {
+        failure.source()?.downcast_ref::<GitError>()?.fix()
     }
 
     async fn digests(&self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>> {

@@ -8,7 +8,7 @@ use treekeeper_core::controller::{Service, deploy, foresight};
 use treekeeper_core::promotion::{Facts, SyncTarget};
 use treekeeper_core::status::drift::{Compared, Drift, UnknownDrift};
 use treekeeper_core::status::reading::{AheadReport, ReadingWithDrift};
-use treekeeper_core::status::{Attempt, ClusterStatus, GitFailure, StatusInputs};
+use treekeeper_core::status::{Attempt, ClusterStatus, StatusInputs};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Revision, whole_seconds};
@@ -21,10 +21,11 @@ use crate::deploy::sync;
 use crate::engine;
 use crate::operate::status;
 use crate::problem::Problem;
+use crate::repository::memory::REWOUND_WARNING;
 use crate::zk::{self, Session};
 
-/// How often a status is observed again because a sync has overlapped it.
-const REPEATS_MAX: usize = 2;
+/// How often a status or the drift is observed again because a sync has overlapped it.
+pub(super) const REPEATS_MAX: usize = 2;
 
 /// When a status fetches the branch.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -64,6 +65,7 @@ impl ClusterService {
         let mut known = StatusInputs {
             // Unlike a daemon, a command has no further observations to wait for.
             is_complete: true,
+            has_health_check: self.rules().has_probe,
             ..StatusInputs::default()
         };
         let at = whole_seconds(Timestamp::now());
@@ -89,7 +91,11 @@ impl ClusterService {
             cancel: &cancel,
         };
 
-        let (drift, warnings) = self.measure(reading.cluster(), &mut limited).await;
+        let (drift, mut warnings) = self.measure(reading.cluster(), &mut limited).await;
+        if !reading.convergence().holding.is_empty() {
+            // The status itself tells of the restore.
+            warnings.retain(|warning| !warning.starts_with(REWOUND_WARNING));
+        }
         known.drift_at = matches!(drift, Drift::Known(_)).then_some(at);
         reading.drift = match drift {
             Drift::Unknown(UnknownDrift::Failed(_))
@@ -111,12 +117,11 @@ impl ClusterService {
         ))
         .await;
         timer.abort();
-        let failure = self
+        known.git_failure = self
             .repository()
             .ok()
             .and_then(|repository| repository.source(None).last_failure());
-        known.git_failure = failure.map(|(since, reason)| GitFailure { since, reason });
-        known.change = foresight::failed_change(self, &ClusterStatus::of(&known)).await;
+        Box::pin(foresight::attribute(self, &mut known)).await;
 
         let status = ClusterStatus::of(&known);
         // The fleet, which passes the tip, looks up the subjects once for all clusters.
@@ -138,6 +143,7 @@ impl ClusterService {
             let reading = self.read_cluster(run.connection.session()).await.ok()?;
             let mut known = StatusInputs {
                 is_complete: true,
+                has_health_check: self.rules().has_probe,
                 cluster: Some((reading, Timestamp::now())),
                 ..StatusInputs::default()
             };

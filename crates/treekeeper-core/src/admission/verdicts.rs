@@ -85,6 +85,10 @@ pub(super) fn add_gates(
         gates.unrepairable = ledger.why_unrepairable();
     }
 
+    if request.intent != Intent::Rollback {
+        gates.undone = ledger.undone_changes().collect();
+    }
+
     match (trigger, &evidence.rules.stage) {
         // A promotion lifts the rejection of its commit.
         (Trigger::Promotion(_), _) => {}
@@ -158,7 +162,7 @@ fn withhold_failed(ledger: &Ledger, gates: &mut Admission) {
 
 /// Withholds the commits that would bring a failed change back.
 fn withhold_undone(ledger: &Ledger, gates: &mut Admission) {
-    gates.undone = ledger.undone_changes().collect();
+    gates.holds_undone = true;
     gates.retried = ledger.admitted_despite_failures().cloned().collect();
 }
 

@@ -14,6 +14,7 @@ use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use crate::admission::{SyncRequest, Trigger};
 use crate::promotion::FailedChange;
+use crate::status::StatusInputs;
 use crate::status::{Attempt, ClusterStatus, RollbackPlan};
 
 /// How long a plan may delay an answer for the sake of its next steps.
@@ -54,13 +55,25 @@ pub async fn plan<S: Service>(
     first(planning, timer).await
 }
 
-/// Returns the commits behind the cluster's failure, and asks git if no verdict has them.
-pub async fn failed_change(service: &impl Service, status: &ClusterStatus) -> Option<FailedChange> {
-    if let Some(known) = status.failed_change() {
-        return Some(known.clone());
+/// Adds what only git knows about an incident, unless that is known: the commits behind the failure, and whether the
+/// next commit brings back a change that was rolled back.
+pub async fn attribute(service: &impl Service, known: &mut StatusInputs) {
+    let status = ClusterStatus::of(known);
+    if status.failed_change().is_none()
+        && let Some((since, failed)) = status.failed_range()
+    {
+        let found = service.failed_change(since, failed).await;
+        known.change = Some(found.unwrap_or_else(|| FailedChange::unknown(since, failed)));
     }
-    let (since, failed) = status.failed_range()?;
-    service.failed_change(since, failed).await
+
+    let compared = known.relapse.as_ref().map(|(compared, _)| compared);
+    if let Some(comparison) = status.relapse_comparison()
+        && compared != Some(&comparison)
+    {
+        let comparing = service.recurrence(&comparison);
+        let recurrence = service.runtime().within(PLAN_MAX, comparing).await;
+        known.relapse = Some((comparison, recurrence.and_then(Result::ok).flatten()));
+    }
 }
 
 /// Plans the rollback from a failed tree that is live; `None` if there is no such tree, or no commit to return to.

@@ -9,6 +9,7 @@ use super::connection::{ClusterClient, Connection};
 use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use super::steps::Steps;
+use super::store::records;
 use super::store::{audit, ledger};
 use crate::problem::Problem;
 use crate::report::audit::AuditEntry;
@@ -37,33 +38,53 @@ pub async fn operate<S: Service>(
 /// Runs the follow-up steps of an operation.
 pub async fn finish<S: Service>(service: &S, receipt: &mut Receipt, backlog: Backlog, run: &Run<'_, S>) {
     Box::pin(audit_allowances(service, receipt, run)).await;
+    Box::pin(note_recorded_restore(service, receipt, run)).await;
     if !may_be_outdated(service, receipt, run).await {
         service.remember(receipt);
     }
 
-    /// Returns whether an operation may have read an older generation only because another process has synced since.
-    async fn may_be_outdated<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) -> bool {
-        let last = service.last_generation();
-        let is_older = receipt
-            .generation
-            .is_some_and(|generation| (1..last).contains(&generation));
-        if !is_older || matches!(receipt.outcome, Outcome::Applied) {
-            return false;
-        }
-
-        let session = run.connection.session();
-        let read = async {
-            session.await_leader().await?;
-            session.read_cluster(Depth::Versions).await
-        };
-        let Some(Ok(cluster)) = service.runtime().until_cancelled(run.cancel, read).await else {
-            return true;
-        };
-        cluster.state.state().is_none_or(|state| state.generation >= last)
-    }
     if backlog == Backlog::Run || matches!(receipt.outcome, Outcome::Applied) {
         follow_up(service, receipt, run).await;
     }
+}
+
+/// Ends this machine's warning of a restore once a daemon has recorded that restore, which the status then reports.
+async fn note_recorded_restore<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) {
+    let Some(generation) = older_generation(service, receipt) else {
+        return;
+    };
+    let read = records::read(run.connection.session());
+    if let Some(Ok(records)) = service.runtime().until_cancelled(run.cancel, read).await
+        && let Ok(Some(rewind)) = records.rewind.known()
+    {
+        service.note_restore(rewind, generation);
+    }
+}
+
+/// Returns whether an operation may have read an older generation only because another process has synced since.
+async fn may_be_outdated<S: Service>(service: &S, receipt: &Receipt, run: &Run<'_, S>) -> bool {
+    if older_generation(service, receipt).is_none() || matches!(receipt.outcome, Outcome::Applied) {
+        return false;
+    }
+
+    let last = service.last_generation();
+    let session = run.connection.session();
+    let read = async {
+        session.await_leader().await?;
+        session.read_cluster(Depth::Versions).await
+    };
+    let Some(Ok(cluster)) = service.runtime().until_cancelled(run.cancel, read).await else {
+        return true;
+    };
+    cluster.state.state().is_none_or(|state| state.generation >= last)
+}
+
+/// Returns the generation that an operation has read, if this machine has seen a later one.
+fn older_generation(service: &impl Service, receipt: &Receipt) -> Option<u64> {
+    let last = service.last_generation();
+    receipt
+        .generation
+        .filter(|generation| (1..last).contains(generation))
 }
 
 /// Records each `[[allow]]` entry that has taken effect, since a daemon's own sync has no entry in the audit log.

@@ -7,11 +7,13 @@ use std::time::Duration;
 use futures_util::Stream;
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::follow_up::{FollowUpStep, Owed, StepResult};
+use treekeeper_model::rewind::Rewind;
 use treekeeper_model::skipped::{ReplicaChanges, SkippedReplicas};
 use treekeeper_model::{OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Automatic, Recurrence};
 use treekeeper_sync::intervention;
+use treekeeper_sync::operation::Failure;
 use treekeeper_sync::operation::{Event, Receipt, Restore};
 use treekeeper_sync::plan::DriftFingerprint;
 use treekeeper_sync::solr::{CatchUp, ReloadResults};
@@ -79,6 +81,9 @@ pub trait Service: Clone {
         0
     }
 
+    /// Forgets the later generations that this machine has seen before a daemon noticed a restore.
+    fn note_restore(&self, _rewind: &Rewind, _generation: u64) {}
+
     /// Returns the state that a daemon on this machine has stored last.
     fn last_state(&self) -> LastState {
         LastState::default()
@@ -120,6 +125,8 @@ pub trait Service: Clone {
     async fn behind(&self, cluster: &ClusterReading) -> Option<usize>;
     /// Returns whether an operation failed in git.
     fn has_git_failed(receipt: &Receipt) -> bool;
+    /// Returns the advice for a failed fetch, unless it is known to pass by itself.
+    fn fetch_fix(failure: &Failure) -> Option<String>;
     /// Returns the digests of trees, with `None` for files with errors; a commit that cannot be read now is left out.
     async fn digests(&self, commits: Vec<Revision>) -> BTreeMap<Revision, Option<String>>;
     /// Returns how much of a failed change a commit would bring back; nothing if the change cannot be read.

@@ -16,6 +16,7 @@ use super::verdicts::{self, VerdictEvent};
 use super::{Event, TEXT_MAX, shown};
 use crate::promotion::VerdictState;
 use crate::report::fleet::{approval_required, stage_stuck};
+use crate::report::status::capitalized;
 use crate::status::drift::Drift;
 use crate::status::reading::ReadingWithDrift;
 use crate::status::{ClusterStatus, Kind, Summary};
@@ -95,6 +96,12 @@ impl News {
         {
             text = text.words(&format!(" The change comes from {origin}."));
         }
+        if event == Event::RolledBack
+            && status.verdict().map(|verdict| &verdict.commit) == commit
+            && let Some(clause) = status.overwritten_by_rollback()
+        {
+            text = text.words(&format!(" {}.", capitalized(&clause)));
+        }
         if (event == Event::Stopped || (event == Event::DeploymentFailed && is_live))
             && let Some(step) = status.steps().first()
         {
@@ -157,8 +164,9 @@ impl NotifiedState {
             self.commit.clone_from(&deployed);
             self.refused = None;
             let text = format!(
-                "Deployed {}.{}",
+                "Deployed {}.{}{}",
                 short(report.commit()),
+                returned_changes(report),
                 allowed.unwrap_or_default()
             );
             add(Event::Synced, text.into(), report.commit());
@@ -365,6 +373,18 @@ fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, Str
         (Event::Stalled, stalled, report.sentence()),
         (Event::GitStale, Some(is_git_stale), git_stale),
     ]
+}
+
+/// Returns the warnings about the failed changes that the cluster's commit has brought back, as sentences.
+fn returned_changes(report: &ClusterStatus) -> String {
+    let current = report.reading().and_then(|reading| reading.cluster().current());
+    let returned = report.known.state().and_then(|state| state.returned.as_ref());
+    returned
+        .into_iter()
+        .filter(|returned| Some(&returned.at) == current.as_ref())
+        .flat_map(|returned| &returned.warnings)
+        .map(|warning| format!(" Warning: {warning}."))
+        .collect()
 }
 
 /// Returns the refused commit and the reasons; `None` if the sync only waits for hosts.

@@ -80,6 +80,7 @@ fn vetoed(how: &str) -> Outcome {
 
 fn git_away(since: &str) -> Option<GitFailure> {
     Some(GitFailure {
+        fix: None,
         since: since.parse().unwrap(),
         reason: String::new(),
     })

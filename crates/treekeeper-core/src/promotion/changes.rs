@@ -1,10 +1,11 @@
 //! Failed changes: the commits that made them, and the rule that keeps them out after a rollback.
 
+use treekeeper_model::NAMED_BRIEF_MAX;
 use treekeeper_model::Revision;
 use treekeeper_sync::gate::UndoneChange;
 
+use super::attribution::FailedChange;
 use super::ledger::{Grant, Ledger, RefusalResponse, Verdict, VerdictState};
-use super::records::FailedChange;
 
 /// The most commits that the ledger lists for its newest failure.
 const COMMITS_MAX: usize = 500;
@@ -36,6 +37,15 @@ impl Ledger {
         ))
     }
 
+    /// Returns the newest commit that was rolled back, if no sync deploys it again without a retry.
+    pub fn kept_out(&self) -> Option<&Revision> {
+        let undone = self
+            .verdicts
+            .last()
+            .filter(|verdict| verdict.rolled_back_to.is_some())?;
+        (self.stage.is_some() || undone.state == VerdictState::Failed).then_some(&undone.commit)
+    }
+
     /// Returns the commit to which an automatic rollback of the current one goes.
     pub fn rollback_target(&self) -> Option<&Revision> {
         match self.current_verdict()?.refusal() {
@@ -52,7 +62,7 @@ impl Ledger {
             .iter_mut()
             .filter_map(|verdict| verdict.change.as_mut())
         {
-            earlier.truncate(FailedChange::NAMED_MAX);
+            earlier.truncate(NAMED_BRIEF_MAX);
         }
         change.truncate(COMMITS_MAX);
         if let Some(place) = self.place(&change.failed) {
@@ -79,21 +89,23 @@ impl Ledger {
 
         let since = match &verdict.change {
             // The cluster has the first part of the change, so the fault is in the rest.
-            Some(change) if change.commits.contains(&current.commit) => &current.commit,
+            Some(change)
+                if change
+                    .commits
+                    .iter()
+                    .chain(&change.unread)
+                    .any(|it| *it == current.commit) =>
+            {
+                &current.commit
+            }
             // A later deployment has touched the change, or an operator has admitted it.
             _ if self.place(&current.commit) > self.place(&verdict.commit) => return None,
             Some(change) => &change.since,
             None => target,
         };
-        let origin = verdict.change.as_ref().map(|change| {
-            change
-                .origin()
-                .unwrap_or_else(|| change.subjects.name(verdict.commit.as_str()))
-        });
-        Some(UndoneChange {
-            since: since.clone(),
-            failed: verdict.commit.clone(),
-            origin: origin.unwrap_or_else(|| format!("{:.12}", verdict.commit)),
+        Some(match &verdict.change {
+            Some(change) => change.undone(since),
+            None => UndoneChange::between(since, &verdict.commit),
         })
     }
 

@@ -3,6 +3,7 @@
 //! Each cluster stores a [`Ledger`]. [`Facts`] holds the ledgers of all clusters and decides which commit each may
 //! deploy. Nothing here reads a clock, a cluster or git.
 
+mod attribution;
 mod backlog;
 mod branch;
 mod calendar;
@@ -25,6 +26,7 @@ mod view;
 mod wait;
 mod watch;
 
+pub use attribution::{CommitChange, FailedChange};
 pub use backlog::Backlog;
 pub use branch::Branch;
 pub use calendar::{Calendar, Freeze, Window};
@@ -34,7 +36,7 @@ pub use facts::{ClusterBlocker, ClusterHealth, Comparison, Facts, Member, Stage,
 pub use grant::{CommitAction, CommitActionError, CommitRequest, LedgerChange};
 pub use hosts::HostsState;
 pub use ledger::{Approval, Grant, LEDGER_PATH, Ledger, RefusalResponse, StageRecord, Verdict, VerdictState};
-pub use records::{Cause, FailedChange, Rejection, Turn, short_digest};
+pub use records::{Cause, Rejection, Turn, short_digest};
 pub use view::StageView;
 pub use wait::Wait;
 pub use watch::{OnFailure, WatchRules, WatchStep};

@@ -3,9 +3,7 @@
 use std::fmt;
 
 use jiff::Timestamp;
-use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
-use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{Revision, printable};
 
 /// The number of digits of a tree's digest that are compared and stored.
@@ -23,21 +21,6 @@ pub struct Rejection {
     /// The start of the commit's failed change, while that change must stay out of the stage.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub since: Option<Revision>,
-}
-
-/// The commits behind a failure: those since the last good commit that have changed the cluster's tree.
-#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
-pub struct FailedChange {
-    /// The last good commit.
-    pub since: Revision,
-    /// The commit whose deployment has failed.
-    pub failed: Revision,
-    /// Oldest first; empty if git could not be read.
-    pub commits: Vec<Revision>,
-    /// How many further commits are not listed.
-    pub omitted: usize,
-    /// The subjects of the first commits.
-    pub subjects: Subjects,
 }
 
 /// The cause of a rejection.
@@ -80,52 +63,6 @@ pub enum Cause {
 pub struct Turn {
     pub commit: Revision,
     pub cluster: String,
-}
-
-impl FailedChange {
-    /// How many commits a message names.
-    pub const NAMED_MAX: usize = 3;
-
-    /// Returns the change that these commits have made.
-    pub fn new(since: &Revision, failed: &Revision, commits: Vec<Revision>) -> FailedChange {
-        FailedChange {
-            since: since.clone(),
-            failed: failed.clone(),
-            commits,
-            omitted: 0,
-            subjects: Subjects::default(),
-        }
-    }
-
-    /// Names the first commits and counts the others, unless the failed commit is the only one; safe to print.
-    pub fn origin(&self) -> Option<String> {
-        if self.commits.iter().all(|commit| *commit == self.failed) {
-            return None;
-        }
-
-        let named: Vec<String> = self
-            .commits
-            .iter()
-            .take(Self::NAMED_MAX)
-            .map(|commit| self.subjects.name(commit.as_str()))
-            .collect();
-        Some(match self.commits.len() + self.omitted - named.len() {
-            0 => named.join(", "),
-            more => format!("{} and {more} more", named.join(", ")),
-        })
-    }
-
-    /// Returns the end of a sentence about the failure, which is empty if there is no [`FailedChange::origin`].
-    pub fn clause(&self) -> String {
-        self.origin()
-            .map(|origin| format!("; the change comes from {origin}"))
-            .unwrap_or_default()
-    }
-
-    pub(super) fn truncate(&mut self, commits_max: usize) {
-        self.omitted += self.commits.len().saturating_sub(commits_max);
-        self.commits.truncate(commits_max);
-    }
 }
 
 impl fmt::Display for Rejection {

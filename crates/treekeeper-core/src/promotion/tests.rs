@@ -145,7 +145,7 @@ fn a_commit_that_has_passed_is_not_suspect_for_a_change_that_failed_elsewhere() 
     let mut facts = fleet('3', &["1+ 2! 1", "1+ 2+ 3+"], &["1+"]);
     let recurrence = Recurrence {
         is_whole: true,
-        description: "the change".to_owned(),
+        changes: vec!["the change".to_owned()],
     };
     let comparisons = facts.missing_comparisons(&facts.members[0]).into_iter();
     facts.members[0].recurrences = Arc::new(comparisons.map(|it| (it, Some(recurrence.clone()))).collect());

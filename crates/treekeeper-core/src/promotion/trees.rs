@@ -164,7 +164,7 @@ impl Facts {
         let mut found = comparisons
             .iter()
             .filter_map(|comparison| member.recurrences.get(comparison)?.as_ref());
-        let description = found.find(|recurrence| recurrence.is_whole)?.description.clone();
+        let description = found.find(|recurrence| recurrence.is_whole)?.description();
         Some(Rejection::new(member, commit, Cause::SameChange { description }))
     }
 
@@ -190,12 +190,7 @@ impl Facts {
             if let Some(since) = copy.since.clone()
                 && changes.iter().all(|change| change.failed != copy.commit)
             {
-                let origin = format!("{since:.12}..{:.12}", copy.commit);
-                changes.push(UndoneChange {
-                    since,
-                    failed: copy.commit.clone(),
-                    origin,
-                });
+                changes.push(UndoneChange::between(&since, &copy.commit));
             }
         }
         changes

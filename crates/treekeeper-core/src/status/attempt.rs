@@ -1,7 +1,8 @@
 //! The facts about a sync or a rollback that was tried or planned, without its plan.
 
+use treekeeper_model::AllowKind;
+use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
-use treekeeper_model::{NAMED_MAX, Revision, ZnodePath};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::{Origin, OrphanReason};
@@ -37,15 +38,16 @@ pub struct Attempt {
 /// The facts about a plan on which a next step depends.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PlanFacts {
-    /// In how many znodes the commit differs from the deployed one, and the first of them.
+    /// In how many znodes the commit differs from the deployed one.
     pub changes: usize,
-    pub changed: Vec<ZnodePath>,
     /// How many top-level znodes stay only because `--prune-roots` is not given.
     pub orphans: usize,
     /// Whether it can harm a Solr index.
     pub has_index_findings: bool,
     /// Whether it deletes or overwrites data that other clients have written.
     pub destroys_other_data: bool,
+    /// Whether an `[[allow]]` entry that the cluster accepts would lift a blocker.
+    pub lacks_allowance: bool,
 }
 
 impl Attempt {
@@ -98,23 +100,19 @@ impl PlanFacts {
         let plan = receipt.plan.as_ref()?;
         let is_drift =
             |place| receipt.origins.as_ref().and_then(|origins| origins.at(place)) == Some(Origin::Drift);
-        let of_commit = plan
-            .changes
-            .iter()
-            .enumerate()
-            .filter(|(place, _)| !is_drift(*place));
-        let paths = of_commit
-            .map(|(_, change)| change.path())
-            .chain(plan.acls.changes.iter().map(|change| &change.path));
+        let of_commit = (0..plan.changes.len()).filter(|place| !is_drift(*place));
 
         Some(PlanFacts {
-            changes: paths.clone().count(),
-            changed: paths.take(NAMED_MAX).cloned().collect(),
+            changes: of_commit.count() + plan.acls.changes.len(),
             orphans: plan
                 .orphans
                 .iter()
                 .filter(|orphan| orphan.stays == OrphanReason::NotRequested)
                 .count(),
+            lacks_allowance: receipt
+                .acceptable_allowances()
+                .iter()
+                .any(|entry| entry.kind() != AllowKind::Prune),
             has_index_findings: receipt.schema_findings.iter().any(|finding| !finding.is_note()),
             // A backup holds exactly the data that git cannot restore.
             destroys_other_data: receipt

@@ -12,7 +12,9 @@ use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 use treekeeper_sync::plan::Counts;
 
 use super::attempt::Attempt;
+use super::inputs::GitFailure;
 use super::inputs::HeldBack;
+use crate::observation::DaemonPresence;
 use crate::promotion::{FailedChange, Verdict, Wait};
 use crate::status::drift::{Drift, UnknownDrift};
 
@@ -85,8 +87,8 @@ pub enum Condition {
     BlockedByHosts(NextCommit),
     /// The configuration reads the files differently than the last sync did, in this way.
     OtherFiles(String),
-    /// The daemon cannot fetch, for this reason.
-    GitDown(String),
+    /// The last fetch has failed.
+    GitDown(GitFailure),
     /// The daemon has not succeeded for ten minutes; the last reason, if it is known.
     Stalled(Option<String>),
     /// The next commit waits for a sync.
@@ -102,6 +104,8 @@ pub enum Condition {
     HostsHolding {
         hosts: Vec<String>,
         commit: Revision,
+        /// Whether the status has a daemon's notice of that restore.
+        is_announced: bool,
     },
     /// The tree cannot be compared with the deployed commit.
     Incomparable(UnknownDrift),
@@ -121,6 +125,12 @@ pub enum Condition {
     /// This commit was deployed without the gates of the stage.
     Ungated(Revision),
     HealingPaused(Pause),
+    /// The hosts that could not deploy the commit which was rolled back have failed on the rollback's target too.
+    HostsAtFault,
+    /// No daemon is known to run. Only a command reports this.
+    NoDaemon(NoDaemon),
+    /// The next commit brings back nothing that was rolled back.
+    Reverted,
     /// A sync or another client holds the cluster lock.
     Locked,
     Standby,
@@ -156,6 +166,19 @@ pub struct BrokenHosts {
     pub is_listed: bool,
     /// Whether the failure is the cause of ALL STOP.
     pub has_stopped: bool,
+    /// The commit that the hosts still run, if none can deploy the target of a rollback.
+    pub running: Option<Revision>,
+    /// Whether that commit has failed here.
+    pub has_running_failed: bool,
+}
+
+/// A cluster whose daemon is not known to run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct NoDaemon {
+    pub presence: DaemonPresence,
+    pub has_health_check: bool,
+    /// The cluster's commit.
+    pub commit: Option<Revision>,
 }
 
 /// The evidence against a commit.
@@ -207,9 +230,9 @@ impl Condition {
             Self::Unreachable(why)
             | Self::UnreadRecord(why)
             | Self::OtherFiles(why)
-            | Self::GitDown(why)
             | Self::ReloadDelayed(why)
             | Self::Reloading(why) => why.clone(),
+            Self::GitDown(failure) => failure.reason.clone(),
             Self::Starting => "the cluster has not been read yet".to_owned(),
             Self::Broken => "the cluster's state cannot be read".to_owned(),
             Self::Failed(tree) | Self::FailedOnHosts(tree) | Self::Suspect(tree) => tree.message(),
@@ -250,7 +273,17 @@ impl Condition {
             Self::NoRepository => Self::Incomparable(UnknownDrift::NoRepository).message(),
             Self::HostsBroken(broken) => broken.failure.of_hosts(),
             Self::HostsAbsent(_) => "hosts are offline".to_owned(),
-            Self::HostsHolding { hosts, commit } => {
+            Self::HostsHolding {
+                hosts,
+                commit,
+                is_announced: true,
+            } => {
+                format!(
+                    "the copy's version {commit:.12} is not deployed on {}",
+                    listed(hosts, NAMED_MAX)
+                )
+            }
+            Self::HostsHolding { hosts, commit, .. } => {
                 format!(
                     "{REWOUND}, so its version {commit:.12} is not deployed on {}",
                     listed(hosts, NAMED_MAX)
@@ -265,6 +298,9 @@ impl Condition {
             Self::Ungated(commit) => {
                 format!("{commit:.12} was deployed outside the stages, without their gates")
             }
+            Self::HostsAtFault => "the hosts have failed on the rollback's target too".to_owned(),
+            Self::NoDaemon(daemon) => daemon.presence.message().to_owned(),
+            Self::Reverted => "the next commit brings back nothing that was rolled back".to_owned(),
             Self::Locked => "the cluster lock is held".to_owned(),
             Self::Standby => "another replica is the leader".to_owned(),
         }

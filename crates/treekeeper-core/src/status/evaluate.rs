@@ -1,16 +1,22 @@
 //! Turns observations into the list of all conditions that hold. No condition hides another; the views rank them.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Hold;
 use treekeeper_model::{ClusterVersion, Revision};
+use treekeeper_sync::gate::UndoneChange;
 use treekeeper_sync::gate::{Blame, Blocker};
 
+use super::condition::NoDaemon;
 use super::condition::{Cause, Condition, FailedTree, NextCommit};
+use super::inputs::HeldBack;
 use super::inputs::StatusInputs;
+use crate::observation::DaemonPresence;
 use crate::outcome::OutcomeWord;
+use crate::promotion::{Comparison, Wait};
 use crate::promotion::{Verdict, VerdictState};
 use crate::status::condition::BrokenHosts;
 use crate::status::drift::{Drift, UnknownDrift};
@@ -28,6 +34,7 @@ pub(super) fn conditions(known: &StatusInputs) -> Vec<Condition> {
             progress(known, reading),
             commits(known, reading),
             tree(known, reading),
+            Vec::from_iter(missing_daemon(known, reading)),
         ]
         .concat(),
     };
@@ -44,7 +51,7 @@ pub(super) fn conditions(known: &StatusInputs) -> Vec<Condition> {
         ));
     }
     if let Some(failure) = &known.git_failure {
-        all.push(Condition::GitDown(failure.reason.clone()));
+        all.push(Condition::GitDown(failure.clone()));
     }
     if known.is_standby {
         all.push(Condition::Standby);
@@ -52,6 +59,19 @@ pub(super) fn conditions(known: &StatusInputs) -> Vec<Condition> {
 
     all.sort_by_key(Condition::kind);
     all
+}
+
+/// Returns the absence of a daemon, unless one has made these observations.
+fn missing_daemon(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Condition> {
+    let presence = reading.observation.records.daemon;
+    if !known.is_complete || known.is_standby || presence == DaemonPresence::Running {
+        return None;
+    }
+    Some(Condition::NoDaemon(NoDaemon {
+        presence,
+        has_health_check: known.has_health_check,
+        commit: reading.cluster().current(),
+    }))
 }
 
 /// Returns the pauses, the pin, the lock, and an incomplete sync.
@@ -78,7 +98,10 @@ fn holds(reading: &ReadingWithDrift) -> Vec<Condition> {
             Condition::HostsPaused
         });
     }
-    for pause in &reading.pauses {
+    // Of several pauses, the longest determines when the work resumes.
+    let mut pauses: Vec<_> = reading.pauses.iter().collect();
+    pauses.sort_by_key(|pause| Reverse(pause.hold.until()));
+    for pause in pauses {
         match pause.hold {
             Hold::Sync { .. } => all.push(Condition::SyncsPaused(pause.clone())),
             Hold::Heal { .. } => all.push(Condition::HealingPaused(pause.clone())),
@@ -192,6 +215,14 @@ fn is_first_deployment(cluster: &ClusterReading, commit: &Revision) -> bool {
 fn hosts(reading: &ReadingWithDrift) -> Vec<Condition> {
     let hosts = reading.convergence();
     let mut all = Vec::from_iter(broken_hosts(reading).map(Condition::HostsBroken));
+    let undone = reading
+        .cluster()
+        .state
+        .state()
+        .and_then(|state| state.undone_deployment());
+    if all.is_empty() && undone.is_some_and(|undone| undone.have_hosts_failed_again) {
+        all.push(Condition::HostsAtFault);
+    }
     if hosts.is_waiting() {
         all.push(Condition::HostsConverging);
     }
@@ -203,6 +234,7 @@ fn hosts(reading: &ReadingWithDrift) -> Vec<Condition> {
     {
         all.push(Condition::HostsHolding {
             hosts: hosts.holding.clone(),
+            is_announced: reading.rewind_notice().is_some(),
             commit,
         });
     }
@@ -224,7 +256,22 @@ fn broken_hosts(reading: &ReadingWithDrift) -> Option<BrokenHosts> {
             .and_then(|records| records.entry(name));
         entry.is_some_and(|entry| entry.drained.is_none())
     };
+    let mut versions = cluster
+        .hosts
+        .iter()
+        .filter_map(|host| host.known_version()?.revision());
+    let running = if cluster.is_rolled_back() && failure.succeeded == 0 {
+        versions.find(|commit| *commit != failure.commit)
+    } else {
+        None
+    };
+    let verdict = running
+        .as_ref()
+        .and_then(|commit| reading.ledger()?.verdict(commit));
+
     Some(BrokenHosts {
+        has_running_failed: verdict.is_some_and(|verdict| verdict.state == VerdictState::Failed),
+        running,
         enrolled: failure.hosts.iter().filter(is_enrolled).cloned().collect(),
         is_listed: hosts.is_listed,
         has_stopped: reading.stopped && cluster.stop_note().is_none_or(|note| note.is_failure),
@@ -292,10 +339,38 @@ fn commits(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
             all.push(Condition::Undeployed);
         }
     }
+    if let Some((compared, Some(recurrence))) = &known.relapse
+        && recurrence.changes.is_empty()
+        && relapse_comparison(known, reading).as_ref() == Some(compared)
+    {
+        all.push(Condition::Reverted);
+    }
     if reading.names_another_version() {
         all.push(Condition::VersionChanged);
     }
     all
+}
+
+/// Returns the comparison of the next commit with the change that the last rollback has undone.
+pub(super) fn relapse_comparison(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Comparison> {
+    let current = reading.cluster().current()?;
+    let failed = reading.ledger().and_then(|ledger| ledger.failed_range());
+    let change = match failed {
+        Some((since, verdict)) if verdict.commit != current => UndoneChange::between(since, &verdict.commit),
+        _ => UndoneChange::between(&current, &known.state()?.undone_deployment()?.commit),
+    };
+
+    let is_coming = |held: &&HeldBack| !matches!(held.wait, Wait::Rejected(_));
+    let commit = match known.held_back.iter().rfind(is_coming) {
+        Some(held) => &held.commit,
+        None => known
+            .pending_release()
+            .or(known.newest.as_ref().map(|newest| &newest.commit))?,
+    };
+    Some(Comparison {
+        commit: commit.clone(),
+        change,
+    })
 }
 
 /// Returns why the commit of the last poll is not deployed.

@@ -2,10 +2,12 @@
 
 use treekeeper_model::{NAMED_MAX, Revision, listed};
 use treekeeper_sync::action::StepKind::{self, Decide};
-use treekeeper_sync::action::{Action, DrainBody, HostBody, ResumeBody, Step};
+use treekeeper_sync::action::{
+    Action, Deployer, DrainBody, HostBody, Override, Overrides, ResumeBody, RollbackBody, Step, Subject,
+};
 use treekeeper_sync::gate::{Blocker, HostConvergence};
-use treekeeper_sync::remedies::Command;
 use treekeeper_sync::remedies::safe_steps::safe_steps;
+use treekeeper_sync::remedies::{Command, SyncCommand};
 
 use super::condition::BrokenHosts;
 
@@ -21,6 +23,7 @@ pub(super) fn for_broken(broken: &BrokenHosts) -> Vec<Step> {
         (false, _) => Step::new(Decide, format!("repair {names}, and then restart its agent")),
     }];
 
+    steps.extend(return_to_running(broken));
     if let Some(host) = broken.enrolled.first() {
         let then = if broken.has_stopped {
             " before you resume"
@@ -34,6 +37,20 @@ pub(super) fn for_broken(broken: &BrokenHosts) -> Vec<Step> {
         steps.extend((!broken.is_listed).then(|| remove(host)));
     }
     steps
+}
+
+/// Returns the way to the commit that the hosts run, for a rollback's target that none of them can deploy.
+fn return_to_running(broken: &BrokenHosts) -> Option<Step> {
+    let running = broken.running.as_ref()?;
+    let force = Overrides::from_iter([Override::Force]);
+    if broken.has_running_failed {
+        let preview = Subject::Rollback(Box::new(RollbackBody::new(running.to_string(), force)));
+        let text = "if the target cannot be deployed any more, preview the return to the hosts' commit";
+        return Some(Step::inspect(text, preview).of(running).which("has failed here"));
+    }
+
+    let text = "if the target cannot be deployed any more, return to the hosts' commit";
+    Some(SyncCommand::new(Deployer::Rollback, running, force).step(Decide, text))
 }
 
 /// Returns the steps that end the wait for the first offline host, or else for the other unmet rules.

@@ -8,10 +8,12 @@ use treekeeper_model::Revision;
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::pauses::Pause;
+use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::operation::Timestamp;
 
 use super::attempt::Attempt;
 use crate::observation::ReadingWithRecords;
+use crate::promotion::Comparison;
 use crate::promotion::{ClusterDecision, FailedChange, StageEvents, SyncTarget, Wait};
 use crate::status::reading::ReadingWithDrift;
 
@@ -22,6 +24,8 @@ use crate::status::reading::ReadingWithDrift;
 pub struct StatusInputs {
     /// The cluster, and when it was read.
     pub cluster: Option<(ReadingWithDrift, Timestamp)>,
+    /// The place of that reading among the readings of a daemon.
+    pub read_order: ReadOrder,
     /// The outcome of the last poll of the newest commit.
     pub poll: Option<Arc<Attempt>>,
     /// The newest commit, as git last reported it.
@@ -60,6 +64,8 @@ pub struct StatusInputs {
     pub stage_news: Option<StageEvents>,
     /// Whether a command made these observations, so that no further observation is due.
     pub is_complete: bool,
+    /// Whether that command's configuration has a health check.
+    pub has_health_check: bool,
     /// Why the cluster can't be read now.
     pub outage: Option<String>,
     /// Whether another replica leads.
@@ -74,10 +80,21 @@ pub struct StatusInputs {
     pub rollback: Option<RollbackPlan>,
     /// The commits behind a failure that has no stored verdict.
     pub change: Option<FailedChange>,
+    /// The comparison of the next commit with a change that was rolled back, and its result if both could be read.
+    pub relapse: Option<(Comparison, Option<Recurrence>)>,
     /// The commits of the cluster that its stage has failed or rejected, each with the warning.
     pub suspects: Vec<(Revision, String)>,
     /// Whether other clusters store a stop that this one has not applied yet.
     pub is_stop_due: bool,
+}
+
+/// The place of a reading among those of one daemon.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ReadOrder {
+    /// Rises with each read that begins.
+    pub number: u64,
+    /// Whether the observer has made it, on a session whose server may lag behind that of the daemon, or be ahead.
+    pub is_of_observer: bool,
 }
 
 /// The plan of a rollback, and the reading that it was made for.
@@ -109,6 +126,8 @@ pub struct GitFailure {
     pub since: Timestamp,
     /// The message of the last failure.
     pub reason: String,
+    /// The advice for it, unless it is known to pass by itself; safe to print.
+    pub fix: Option<String>,
 }
 
 /// The tip of the branch.
@@ -145,6 +164,28 @@ impl StatusInputs {
     /// Returns treekeeper's state znode, as last read.
     pub fn state(&self) -> Option<&ClusterState> {
         self.cluster.as_ref()?.0.cluster().state.state()
+    }
+
+    /// Replaces the reading by a later one that has not compared the tree, and returns whether it has another commit.
+    pub fn advance(&mut self, mut read: ReadingWithDrift, at: Timestamp, order: ReadOrder) -> bool {
+        let before = self.cluster.take().map(|(before, _)| before);
+        let same = before.filter(|before| before.commit == read.commit);
+        let has_other_commit = same.is_none();
+        if let Some(before) = same {
+            read.drift = before.drift;
+            read.files = before.files;
+        } else {
+            if let Some(commit) = &read.commit {
+                self.note_newest(commit, at);
+            }
+            self.poll = None;
+            self.behind = None;
+            self.is_unverified = true;
+        }
+
+        self.cluster = Some((read, at));
+        self.read_order = order;
+        has_other_commit
     }
 
     /// Records the newest commit that git has reported.

@@ -4,6 +4,7 @@
 
 mod attempt;
 mod condition;
+mod daemon_steps;
 pub mod drift;
 mod evaluate;
 mod host_steps;
@@ -19,7 +20,7 @@ use std::sync::Arc;
 
 pub use attempt::Attempt;
 pub use condition::{Cause, Condition, FailedTree, Kind};
-pub use inputs::{Busy, GitFailure, HeldBack, Newest, RollbackPlan, StatusInputs};
+pub use inputs::{Busy, GitFailure, HeldBack, Newest, ReadOrder, RollbackPlan, StatusInputs};
 pub use parts::{
     ClusterCondition, Health, HealthReason, HealthState, Summary, SyncReason, SyncState, SyncStatus,
 };
@@ -30,6 +31,8 @@ use treekeeper_model::code::Code;
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::HostConvergence;
 
+use crate::observation::DaemonPresence;
+use crate::promotion::Comparison;
 use crate::promotion::{FailedChange, Verdict};
 use crate::status::drift::{Drift, UnknownDrift};
 use crate::status::hosts::MissingReport;
@@ -109,11 +112,16 @@ impl ClusterStatus {
         let stored = self
             .verdict()
             .and_then(|verdict| verdict.change.as_deref())
-            .filter(|change| !change.commits.is_empty());
+            .filter(|change| change.changes.is_some());
         stored
             .into_iter()
             .chain(&self.known.change)
             .find(|change| (&change.since, &change.failed) == range)
+    }
+
+    /// Returns the comparison that shows whether the next commit brings back a change that was rolled back.
+    pub fn relapse_comparison(&self) -> Option<Comparison> {
+        evaluate::relapse_comparison(&self.known, self.reading()?)
     }
 
     /// Returns the last reading.
@@ -187,6 +195,15 @@ impl ClusterStatus {
         !self.known.is_standby && !self.has(Kind::Unreachable)
     }
 
+    /// Returns whether a daemon serves the cluster.
+    pub fn daemon(&self) -> DaemonPresence {
+        match self.find(Kind::NoDaemon) {
+            Some(Condition::NoDaemon(daemon)) => daemon.presence,
+            _ if self.known.is_complete && self.has(Kind::Unreachable) => DaemonPresence::Unknown,
+            _ => DaemonPresence::Running,
+        }
+    }
+
     /// Returns the hosts' progress with the version.
     pub fn convergence(&self) -> Option<&HostConvergence> {
         self.reading().map(ReadingWithDrift::convergence)
@@ -195,9 +212,12 @@ impl ClusterStatus {
     /// Returns the daemon's current failures; safe to print.
     pub fn problems(&self) -> Vec<String> {
         let known = &self.known;
-        let git = known.git_failure.as_ref().map(|GitFailure { since, reason }| {
-            format!("git fetch has been failing since {since}: {reason}")
-        });
+        let git = known
+            .git_failure
+            .as_ref()
+            .map(|GitFailure { since, reason, .. }| {
+                format!("git fetch has been failing since {since}: {reason}")
+            });
         let heal = known
             .heal_failure
             .as_ref()

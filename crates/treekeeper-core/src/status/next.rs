@@ -16,9 +16,11 @@ use treekeeper_sync::remedies::safe_steps::{self, push_fix, safe_steps};
 use treekeeper_sync::remedies::{Command, SyncCommand, consequence, overrides_of};
 
 use super::attempt::Attempt;
+use super::condition::NoDaemon;
 use super::condition::{Cause, Condition, FailedTree, Kind, NextCommit};
 use super::host_steps;
 use super::inputs::HeldBack;
+use super::{GitFailure, daemon_steps};
 use crate::promotion::{Rejection, Verdict, Wait};
 use crate::status::drift::UnknownDrift;
 
@@ -57,6 +59,9 @@ pub fn steps(conditions: &[Condition]) -> Vec<Step> {
         .iter()
         .flat_map(|condition| situation.steps_of(condition));
     let mut steps = distinct(review.into_iter().chain(others));
+    if let Some(daemon) = situation.missing_daemon() {
+        daemon_steps::adapt(&mut steps, daemon, conditions);
+    }
     steps.sort_by_key(|step| step.kind == StepKind::Override);
     steps
 }
@@ -67,7 +72,7 @@ pub fn after_refusal(attempt: Attempt, conditions: &[Condition]) -> Vec<Step> {
         condition.failed_tree().is_some()
             || matches!(
                 condition.kind(),
-                Kind::UnreadRecord | Kind::Stopped | Kind::HostsBroken
+                Kind::UnreadRecord | Kind::Stopped | Kind::HostsBroken | Kind::NoDaemon
             )
     };
     let mut relevant: Vec<Condition> = conditions.iter().filter(is_relevant).cloned().collect();
@@ -203,7 +208,7 @@ impl Situation<'_> {
             // A force push has removed the deployed commit, and the steps for that blocker replace it.
             Is::Incomparable(UnknownDrift::Removed(_)) if self.next_commit().is_some() => Vec::new(),
             Is::Stalled(_) | Is::Incomparable(_) => diagnose("check the repository and the servers"),
-            Is::GitDown(reason) => vec![for_failing_fetch(reason)],
+            Is::GitDown(failure) => vec![for_failing_fetch(failure)],
             Is::OtherFiles(_) => safe_steps(&LiftBlocker::Takeover, Command::Sync),
 
             Is::Failed(_) | Is::FailedOnHosts(_) | Is::Suspect(_) => self.recovery(),
@@ -211,15 +216,14 @@ impl Situation<'_> {
                 self.of_hosts(condition)
             }
             Is::StillUnhealthy(verdict) => still_unhealthy(verdict),
-            Is::RolledBack(verdict) if self.may_have_fix() => {
-                Vec::from_iter(self.review_of_fix(&verdict.commit))
-            }
+            Is::RolledBack(verdict) => Vec::from_iter(self.after_rollback(&verdict.commit)),
             Is::Unloaded(_) if self.may_have_fix() => Vec::new(),
-            Is::Unloaded(_) | Is::RolledBack(_) => vec![push_fix()],
+            Is::Unloaded(_) => vec![push_fix()],
 
             Is::Stopped(_) if self.failed.is_some() => Vec::from_iter(self.resume_despite_failure()),
             Is::Stopped(_) if self.is_stopped_by_broken_host() => Vec::new(),
-            Is::Stopped(_) | Is::Pinned(_) => self
+            Is::Pinned(_) => self.before_lifting().into_iter().chain([self.unpin()]).collect(),
+            Is::Stopped(_) => self
                 .before_lifting()
                 .into_iter()
                 .chain(lifting(condition))
@@ -233,7 +237,10 @@ impl Situation<'_> {
             Is::OffPin(commit) => vec![
                 Step::inspect("preview the lost rollback to", self.preview(commit.as_str(), [])).of(commit),
             ],
-            Is::StopDue => vec![wait("wait until a daemon or a sync has applied the stored stop")],
+            Is::StopDue => vec![self.awaited(
+                "wait until a daemon or a sync has applied the stored stop",
+                "apply the stored stop with a sync of",
+            )],
 
             // The steps for the conflict cover its drift.
             Is::Drifted { .. } if self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Conflict(_))) => {
@@ -280,20 +287,84 @@ impl Situation<'_> {
                 vec![Step::inspect("see what the next sync would do", Subject::Plan)]
             }
             Is::SearchFails { commit, last_loaded } => self.for_failing_search(commit, last_loaded.as_ref()),
-            Is::ReloadDelayed(_) | Is::Watching(_) if self.has(Kind::SearchFails) => Vec::new(),
-            Is::ReloadDelayed(_) => vec![wait(
-                "wait until a daemon or the next sync has repeated the reload",
-            )],
-            Is::Reloading(_) => vec![wait("wait for the reload")],
-            Is::Watching(_) | Is::Overdue(_) => vec![wait(
-                "wait for the verdict, which a daemon or `sync --wait` gives",
-            )],
+            Is::ReloadDelayed(_) | Is::Reloading(_) | Is::Watching(_) | Is::Overdue(_) => {
+                Vec::from_iter(self.until_verdict(condition.kind()))
+            }
             // Before the first sync there is nothing to compare.
             Is::Observing if self.next_commit().is_some() || self.has(Kind::HeldBack) => Vec::new(),
             Is::Starting | Is::Observing => vec![wait("wait until the daemon has compared the tree")],
             Is::Ungated(_) => vec![wait("wait for the next commit that passes the stages")],
-            Is::BetweenBatches | Is::NeverSynced | Is::NoRepository | Is::Locked | Is::Standby => Vec::new(),
+            Is::BetweenBatches
+            | Is::HostsAtFault
+            | Is::NoDaemon(_)
+            | Is::Reverted
+            | Is::NeverSynced
+            | Is::NoRepository
+            | Is::Locked
+            | Is::Standby => Vec::new(),
         }
+    }
+
+    /// Returns the step after the rollback of a failed commit.
+    fn after_rollback(&self, failed: &Revision) -> Option<Step> {
+        if self.has(Kind::HostsAtFault) && !self.has(Kind::Reverted) {
+            let text = "the hosts have failed on the rollback's target too, so retry";
+            return Some(safe_steps::retry(Decide, text, failed, None));
+        }
+        if self.may_have_fix() {
+            self.review_of_fix(failed)
+        } else {
+            Some(push_fix())
+        }
+    }
+
+    /// Returns the step for a commit whose reload or verdict is due.
+    fn until_verdict(&self, kind: Kind) -> Option<Step> {
+        let (wait, sync) = match kind {
+            Kind::ReloadDelayed | Kind::Watching if self.has(Kind::SearchFails) => return None,
+            Kind::ReloadDelayed => (
+                "wait until a daemon or the next sync has repeated the reload",
+                "repeat the reload for",
+            ),
+            Kind::Reloading => ("wait for the reload", "finish the reload for"),
+            // The sync of the next commit replaces this one.
+            _ if self.has(Kind::Behind) && self.has(Kind::NoDaemon) => return None,
+            _ => (
+                "wait for the verdict, which a daemon or `sync --wait` gives",
+                "get the verdict on",
+            ),
+        };
+        Some(self.awaited(wait, sync))
+    }
+
+    fn missing_daemon(&self) -> Option<&NoDaemon> {
+        self.conditions.iter().find_map(|condition| match condition {
+            Condition::NoDaemon(daemon) => Some(daemon),
+            _ => None,
+        })
+    }
+
+    /// Returns the wait for a daemon's work, or the sync that does it if there is no daemon.
+    fn awaited(&self, wait: &str, sync: &str) -> Step {
+        self.missing_daemon()
+            .and_then(|daemon| daemon_steps::continuation(daemon, sync))
+            .unwrap_or_else(|| Step::new(StepKind::Wait, wait))
+    }
+
+    /// Returns the removal of the pin, with its effect.
+    fn unpin(&self) -> Step {
+        let is_rejected = |condition: &Condition| matches!(condition, Condition::HeldBack(held) if matches!(held.wait, Wait::Rejected(_)));
+        if !self.may_have_fix() && self.conditions.iter().any(is_rejected) {
+            return Step::new(Decide, "remove the pin")
+                .running(Action::Unpin)
+                .which("deploys nothing until you push a new commit or retry this one");
+        }
+
+        let mut step = safe_steps::unpin();
+        if self.has(Kind::HostsAtFault) || self.has(Kind::Reverted) {
+            step.text = "remove the pin".to_owned();
+        }
+        step
     }
 
     /// Returns the steps of a condition of the hosts. Over a failed tree, they would only spread it.
@@ -366,7 +437,7 @@ impl Situation<'_> {
         let is_held = [Kind::Stopped, Kind::Pinned, Kind::HostsPaused, Kind::SyncsPaused]
             .into_iter()
             .any(|kind| self.has(kind));
-        (is_held && !self.has(Kind::Refused)).then(|| {
+        (is_held && !self.has(Kind::Refused) && !self.has(Kind::Reverted)).then(|| {
             Step::inspect(
                 "check the next sync, and first push a revert if it brings back the change of",
                 Subject::Plan,
@@ -392,9 +463,13 @@ impl Situation<'_> {
             Condition::RolledBack(verdict) => Some(&verdict.commit),
             _ => None,
         });
+        if self.has(Kind::HostsAtFault) {
+            return None;
+        }
         match (rolled_back, self.may_have_fix()) {
             (Some(failed), true) => self.review_of_fix(failed),
             _ if !self.has(Kind::Pinned) => None,
+            (_, true) if self.has(Kind::Reverted) => None,
             (_, true) => Some(Step::inspect(
                 "check the next sync, and first push a revert if it brings back what was rolled back",
                 Subject::Plan,
@@ -527,14 +602,18 @@ impl Situation<'_> {
 
         let text = match cause {
             Invalid { .. } | Reverted { .. } => return vec![push_fix()],
-            // A retry deploys nothing to a pinned cluster.
-            _ if self.has(Kind::Pinned) => return vec![push_fix()],
+            _ if self.has(Kind::HostsAtFault) && self.has(Kind::RolledBack) => return Vec::new(),
             SameChange { .. } => FIXED_ELSEWHERE,
             _ => "if the commit was not at fault, retry",
         };
+        let effect = if self.has(Kind::Pinned) {
+            "lets the stage deploy it once the pin is removed"
+        } else {
+            "lets the stage deploy it"
+        };
         vec![
             push_fix(),
-            safe_steps::retry(StepKind::Override, text, commit, None).which("lets the stage deploy it"),
+            safe_steps::retry(StepKind::Override, text, commit, None).which(effect),
         ]
     }
 
@@ -601,6 +680,8 @@ impl Situation<'_> {
         for lift in attempt.blockers.iter().map(Blocker::lift) {
             let has_other_steps = match lift {
                 LiftBlocker::Stop => self.has(Kind::Stopped),
+                LiftBlocker::Pin => self.has(Kind::Pinned),
+                LiftBlocker::FailedCommit => self.has(Kind::HostsAtFault) && self.has(Kind::RolledBack),
                 LiftBlocker::Approval { .. } | LiftBlocker::Promotion(_) | LiftBlocker::Turn => {
                     self.has(Kind::HeldBack)
                 }
@@ -621,9 +702,14 @@ impl Situation<'_> {
             steps.retain(|step| step.action != Some(StepAction::Show(Subject::Plan)));
         } else {
             steps.retain(|step| step.kind != StepKind::Override);
+            if attempt.plan.as_ref().is_some_and(|plan| plan.lacks_allowance) {
+                let text = "if the change is intended, commit the [[allow]] entry that the plan shows";
+                steps.push(Step::new(Decide, text).showing(Subject::Plan));
+            }
         }
         if let Some(commit) = &attempt.commit
             && self.failed.is_none()
+            && !self.has(Kind::HostsAtFault)
             && attempt
                 .blockers
                 .iter()
@@ -751,6 +837,7 @@ impl Situation<'_> {
             (Some(commit), _) if deployer == Deployer::Rollback => named(commit, "finish the rollback to"),
             _ if self.has(Kind::GitDown) => {
                 Step::new(StepKind::Wait, "finish the sync once git can be fetched again")
+                    .showing(Subject::Fetch)
             }
             (Some(commit), Some(next)) if next.commit.as_ref() != Some(commit) => {
                 named(commit, "finish the sync of")
@@ -778,15 +865,10 @@ fn still_unhealthy(verdict: &Verdict) -> Vec<Step> {
         .collect()
 }
 
-/// Returns the step for a fetch that fails for this reason.
-fn for_failing_fetch(reason: &str) -> Step {
-    let step = if treekeeper_sync::remedies::is_refused_credential(reason) {
-        Step::new(
-            Decide,
-            "renew the git credential, which the git host refuses, and fetch again",
-        )
-    } else {
-        Step::new(StepKind::Wait, "fetch again once git can be reached")
+fn for_failing_fetch(failure: &GitFailure) -> Step {
+    let step = match &failure.fix {
+        Some(fix) => Step::new(Decide, format!("{fix}; then fetch again")),
+        None => Step::new(StepKind::Wait, "fetch again once git can be reached"),
     };
     step.showing(Subject::Fetch)
 }

@@ -70,6 +70,9 @@ fn meaning(kind: Kind) -> Meaning {
         HeldBack        => (Some(S::Waiting),      None,                 W::Waiting,     Some((C::Pending, X::Differences))),
         Ungated         => (None,                  None,                 W::Ungated,     None),
         HealingPaused   => (None,                  None,                 W::Ok,          None),
+        HostsAtFault    => (None,                  None,                 W::Ok,          None),
+        NoDaemon        => (None,                  None,                 W::Ok,          None),
+        Reverted        => (None,                  None,                 W::Ok,          None),
         Locked          => (None,                  None,                 W::Ok,          None),
         Standby         => (None,                  None,                 W::Ok,          Some((C::Standby, X::Done))),
     };

@@ -6,6 +6,7 @@ mod host_records;
 mod hosts_path;
 mod hosts_write;
 mod meaning;
+mod rollback;
 mod roots;
 mod state;
 mod stop;
@@ -27,6 +28,7 @@ pub use host_records::{
 pub use hosts_path::HostsPath;
 pub use hosts_write::{CarriedVersion, HostsWrite};
 pub use meaning::Meaning;
+pub use rollback::{ReturnedChanges, UndoneDeployment};
 pub use roots::RootNames;
 pub use state::{
     ClusterState, KeptGrants, LeftCommits, OUTCOMES_MAX, PastOutcome, PauseNote, Phase, Pin, RanBefore,
@@ -235,10 +237,15 @@ pub struct OwnNodes<'a> {
 impl ClusterReading {
     /// Returns who has paused the hosts, when and why, if that is recorded; safe to print.
     pub fn pause_origin(&self) -> Option<String> {
+        let note = self.pause_note()?;
+        Some(hold_origin(&note.by, &note.at, note.reason.as_deref()))
+    }
+
+    /// Returns the record of the pause of the hosts that `/hosts` is at.
+    pub fn pause_note(&self) -> Option<&PauseNote> {
         let state = self.state.state()?;
         let chosen = self.hosts_node.as_ref()?.choosing_write(state.carried)?;
-        let note = state.pause.as_ref().filter(|note| note.chosen == chosen)?;
-        Some(hold_origin(&note.by, &note.at, note.reason.as_deref()))
+        state.pause.as_ref().filter(|note| note.chosen == chosen)
     }
 
     /// Returns the reading of a cluster that has none of these znodes.

@@ -82,7 +82,7 @@ impl Hold {
     }
 
     /// Returns whether both pauses suspend the same activity, regardless of their ends.
-    fn is_of(&self, other: &Hold) -> bool {
+    pub fn is_of(&self, other: &Hold) -> bool {
         match (self, other) {
             (Hold::Sync { .. }, Hold::Sync { .. }) => true,
             (Hold::Heal { path, .. }, Hold::Heal { path: other, .. }) => path == other,
@@ -139,10 +139,14 @@ impl Pause {
 
     /// Describes the pause as a line of a list.
     pub fn line(&self) -> String {
+        format!("{} {}", self.scope(), self.origin())
+    }
+
+    /// Describes the paused activity and the end, in lower case; safe to print.
+    pub fn scope(&self) -> String {
         let (what, _) = self.what();
-        let details = self.details();
         let (first, rest) = what.split_at(1);
-        printable(&format!("{}{rest} {details}", first.to_lowercase())).into_owned()
+        printable(&format!("{}{rest} until {}", first.to_lowercase(), self.end())).into_owned()
     }
 
     /// Returns the subject and the verb of the description.
@@ -157,15 +161,19 @@ impl Pause {
 
     /// Describes the end and the origin of the pause; safe to print.
     pub fn details(&self) -> String {
-        let until = match self.hold.until() {
+        format!("until {} {}", self.end(), self.origin())
+    }
+
+    fn end(&self) -> String {
+        match self.hold.until() {
             Some(until) if until == UNTIL_RESUMED => "further notice".to_owned(),
             Some(until) => utc(until),
             None => "the next sync".to_owned(),
-        };
-        format!(
-            "until {until} {}",
-            super::cluster::hold_origin(&self.by, &utc(self.at), self.reason.as_deref())
-        )
+        }
+    }
+
+    fn origin(&self) -> String {
+        super::cluster::hold_origin(&self.by, &utc(self.at), self.reason.as_deref())
     }
 }
 
@@ -181,15 +189,18 @@ impl Pauses {
         self.pauses.iter().filter(lasts)
     }
 
-    /// Returns the pauses with `pause` added, replacing an earlier pause of the same activity. Expired pauses are
-    /// dropped.
+    /// Returns the pauses with `pause` added, replacing its author's earlier pause of the same activity. Expired pauses
+    /// are dropped.
     ///
-    /// Ending the pause of a path that has none ends the pauses below that path.
+    /// A pause whose time is over ends those of all authors. Ending the pause of a path that has none ends the pauses below that path.
     pub fn with(&self, pause: Pause, now: Timestamp) -> Pauses {
         let is_end = pause.hold.until().is_some_and(|until| until <= now);
         let ends_below = is_end && !self.lasting(now).any(|other| other.hold.is_of(&pause.hold));
-        let is_replaced =
-            |other: &Pause| other.hold.is_of(&pause.hold) || (ends_below && pause.hold.covers(&other.hold));
+        let is_replaced = |other: &Pause| {
+            let is_own = other.by == pause.by && !other.is_of_a_rewind();
+            (other.hold.is_of(&pause.hold) && (is_end || is_own))
+                || (ends_below && pause.hold.covers(&other.hold))
+        };
         let others = self.lasting(now).filter(|other| !is_replaced(other));
         let mut pauses: Vec<Pause> = others.cloned().collect();
         pauses.push(pause);
@@ -358,6 +369,23 @@ mod tests {
         Self-healing of /a is paused until 1970-01-01T00:00:50Z by jim since 1970-01-01T00:00:00Z: a drill.
         Self-healing is paused until 1970-01-01T00:01:10Z by jim since 1970-01-01T00:00:00Z: a drill.
         ");
+    }
+
+    #[test]
+    fn the_longest_pause_of_several_authors_holds_until_all_are_ended() {
+        let by = |author: &str, until| Pause {
+            by: author.to_owned(),
+            ..pause(Hold::Sync { until: at(until) })
+        };
+        let pauses = Pauses::default()
+            .with(by("ada", 500), at(0))
+            .with(by("bob", 100), at(0));
+        assert_eq!(pauses.syncing_until(at(1)), Some(at(500)));
+        assert_eq!(
+            pauses.with(by("ada", 50), at(1)).syncing_until(at(1)),
+            Some(at(100))
+        );
+        assert_eq!(pauses.with(by("eve", 0), at(1)).syncing_until(at(1)), None);
     }
 
     #[test]

@@ -394,6 +394,7 @@ impl Checker {
             self.note_leader();
         }
         if is_about(HOSTS) {
+            self.note_released_hosts();
             self.note_convergence();
         }
         if is_about(HOSTS) || is_about(STATE) {
@@ -420,12 +421,6 @@ impl Checker {
             .filter(|name| version(name) != expected && !self.is_holding(name))
             .map(str::to_owned)
             .collect()
-    }
-
-    /// Returns whether a host keeps its version after a restore, so that a sync need not wait for it.
-    fn is_holding(&self, name: &str) -> bool {
-        let state = self.mirror.property(&format!("{HOSTS}/{name}"), "state");
-        self.rollouts.was_restored && state.is_some_and(|state| state == "holding")
     }
 
     fn is_stopped(&self) -> bool {

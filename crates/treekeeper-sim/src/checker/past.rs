@@ -46,7 +46,7 @@ impl Checker {
 
     /// Goes back, as the servers do now.
     pub fn restore(&mut self, past: &Past) {
-        self.rollouts.restore();
+        self.rollouts.restore(past.named.clone());
         self.mirror.restore(&past.mirror);
         self.times.push(self.now);
         self.managed.clone_from(&past.managed);

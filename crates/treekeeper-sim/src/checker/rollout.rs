@@ -2,6 +2,7 @@
 //! reports.
 
 use std::collections::BTreeMap;
+use std::collections::BTreeSet;
 
 use memkeeper::database::{Applied, Transaction};
 use serde_json::Value;
@@ -45,13 +46,26 @@ pub(super) struct Rollouts {
     canaries: Vec<String>,
     /// The machines that may hold a turn which a restore has undone, with the first version that each has begun since.
     from_before_restore: BTreeMap<String, Option<Value>>,
-    pub was_restored: bool,
+    /// The last restore, for the hosts that may still hold their version because of it.
+    last_restore: Option<Restore>,
+}
+
+/// A restore of the servers.
+#[derive(Clone, Debug)]
+struct Restore {
+    /// The commit that the copy names.
+    version: Option<String>,
+    /// The hosts that have run a later version since, and so have no reason to hold.
+    released: BTreeSet<String>,
 }
 
 impl Rollouts {
     /// Notes that the servers were restored, which loses the slots and locks that were taken since the backup.
-    pub(super) fn restore(&mut self) {
-        self.was_restored = true;
+    pub(super) fn restore(&mut self, version: Option<String>) {
+        self.last_restore = Some(Restore {
+            version,
+            released: BTreeSet::new(),
+        });
         self.from_before_restore = self.places.values().map(|place| (place.clone(), None)).collect();
     }
 
@@ -106,6 +120,42 @@ impl Checker {
     /// Notes that the command of a machine was ended.
     pub fn deploy_ends(&mut self, place: &str) {
         self.rollouts.deploys.remove(place);
+    }
+
+    /// Returns whether a host keeps its version because of the last restore, so that a sync need not wait for it.
+    pub(super) fn is_holding(&self, name: &str) -> bool {
+        let restore = self.rollouts.last_restore.as_ref();
+        restore.is_some_and(|restore| !restore.released.contains(name)) && self.reports_holding(name)
+    }
+
+    /// Ends the exemption of each host that runs a version which was chosen after the restore.
+    pub(super) fn note_released_hosts(&mut self) {
+        let Some(restore) = &self.rollouts.last_restore else {
+            return;
+        };
+        let version = self.mirror.property(HOSTS, "version");
+        if version
+            .and_then(Value::as_str)
+            .is_none_or(|version| Some(version) == restore.version.as_deref())
+        {
+            return;
+        }
+
+        let hosts = self.mirror.children(HOSTS).map(|(name, _)| name);
+        let released: Vec<String> = hosts
+            .filter(|name| {
+                self.version_run(&format!("{HOSTS}/{name}")) == version && !self.reports_holding(name)
+            })
+            .map(str::to_owned)
+            .collect();
+        if let Some(restore) = &mut self.rollouts.last_restore {
+            restore.released.extend(released);
+        }
+    }
+
+    fn reports_holding(&self, name: &str) -> bool {
+        let state = self.mirror.property(&format!("{HOSTS}/{name}"), "state");
+        state.is_some_and(|state| state == "holding")
     }
 
     /// Returns whether a host has a node.

@@ -8,6 +8,7 @@ use std::time::Duration;
 use memkeeper::database::Response;
 use treekeeper_core::controller::store::records;
 use treekeeper_core::report::plan::masked_json;
+use treekeeper_model::Revision;
 use treekeeper_model::acl::{Acl, Identity};
 use treekeeper_model::backup::BACKUPS_PATH;
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH};
@@ -231,7 +232,13 @@ impl Driver<'_> {
                 self.drive.source.fetch(&known)
             }
             Request::Relate { deployed, target } => {
-                Answer::Relation(self.drive.source.relation(&deployed, &target))
+                let source = &mut self.drive.source;
+                let relation = source.relation(&deployed, &target);
+                let tree = |commit: &Revision| Some(source.repository.get(commit.as_str())?.desired.clone());
+                Answer::Relation(
+                    self.saboteur
+                        .relation(relation, || tree(&deployed) == tree(&target)),
+                )
             }
             Request::ListBetween { .. } => Answer::Commits(Vec::new()),
             Request::ReadFiles { revision, rules, .. } => {

@@ -141,6 +141,8 @@ fn following_the_first_step_is_safe_and_ends() {
         "absent hosts",
         "holding hosts",
         "holds during a fetch",
+        "needless rollbacks",
+        "attributed commits",
         "restores",
         "stops over failed trees lifted",
     ] {

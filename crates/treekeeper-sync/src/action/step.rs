@@ -18,6 +18,8 @@ pub struct Step {
     pub action: Option<StepAction>,
     /// The further effects of the action, as the words after "which".
     pub consequences: Vec<&'static str>,
+    /// Whether the command also waits for the verdict, because no daemon gives one.
+    pub waits: bool,
 }
 
 /// How a step may be followed.
@@ -79,6 +81,7 @@ impl Step {
             commit: None,
             action: None,
             consequences: Vec::new(),
+            waits: false,
         }
     }
 

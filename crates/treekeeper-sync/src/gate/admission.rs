@@ -28,8 +28,10 @@ pub struct Admission {
     pub overwritten: Vec<OriginalZnode>,
     /// Commits that failed here, with the starts of their trees' digests: another commit with such a tree is refused.
     pub failed_trees: Vec<(Revision, String)>,
-    /// The failed changes that were rolled back: a commit that has a whole one untouched is refused.
+    /// The failed changes that were rolled back. A sync warns of the znodes that it brings back.
     pub undone: Vec<UndoneChange>,
+    /// Whether a commit that has a whole one untouched is refused.
+    pub holds_undone: bool,
     /// The commits that an operator has admitted despite the failures of other commits.
     pub retried: Vec<Revision>,
     /// The cluster's commit when its failures were read.
@@ -141,7 +143,18 @@ impl Admission {
             .rollback_targets
             .as_ref()
             .is_none_or(|known| known.contains(commit));
-        (!goes_back && !is_known).then(|| refused("a rollback cannot take a stage to a new commit"))
+        let is_on_hosts = reading
+            .hosts
+            .iter()
+            .any(|host| host.known_version().is_some_and(|version| version.is(commit)));
+        (!goes_back && !is_known && !is_on_hosts)
+            .then(|| refused("a rollback cannot take a stage to a new commit"))
+    }
+
+    /// Returns whether a commit that has a whole failed change is refused.
+    pub fn holds_recurrence_in(&self, commit: &Revision) -> bool {
+        let is_named = self.named_failure.iter().any(|named| named.commit == *commit);
+        self.holds_undone && !is_named && !self.retried.contains(commit)
     }
 
     /// Returns why a commit would repeat the failure of another one.
@@ -151,6 +164,7 @@ impl Admission {
         recurrences: &[Recurrence],
         digest: impl Fn() -> Option<String>,
     ) -> Option<String> {
+        let whole = recurrences.iter().find(|recurrence| recurrence.is_whole);
         if !self.failed_trees.is_empty()
             && let Some(digest) = digest()
             && let Some((failed, _)) = self
@@ -158,17 +172,16 @@ impl Admission {
                 .iter()
                 .find(|(_, tree)| digest.starts_with(tree))
         {
-            let cause = recurrences
-                .iter()
-                .find(|recurrence| recurrence.is_whole)
-                .map(|whole| format!(" with {}", whole.description));
+            let cause = whole.map(|whole| format!(" with {}", whole.description()));
             return Some(format!(
                 "it has the same tree as {failed:.12}, which failed here{}",
                 cause.unwrap_or_default()
             ));
         }
-        if let Some(whole) = recurrences.iter().find(|recurrence| recurrence.is_whole) {
-            return Some(format!("it still has {}, which failed here", whole.description));
+        if self.holds_undone
+            && let Some(whole) = whole
+        {
+            return Some(format!("it still has {}, which failed here", whole.description()));
         }
 
         let replaced = self.admitted_at.as_ref()?;

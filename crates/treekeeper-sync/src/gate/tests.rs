@@ -111,11 +111,7 @@ fn a_pause_of_automatic_syncs_does_not_stop_a_heal() {
 
 #[test]
 fn a_change_of_another_configset_in_the_same_root_is_no_fix() {
-    let change = UndoneChange {
-        since: commit('1'),
-        failed: commit('2'),
-        origin: "2222".to_owned(),
-    };
+    let change = UndoneChange::between(&commit('1'), &commit('2'));
     let since = configsets("good", "old");
     let failed = configsets("bad", "old");
 
@@ -123,6 +119,6 @@ fn a_change_of_another_configset_in_the_same_root_is_no_fix() {
     assert!(unrelated.unwrap().is_whole);
     assert_eq!(
         change.recurrence(&since, &failed, &configsets("fixed", "old")),
-        None
+        Some(Recurrence::default())
     );
 }

@@ -2,9 +2,12 @@
 //!
 //! A fix often lies beside the fault, so a change is compared in parts: Solr configsets, and otherwise managed roots.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use treekeeper_model::{DesiredTree, NAMED_MAX, Revision, Share, ZnodePath, listed, printable};
+use treekeeper_model::{
+    DesiredTree, NAMED_BRIEF_MAX, NAMED_MAX, Revision, Share, ZnodePath, listed, printable,
+};
+use treekeeper_model::{Text, Value, decode, write_json};
 
 use crate::solr::layout::{CONFIG_FILE, configset_of};
 
@@ -13,56 +16,142 @@ use crate::solr::layout::{CONFIG_FILE, configset_of};
 pub struct UndoneChange {
     pub since: Revision,
     pub failed: Revision,
-    /// The names of the commits that made the change; safe to print.
-    pub origin: String,
+    /// The commits that made the change, as far as they are known.
+    pub origins: Vec<ChangeOrigin>,
 }
 
-/// The parts of a failed change that a commit has left untouched.
-#[derive(Clone, Debug, PartialEq, Eq)]
+/// A commit of a failed change, with its znodes.
+#[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub struct ChangeOrigin {
+    /// Safe to print.
+    pub name: String,
+    pub znodes: Vec<String>,
+    /// Whether it has changed more znodes than those.
+    pub is_partial: bool,
+}
+
+/// The znodes of a failed change that a commit would bring back unchanged.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Recurrence {
+    /// Whether the commit has left every part of the change untouched.
     pub is_whole: bool,
-    /// The change with its commits and its first znodes, as a noun phrase; safe to print.
-    pub description: String,
+    /// A noun phrase for each commit whose znodes return; safe to print.
+    pub changes: Vec<String>,
 }
 
 impl UndoneChange {
-    /// Returns the parts that `next` would bring back, given the trees of `since` and `failed`.
+    /// Returns a change whose commits are unknown.
+    pub fn between(since: &Revision, failed: &Revision) -> UndoneChange {
+        UndoneChange {
+            since: since.clone(),
+            failed: failed.clone(),
+            origins: Vec::new(),
+        }
+    }
+
+    /// Returns the znodes that `next` would bring back, given the trees of `since` and `failed`; `None` if the change
+    /// is one of ACL rules alone.
     pub fn recurrence(
         &self,
         since: &DesiredTree,
         failed: &DesiredTree,
         next: &DesiredTree,
     ) -> Option<Recurrence> {
-        let changed: Vec<(ZnodePath, ZnodePath)> = differing(since, failed, &ZnodePath::root())
-            .into_iter()
-            .filter(|path| is_written(path, since, failed))
-            .filter_map(|path| {
-                let definer = if failed.tree.find(&path).is_some() {
-                    failed
-                } else {
-                    since
-                };
-                Some((part_of(&path, definer)?, path))
-            })
-            .collect();
+        let changed = changed_znodes(since, failed);
+        if changed.is_empty() {
+            return (since.acl_rules == failed.acl_rules).then(Recurrence::default);
+        }
 
-        let mut untouched: BTreeSet<&ZnodePath> = changed.iter().map(|(part, _)| part).collect();
-        untouched
-            .retain(|part| differing(failed, next, part).is_empty() && has_same_rules(failed, next, part));
-
-        let returning: Vec<_> = changed
+        let parts: BTreeSet<ZnodePath> = changed
             .iter()
-            .filter(|(part, _)| untouched.contains(part))
-            .map(|(_, path)| printable(path.as_str()))
+            .filter_map(|path| part_of(path, definer(path, since, failed)))
             .collect();
-        (!returning.is_empty()).then(|| Recurrence {
-            is_whole: returning.len() == changed.len(),
-            description: format!(
-                "the change of {} from {}",
-                listed(&returning, NAMED_MAX),
-                self.origin
-            ),
+        let is_whole = parts
+            .iter()
+            .all(|part| differing(failed, next, part).is_empty() && has_same_rules(failed, next, part));
+
+        let touched = differing(failed, next, &ZnodePath::root());
+        let mut by_origin: BTreeMap<String, Vec<_>> = BTreeMap::new();
+        let returns = |path: &&ZnodePath| !touched.contains(*path) || keeps_edit(path, [since, failed, next]);
+        for path in changed.iter().filter(returns) {
+            let paths = by_origin.entry(self.origin_of(path)).or_default();
+            paths.push(printable(path.as_str()));
+        }
+
+        let changes = by_origin
+            .iter()
+            .map(|(origin, paths)| format!("the change of {} from {origin}", listed(paths, NAMED_MAX)));
+        Some(Recurrence {
+            is_whole,
+            changes: changes.collect(),
         })
+    }
+
+    /// Names the commits that are known to have changed a znode, or else the whole range.
+    fn origin_of(&self, path: &ZnodePath) -> String {
+        let names = |is_origin: &dyn Fn(&ChangeOrigin) -> bool| -> Vec<&str> {
+            let origins = self.origins.iter().filter(|origin| is_origin(origin));
+            origins.map(|origin| origin.name.as_str()).collect()
+        };
+        let listing = names(&|origin| origin.znodes.iter().any(|znode| znode == path.as_str()));
+        if !listing.is_empty() {
+            return listed(&listing, NAMED_BRIEF_MAX);
+        }
+
+        // Every znode has an origin, so an unlisted one belongs to the only origin that has any.
+        match names(&|origin| origin.is_partial)[..] {
+            [only] => only.to_owned(),
+            _ => format!("{:.12}..{:.12}", self.since, self.failed),
+        }
+    }
+}
+
+impl Recurrence {
+    /// Returns the first changes as one noun phrase; safe to print.
+    pub fn description(&self) -> String {
+        listed(&self.changes, NAMED_BRIEF_MAX)
+    }
+}
+
+/// Returns the managed znodes that a sync from one commit to another writes.
+pub fn changed_znodes(before: &DesiredTree, after: &DesiredTree) -> BTreeSet<ZnodePath> {
+    let mut paths = differing(before, after, &ZnodePath::root());
+    paths.retain(|path| {
+        is_written(path, before, after) && definer(path, before, after).root_of(path).is_some()
+    });
+    paths
+}
+
+/// Returns whether the last of three commits changes a znode, but none of the lines or properties that the second has.
+fn keeps_edit(path: &ZnodePath, commits: [&DesiredTree; 3]) -> bool {
+    let [Some(since), Some(failed), Some(next)] = commits.map(|commit| entries(path, commit)) else {
+        return false;
+    };
+    let mut edited = since.symmetric_difference(&failed).peekable();
+    edited.peek().is_some() && edited.all(|entry| next.contains(entry) == failed.contains(entry))
+}
+
+/// Returns the lines of a mounted znode, or else its properties.
+fn entries(path: &ZnodePath, commit: &DesiredTree) -> Option<BTreeSet<Vec<u8>>> {
+    let data = &commit.tree.content(commit.tree.find(path)?).data;
+    if commit.is_mounted(path) {
+        return Some(data.split(|byte| *byte == b'\n').map(<[u8]>::to_vec).collect());
+    }
+
+    let entry = |(key, value): &(Text, Value)| {
+        let mut entry = format!("{}=", key.to_str_lossy()).into_bytes();
+        write_json(value, &mut entry);
+        entry
+    };
+    Some(decode(data).into_properties().iter().map(entry).collect())
+}
+
+/// Returns the later commit, unless it has deleted the znode.
+fn definer<'a>(path: &ZnodePath, before: &'a DesiredTree, after: &'a DesiredTree) -> &'a DesiredTree {
+    if after.tree.find(path).is_some() {
+        after
+    } else {
+        before
     }
 }
 

@@ -12,6 +12,7 @@ use treekeeper_model::{
 };
 
 use super::{Command, Ending, Refusal};
+use crate::gate::{HostConvergence, HostRules};
 use crate::operation::{Failure, Op};
 
 /// The maximum combined length of the reasons of several stops.
@@ -45,7 +46,7 @@ pub(super) fn decide(command: &Command, by: &str, at: Timestamp, cluster: &Clust
             let reason = reason.as_deref().map(masked_text);
             stop(cluster, by, at, reason.as_deref(), Cause::Operator)
         }
-        Command::Resume { version, force } => resume(cluster, version.as_deref(), *force),
+        Command::Resume { version, force } => resume(cluster, version.as_deref(), *force, at),
         Command::Pause { reason } => pause(cluster, by, at, reason.as_deref()),
         Command::Unpin => unpin(cluster),
         // Put back a pin that a restore of the servers has lost, unless the state has caught up since.
@@ -184,7 +185,7 @@ fn version_json(cluster: &ClusterReading) -> Option<String> {
 }
 
 /// Lifts a stop or a pause by setting the version in `/hosts`.
-fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool) -> Decision {
+fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool, at: Timestamp) -> Decision {
     let version = match resumed_version(cluster, wanted) {
         Ok(version) => version,
         Err(refusal) => return Decision::End(Ending::Refused(refusal)),
@@ -192,6 +193,7 @@ fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool) -> Decisi
 
     let mut state = state_of(cluster);
     if let Some(state) = &mut state {
+        note_failure_on_target(state, cluster, at);
         state.stop = None;
         state.pause.take_if(|_| version != Value::Bool(false));
     }
@@ -231,6 +233,20 @@ fn resume(cluster: &ClusterReading, wanted: Option<&str>, force: bool) -> Decisi
         version: resumed,
     };
     write(cluster, Some(version), state, ending)
+}
+
+/// Records that the hosts which failed a commit have failed on the rollback's target too. A resume ends the evidence.
+fn note_failure_on_target(state: &mut ClusterState, cluster: &ClusterReading, now: Timestamp) {
+    let failure = HostConvergence::of(cluster, &HostRules::default(), now).failure;
+    if state.undone_deployment().is_some()
+        && let Some((undone, failure)) = state.undone.as_mut().zip(failure)
+        && !undone.failed_hosts.is_empty()
+    {
+        undone.have_hosts_failed_again |= undone
+            .failed_hosts
+            .iter()
+            .all(|host| failure.hosts.contains(host));
+    }
 }
 
 /// Returns the version to put back.
@@ -287,7 +303,10 @@ fn pause(cluster: &ClusterReading, by: &str, at: Timestamp, reason: Option<&str>
 fn unpin(cluster: &ClusterReading) -> Decision {
     let state = state_of(cluster);
     let Some((mut state, pin)) = state.and_then(|state| state.pinned.clone().map(|pin| (state, pin))) else {
-        return Decision::End(Ending::Unpinned { pin: None });
+        return Decision::End(Ending::Unpinned {
+            pin: None,
+            rejected: None,
+        });
     };
     state.pinned = None;
     // The write of `/hosts` must not make the note of a stop look like that of an earlier one.
@@ -298,6 +317,7 @@ fn unpin(cluster: &ClusterReading) -> Decision {
     }
     let ending = Ending::Unpinned {
         pin: Some((pin, Box::new(cluster.clone()))),
+        rejected: None,
     };
     write(cluster, None, Some(state), ending)
 }

@@ -161,10 +161,20 @@ impl Operation {
         cache: &'a mut Option<DiffCache>,
     ) -> LocalBoxFuture<'a, Receipt> {
         Box::pin(async move {
-            let mut progress = Progress::new(&self, shell.now());
             let mut run = Run::new(shell, cache);
-            let result = steps::take_steps(&self, &mut run, &mut progress).await;
-            progress.conclude(result, run.receipt)
+            for _ in 0..preview::ATTEMPTS_MAX {
+                let mut progress = Progress::new(&self, run.shell.now());
+                let result = steps::take_steps(&self, &mut run, &mut progress).await;
+
+                // A preview has no lock, so it starts over if it may have taken another sync's writes for drift.
+                let is_overtaken = !self.takes_lock() && preview::is_overtaken(&mut run, &progress).await;
+                let receipt = std::mem::take(&mut run.receipt);
+                if !is_overtaken {
+                    return progress.conclude(result, receipt);
+                }
+            }
+            let progress = Progress::new(&self, run.shell.now());
+            progress.conclude(Err(preview::always_overtaken()), run.receipt)
         })
     }
 

@@ -11,6 +11,8 @@ pub struct Run<'a> {
     pub cache: &'a mut Option<DiffCache>,
     pub receipt: Receipt,
     pub logged: Logged,
+    /// The generation of the state at the first read, after which a preview may read the live tree at any time.
+    pub first_generation: Option<u64>,
 }
 
 /// Whether each line that is logged only once has been logged.
@@ -49,6 +51,7 @@ impl<'a> Run<'a> {
             cache,
             receipt: Receipt::default(),
             logged: Logged::default(),
+            first_generation: None,
         }
     }
 }

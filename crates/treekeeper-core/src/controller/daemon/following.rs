@@ -10,6 +10,7 @@ use treekeeper_sync::reconciler::{Event, Role};
 use super::process::{CancelOf, ConnectionOf, Process};
 use super::{Daemon, Notice};
 use crate::admission::Trigger;
+use crate::controller::Service as _;
 use crate::controller::fleet_stop;
 use crate::controller::membership::Membership;
 use crate::controller::runtime::Runtime;
@@ -171,6 +172,7 @@ impl<P: Process> Daemon<P> {
             self.known.fetched_at = fetched.at;
             self.known.git_failure = fetched.failure.map(|(since, failure)| GitFailure {
                 since,
+                fix: P::Service::fetch_fix(&failure),
                 reason: failure.message,
             });
             self.known.behind = self.behind_source();

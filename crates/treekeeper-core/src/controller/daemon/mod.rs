@@ -334,9 +334,11 @@ impl<P: Process> Daemon<P> {
         self.reconciler.handle_event(event, now);
     }
 
-    /// Publishes the current observations.
-    fn publish(&self) {
-        self.publisher.publish(&self.known, &self.drifted);
+    /// Publishes the current observations, and reads the cluster again if the observer has a newer reading.
+    fn publish(&mut self) {
+        if !self.publisher.publish(&self.known, &self.drifted) {
+            self.handle_event(Event::CoordinationChanged);
+        }
         self.controls.refreshes.note_published(self.refreshed);
         self.process.record(Progress::Heartbeat);
     }

@@ -14,6 +14,7 @@ use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Work;
 
 use super::process::{CancelOf, ConnectionOf, Process, RuntimeOf, WatchesOf};
+use super::publisher::Reader;
 use super::publisher::{PublicationId, StatusPublisher};
 use super::refresh::Refreshes;
 use crate::controller::connection::{Connection, WatchedChanges, Watches};
@@ -154,6 +155,7 @@ impl<P: Process> Observer<P> {
         let at = whole_seconds(self.runtime().time());
         // This read satisfies only the refresh requests that were made before it began.
         let refresh = self.refreshes.newest();
+        let order = self.publisher.begin_read(Reader::Observer);
         let mut observation =
             Membership::observe(self.membership.as_ref(), session, &self.service.rules()).await?;
 
@@ -163,35 +165,13 @@ impl<P: Process> Observer<P> {
                 // If the pauses have become unreadable, keep their last known value.
                 observation.records.pauses.remember(&earlier.records.pauses);
             }
-            let mut read = ReadingWithDrift::of(
+            let read = ReadingWithDrift::of(
                 observation,
                 Drift::Unknown(UnknownDrift::NotCompared),
                 self.runtime().time(),
             );
-            match known.cluster.take() {
-                // The observer's server lags behind the published reading.
-                Some((before, at)) if read.zxid().is_some() && read.zxid() < before.zxid() => {
-                    known.cluster = Some((before, at));
-                    return;
-                }
-                // This read does not compare the tree, so the same commit keeps its known drift.
-                Some((before, _)) if before.commit == read.commit => {
-                    read.drift = before.drift;
-                    read.files = before.files;
-                }
-                // The task has deployed a commit, but has not finished yet.
-                _ => {
-                    if let Some(commit) = &read.commit {
-                        known.note_newest(commit, at);
-                    }
-                    known.poll = None;
-                    known.behind = None;
-                    known.is_unverified = true;
-                    known.is_deploying = true;
-                }
-            }
-
-            known.cluster = Some((read, at));
+            // A task that has deployed a commit has not finished yet.
+            known.is_deploying |= known.advance(read, at, order);
             if known.outage.is_some() && !self.is_disconnected() {
                 known.outage = None;
             }

@@ -7,6 +7,7 @@ use futures_util::{FutureExt, StreamExt};
 use treekeeper_model::Revision;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_sync::exchange::agent::first;
+use treekeeper_sync::operation::Failure;
 use treekeeper_sync::operation::{self, Mode, Outcome, Receipt};
 use treekeeper_sync::reconciler::{Ending, Event, Moment};
 use treekeeper_sync::remedies::Command;
@@ -149,8 +150,10 @@ impl<P: Process> Daemon<P> {
         } else if is_refused {
             // ALL STOP ends a sync before it fetches, but the status must show a fix that was pushed.
             self.resolve_newest(cancel).await;
-        } else if P::Service::has_git_failed(receipt) {
-            self.git_failed(&poll.reasons.concat());
+        } else if let Outcome::Failed(failure) = &receipt.outcome
+            && P::Service::has_git_failed(receipt)
+        {
+            self.git_failed(failure);
         }
         self.note_ending(receipt);
     }
@@ -173,13 +176,13 @@ impl<P: Process> Daemon<P> {
         )
         .await;
         self.was_aborted |= aborts.has_changed();
-        match &resolved {
+        match resolved {
             _ if self.runtime.is_cancelled(cancel) => {}
             Ok(newest) => {
-                self.known.note_newest(newest, self.time());
+                self.known.note_newest(&newest, self.time());
                 self.git_answered();
             }
-            Err(problem) => self.git_failed(problem.message()),
+            Err(problem) => self.git_failed(&problem.into()),
         }
     }
 
@@ -188,7 +191,7 @@ impl<P: Process> Daemon<P> {
         self.handle_event(Event::GitAnswered);
     }
 
-    fn git_failed(&mut self, why: &str) {
+    fn git_failed(&mut self, failure: &Failure) {
         let since = self
             .known
             .git_failure
@@ -196,7 +199,8 @@ impl<P: Process> Daemon<P> {
             .map_or_else(|| self.time(), |failure| failure.since);
         self.known.git_failure = Some(GitFailure {
             since,
-            reason: why.to_owned(),
+            reason: failure.message.clone(),
+            fix: P::Service::fetch_fix(failure),
         });
     }
 

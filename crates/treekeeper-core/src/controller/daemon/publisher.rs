@@ -2,8 +2,10 @@
 //!
 //! Each publication also goes to the promoter, so the status and the facts of the fleet come from the same observation.
 
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use jiff::SignedDuration;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Observed, ZnodePath};
 use treekeeper_sync::reconciler::Syncing;
@@ -13,6 +15,7 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::Signal;
 use crate::promotion::{ClusterBlocker, ClusterHealth};
+use crate::status::ReadOrder;
 use crate::status::StatusInputs;
 
 /// The codes of blockers that the fleet view shows in another way, or that clear by themselves.
@@ -25,12 +28,24 @@ const NOT_BLOCKING: [Code; 6] = [
     Code::LOCK_HELD,
 ];
 
+/// How far the daemon's server is assumed to lag behind the observer's. An older reading after that is of a restore.
+const LAG_MAX: SignedDuration = SignedDuration::from_secs(2);
+
+/// The part of the daemon that reads the cluster.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(super) enum Reader {
+    Worker,
+    Observer,
+}
+
 /// Publishes the status, and keeps the observations that were published last.
 pub(super) struct StatusPublisher<P: Process> {
     process: P,
     settings: Signal<Settings<P::Service>>,
     /// The published observations, and the number of times that the daemon has replaced them.
     known: Mutex<(StatusInputs, PublicationId)>,
+    /// The number of reads that have begun.
+    reads: AtomicU64,
 }
 
 /// The sequence number of a publication. It prevents an observer from amending a later publication than its own.
@@ -43,6 +58,7 @@ impl<P: Process> StatusPublisher<P> {
             process,
             settings,
             known: Mutex::default(),
+            reads: AtomicU64::new(0),
         }
     }
 
@@ -51,12 +67,20 @@ impl<P: Process> StatusPublisher<P> {
         !self.lock().0.is_standby
     }
 
-    /// Publishes new observations. `drifted` lists the first drifted znodes.
-    pub(super) fn publish(&self, known: &StatusInputs, drifted: &Arc<[ZnodePath]>) {
+    /// Returns the place of a read that is about to begin.
+    pub(super) fn begin_read(&self, reader: Reader) -> ReadOrder {
+        ReadOrder {
+            number: self.reads.fetch_add(1, Ordering::Relaxed) + 1,
+            is_of_observer: reader == Reader::Observer,
+        }
+    }
+
+    /// Publishes new observations, and returns whether their reading is current. `drifted` lists the first drifted
+    /// znodes.
+    pub(super) fn publish(&self, known: &StatusInputs, drifted: &Arc<[ZnodePath]>) -> bool {
         let mut current = self.lock();
-        *current = (known.clone(), PublicationId(current.1.0 + 1));
-        self.process.publish(known, Some(drifted));
-        self.report_to_fleet(known);
+        current.1 = PublicationId(current.1.0 + 1);
+        self.replace(&mut current.0, known.clone(), Some(drifted))
     }
 
     /// Returns the published observations and their sequence number.
@@ -68,10 +92,31 @@ impl<P: Process> StatusPublisher<P> {
     pub(super) fn amend(&self, edition: PublicationId, change: impl FnOnce(&mut StatusInputs)) {
         let mut current = self.lock();
         if current.1 == edition {
-            change(&mut current.0);
-            self.process.publish(&current.0, None);
-            self.report_to_fleet(&current.0);
+            let mut amended = current.0.clone();
+            change(&mut amended);
+            self.replace(&mut current.0, amended, None);
         }
+    }
+
+    /// Publishes observations, and returns whether their reading is current. An outdated one is left out.
+    fn replace(
+        &self,
+        current: &mut StatusInputs,
+        mut next: StatusInputs,
+        drifted: Option<&Arc<[ZnodePath]>>,
+    ) -> bool {
+        let is_current = !is_outdated(&next, current);
+        if !is_current && next.read_order.is_of_observer {
+            return false;
+        }
+        if !is_current && let Some((newer, at)) = current.cluster.take() {
+            next.advance(newer, at, current.read_order);
+        }
+
+        *current = next;
+        self.process.publish(current, drifted);
+        self.report_to_fleet(current);
+        is_current
     }
 
     /// Reports the cluster's health to the promoter, if the cluster belongs to a fleet.
@@ -101,6 +146,22 @@ impl<P: Process> StatusPublisher<P> {
         // No thread panics while holding the lock.
         self.known.lock().unwrap_or_else(PoisonError::into_inner)
     }
+}
+
+/// Returns whether a reading is older than the published one: it began earlier, or its server was behind.
+fn is_outdated(next: &StatusInputs, published: &StatusInputs) -> bool {
+    let Some(((read, at), (before, before_at))) = next.cluster.as_ref().zip(published.cluster.as_ref())
+    else {
+        return false;
+    };
+    if next.read_order.number < published.read_order.number {
+        return true;
+    }
+
+    // The daemon's own session never goes back, unless the servers were restored.
+    let may_lag = next.read_order.is_of_observer
+        || (published.read_order.is_of_observer && at.duration_since(*before_at) <= LAG_MAX);
+    may_lag && read.zxid().is_some() && read.zxid() < before.zxid()
 }
 
 /// Adds the reasons why the daemon's polls do not deploy the newest commit, which no znode shows.

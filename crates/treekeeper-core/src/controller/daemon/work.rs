@@ -11,6 +11,7 @@ use treekeeper_sync::reconciler::{Ending, Event, HealScope, Work};
 use super::drift::HealMode;
 use super::observer::Observer;
 use super::process::{CancelOf, ConnectionOf, Process, Progress, WatchesOf};
+use super::publisher::Reader;
 use super::replicas::no_session;
 use super::{Daemon, Notice, observer};
 use crate::controller::connection::{Connection, WatchedChanges, Watches};
@@ -43,18 +44,23 @@ impl<P: Process> Daemon<P> {
         }
     }
 
-    /// Plans the rollback that the status offers over a failed tree, after a poll or a change of the cluster.
+    /// Attributes a failure, and plans the rollback that the status offers, after a poll or a change of the cluster.
     async fn plan_recovery(&mut self, work: Work, cancel: &CancelOf<P>) {
-        let mut status = ClusterStatus::of(&self.known);
+        if work.is_poll() {
+            // The mirror may have the commits now that it lacked.
+            self.known.relapse.take_if(|(_, recurrence)| recurrence.is_none());
+            self.known.change.take_if(|change| change.changes.is_none());
+        }
+        let attributing = foresight::attribute(&self.service, &mut self.known);
+        self.runtime.until_cancelled(cancel, attributing).await;
+
+        let status = ClusterStatus::of(&self.known);
         let is_due = status
             .failed_tree()
             .is_some_and(|failed| failed.rollback.is_none() || work.is_poll());
         let (Some(connection), true) = (&mut self.connection, is_due) else {
             return;
         };
-
-        self.known.change = foresight::failed_change(&self.service, &status).await;
-        status = ClusterStatus::of(&self.known);
 
         // A slow plan must not delay the news of the failure.
         let meanwhile = async {
@@ -159,6 +165,7 @@ impl<P: Process> Daemon<P> {
         }
 
         let read_at = self.time();
+        let order = self.publisher.begin_read(Reader::Worker);
         let is_scanned = done.is_ok();
         // Unresponsive servers must not delay the daemon's shutdown.
         let read = self
@@ -182,6 +189,7 @@ impl<P: Process> Daemon<P> {
         }
 
         let observation = self.record_observation(observation, read_at);
+        self.known.read_order = order;
         self.refreshed = refresh;
         if work.is_poll() || work == Work::RunAction {
             // Count the commits that the cluster lacks, from the fleet's shared fetch if it follows one.

@@ -43,7 +43,7 @@ pub(in crate::controller) async fn update_verdicts(
             && failed.change.is_none()
         {
             let found = service.failed_change(since, &failed.commit).await;
-            let found = found.unwrap_or_else(|| FailedChange::new(since, &failed.commit, Vec::new()));
+            let found = found.unwrap_or_else(|| FailedChange::unknown(since, &failed.commit));
             ledger.note_change(found);
         }
     })

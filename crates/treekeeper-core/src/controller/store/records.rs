@@ -9,8 +9,10 @@ use treekeeper_model::rewind::REWIND_PATH;
 use treekeeper_model::{Observed, RecordFault};
 use treekeeper_sync::exchange::{Found, ReadNode};
 use treekeeper_sync::reconciler::HEALS_PATH;
+use treekeeper_sync::reconciler::election::LEADER_PATH;
 
 use crate::controller::connection::ClusterClient;
+use crate::observation::DaemonPresence;
 use crate::observation::Records;
 use crate::problem::Problem;
 use crate::promotion::{LEDGER_PATH, Ledger};
@@ -20,8 +22,15 @@ use crate::promotion::{LEDGER_PATH, Ledger};
 /// # Errors
 /// Fails on a lost session.
 pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
-    let [parent, ledger, pauses, heals, rewind] = session
-        .get_all_permitted([OWN_PATH, LEDGER_PATH, PAUSES_PATH, HEALS_PATH, REWIND_PATH])
+    let [parent, ledger, pauses, heals, rewind, election] = session
+        .get_all_permitted([
+            OWN_PATH,
+            LEDGER_PATH,
+            PAUSES_PATH,
+            HEALS_PATH,
+            REWIND_PATH,
+            LEADER_PATH,
+        ])
         .await?;
     let ledger_zxid = change_zxid(&ledger, &parent);
     let pauses_zxid = change_zxid(&pauses, &parent);
@@ -46,6 +55,13 @@ pub async fn read(session: &impl ClusterClient) -> Result<Records, Problem> {
         pauses,
         heals: decode(HEALS_PATH, heals),
         rewind: decode(REWIND_PATH, rewind),
+        // Each daemon has an ephemeral candidate, and their parent outlasts them.
+        daemon: match election {
+            Found::Absent => DaemonPresence::None,
+            Found::Data(_, stat) if stat.children > 0 => DaemonPresence::Running,
+            Found::Data(..) => DaemonPresence::Down,
+            _ => DaemonPresence::Unknown,
+        },
     })
 }
 

@@ -2,6 +2,7 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
+use treekeeper_model::Allowed;
 use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Remedy, Retry};
@@ -240,7 +241,18 @@ fn refused(receipt: &Receipt, command: Command) -> Vec<Line> {
     if !receipt.later_blockers.is_empty() {
         lines.extend(listing("It would also be blocked by:", &receipt.later_blockers));
     }
+    lines.extend(to_allow(receipt.acceptable_allowances()));
     lines.extend(steps(receipt, command).iter().map(Line::of_step));
+    lines
+}
+
+/// Returns the lines that ask for these `[[allow]]` entries; none if there is no entry.
+pub(crate) fn to_allow<'a>(entries: impl IntoIterator<Item = &'a Allowed>) -> Vec<Line> {
+    let templates = entries.into_iter().flat_map(Allowed::template);
+    let mut lines: Vec<Line> = templates.map(|line| Line::Text(format!("  {line}"))).collect();
+    if !lines.is_empty() {
+        lines.insert(0, Line::Text(crate::outcome::blockers::TO_ALLOW.to_owned()));
+    }
     lines
 }
 

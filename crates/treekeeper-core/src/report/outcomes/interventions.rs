@@ -3,6 +3,7 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy, Host, Phase};
+use treekeeper_model::short_version;
 use treekeeper_model::{
     ClusterVersion, CommandLine, NAMED_MAX, Phrase, RecordFault, Revision, counted, listed, phrase,
 };
@@ -137,12 +138,13 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
         ],
         Ending::Paused => vec![Line::Note(PAUSED.into())],
         Ending::Repinned => vec![Line::Text("The cluster is pinned again.".to_owned())],
-        Ending::Unpinned { pin: None } => vec![Line::Text("The cluster is not pinned.".to_owned())],
+        Ending::Unpinned { pin: None, .. } => vec![Line::Text("The cluster is not pinned.".to_owned())],
         Ending::Unpinned {
             pin: Some((pin, cluster)),
+            rejected,
         } => vec![
             Line::Text(format!("Unpinned: it was pinned {}.", pin.reported())),
-            Line::Note(after_unpin(cluster)),
+            Line::Note(after_unpin(cluster, rejected.as_ref())),
         ],
         // The caller reports these as errors.
         Ending::Refused(_) | Ending::Failed(_) | Ending::Unknown(_) => Vec::new(),
@@ -203,7 +205,15 @@ fn resumed(version: &ClusterVersion, is_incomplete: bool, has_hosts: bool) -> St
 }
 
 /// Describes the consequences of removing a pin.
-fn after_unpin(cluster: &ClusterReading) -> Phrase {
+fn after_unpin(cluster: &ClusterReading, rejected: Option<&Revision>) -> Phrase {
+    if let Some(commit) = rejected {
+        let commit = short_version(commit.as_str());
+        return phrase!(
+            "Syncs deploy new commits again, but not {}, which was rolled back; `treekeeper retry {}` admits it.",
+            commit,
+            commit
+        );
+    }
     if cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Stop) {
         return "The cluster is still stopped; once it is resumed, syncs follow the branch again.".into();
     }

@@ -62,6 +62,17 @@ pub fn followed_up(receipt: &Receipt) -> Vec<Line> {
     lines
 }
 
+/// Returns the notes about the drift that an operation has kept or overwritten.
+pub fn drift_notes(receipt: &Receipt) -> Vec<Line> {
+    let Some(plan) = &receipt.plan else {
+        return Vec::new();
+    };
+    let notes = kept_text(plan)
+        .into_iter()
+        .chain(conflict_texts(plan).take(CHANGES_SHOWN_MAX));
+    notes.map(|text| Line::Text(format!("note: {text}"))).collect()
+}
+
 /// Returns the warnings and notes about an operation's writes, followed by their summary.
 fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
     let mut lines = Vec::new();
@@ -93,10 +104,7 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
         .chain(receipt.notes.iter().cloned())
         .chain(follow_up::manual_reloads(receipt));
     lines.extend(noted.map(|text| Line::Text(format!("note: {text}"))));
-    let drift = kept_text(plan)
-        .into_iter()
-        .chain(conflict_texts(plan).take(CHANGES_SHOWN_MAX));
-    lines.extend(drift.map(|text| Line::Text(format!("note: {text}"))));
+    lines.extend(drift_notes(receipt));
     lines.extend(restricted(receipt).into_iter().map(Line::Text));
     if let count @ 1.. = plan.acls.reported.len() {
         let acls = counted(count, "ACL");
@@ -112,6 +120,7 @@ fn written(receipt: &Receipt, verb: &str) -> Vec<Line> {
         None
     };
     lines.extend(orphans(&plan.orphans, rolled_back_to));
+    lines.extend(super::ending::to_allow(receipt.acceptable_allowances()));
     lines.push(Line::Text(applied(receipt, plan, verb)));
     lines
 }

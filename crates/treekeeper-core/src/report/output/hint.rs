@@ -80,7 +80,7 @@ impl Invocation {
         let takes = |scope: Scope| match scope {
             Scope::Server => is_in(REMOTE) && !has_any(&LOCAL_OPTIONS),
             Scope::Cluster => {
-                (is_in(REMOTE) || is_in(LOCAL))
+                (is_in(REMOTE) || is_in(LOCAL) || bare.has("--retire"))
                     && !is_in(FLEET_ACTIONS)
                     && !has_any(&["--fleet", "--stage", "--all"])
             }

@@ -13,7 +13,7 @@ use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Failure, LockHeld, Outcome, Receipt, Refusal};
 use treekeeper_sync::plan::display::{escaped, summary, without_middle, write_plan};
 use treekeeper_sync::plan::{Change, DisplayOptions, Plan};
-use treekeeper_sync::remedies::{Command, ORPHANS_GO_BY, REST_SHOWN_BY, sentences};
+use treekeeper_sync::remedies::{Command, REST_SHOWN_BY, orphans_go_by, sentences};
 
 use super::plan::PlanView;
 use crate::outcome::blockers;
@@ -265,7 +265,7 @@ fn details(receipt: &Receipt, plan: &Plan, view: &PlanView<'_>, out: &mut String
         is_drift: view.is_drift,
         last_writes: view.last_writes(receipt),
         origins: receipt.origins.as_ref(),
-        orphans_go_by: ORPHANS_GO_BY,
+        orphans_go_by: orphans_go_by(&receipt.allow_from_git),
         rest_shown_by: REST_SHOWN_BY,
         value_width: view.value_width,
         ..DisplayOptions::default()

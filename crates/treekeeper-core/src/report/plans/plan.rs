@@ -9,7 +9,7 @@ use treekeeper_sync::operation::Receipt;
 use treekeeper_sync::plan::display::write_plan;
 use treekeeper_sync::plan::json::{PlanAnnotations, write_plan_with};
 use treekeeper_sync::plan::{Batch, DisplayOptions, LastWrite, Plan, Secrets, Style};
-use treekeeper_sync::remedies::{ORPHANS_GO_BY, REST_SHOWN_BY};
+use treekeeper_sync::remedies::{ORPHANS_GO_BY, REST_SHOWN_BY, orphans_go_by};
 
 use crate::report::ending::Ending;
 use crate::report::follow_up::planned_reloads;
@@ -49,6 +49,7 @@ pub fn write_text(out: &mut impl Write, receipt: &Receipt, view: &PlanView<'_>, 
         origins: receipt.origins.as_ref(),
         value_width: view.value_width,
         style,
+        orphans_go_by: orphans_go_by(&receipt.allow_from_git),
         ..options(view.secrets)
     };
     write_plan(out, plan, &receipt.batches, &options)?;

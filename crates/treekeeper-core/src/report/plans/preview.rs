@@ -1,7 +1,7 @@
 //! The messages and the exit code that accompany a plan, whether a command or a daemon has made it.
 
 use treekeeper_model::subjects::named_commit;
-use treekeeper_model::{Allowed, Revision, printable};
+use treekeeper_model::{Revision, printable};
 use treekeeper_sync::operation::Outcome;
 use treekeeper_sync::remedies::Command;
 
@@ -112,10 +112,8 @@ impl MaskedPlan {
             .filter_map(|found| found.refusal.as_ref());
         lines.extend(refusal.flat_map(|refusal| check::refused(refusal, command)));
         lines.extend(ending::would_be_refused(receipt, command));
-        if !receipt.missing_allowances.is_empty() && !is_markdown {
-            lines.push(Line::Text(crate::outcome::blockers::TO_ALLOW.to_owned()));
-            let entries = receipt.missing_allowances.iter().flat_map(Allowed::template);
-            lines.extend(entries.map(|line| Line::Text(format!("  {line}"))));
+        if !is_markdown {
+            lines.extend(ending::to_allow(&receipt.missing_allowances));
         }
         if matches!(receipt.outcome, Outcome::Planned) {
             lines.extend(self.steps().iter().map(Line::of_step));

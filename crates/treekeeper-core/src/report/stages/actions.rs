@@ -140,7 +140,10 @@ impl<'a> StageActions<'a> {
                 .any(|action| names_commit(action) && action.kind() == *kind)
         });
 
+        let has_failed =
+            (0..self.facts.stages.len()).any(|stage| self.facts.rejection(stage, commit).is_some());
         if matches!(progress.state, CommitState::Waiting | CommitState::Blocked)
+            && !has_failed
             && self
                 .clusters
                 .iter()

@@ -10,6 +10,7 @@ use treekeeper_model::{
     NAMED_BRIEF_MAX, Phrase, Revision, counted, listed, phrase, printable, short_version,
 };
 
+use crate::observation::DaemonPresence;
 use crate::outcome::exit::Exit;
 use crate::promotion::{Decision, Facts, Member, StageView, SyncTarget, Unavailable, Wait};
 use crate::report::hint::Invocation;
@@ -61,6 +62,9 @@ pub struct ClusterReport {
     pub commit: Option<Revision>,
     /// The reason for the state; empty if there is nothing to add.
     pub detail: String,
+    /// Whether a daemon serves the cluster.
+    #[serde(default)]
+    pub daemon: DaemonPresence,
     /// The next steps, the safest first.
     #[serde(default)]
     pub next_steps: Vec<NextStep>,
@@ -213,21 +217,16 @@ impl FleetReport {
                     .collect::<String>()
                     + &stage.sentence,
             );
-            for ClusterReport {
-                name,
-                state,
-                sync,
-                health,
-                commit,
-                detail,
-                next_steps,
-            } in &stage.clusters
-            {
-                let first_step = if state.is_troubled() {
-                    next_steps.first()
-                } else {
-                    None
-                };
+            for cluster in &stage.clusters {
+                let ClusterReport {
+                    name,
+                    state,
+                    sync,
+                    health,
+                    commit,
+                    detail,
+                    ..
+                } = cluster;
                 let commit = commit.as_ref().map_or("-", Revision::as_str);
                 let state = state.into_str();
                 let sync = sync.status.into_str();
@@ -238,7 +237,11 @@ impl FleetReport {
                 if !detail.is_empty() && !stage.sentence.contains(detail) {
                     lines.push(format!("    {detail}"));
                 }
-                lines.extend(first_step.map(|step| format!("    next: {}", step.phrase())));
+                lines.extend(
+                    cluster
+                        .first_step()
+                        .map(|step| format!("    next: {}", step.phrase())),
+                );
             }
             lines.push(String::new());
         }
@@ -255,6 +258,11 @@ impl FleetReport {
 }
 
 impl ClusterReport {
+    /// Returns the first step, unless it only waits for a cluster that is not troubled.
+    pub fn first_step(&self) -> Option<&NextStep> {
+        let first = self.next_steps.first()?;
+        (self.state.is_troubled() || !first.is_wait()).then_some(first)
+    }
     fn of((member, status): &MemberStatus) -> ClusterReport {
         // Without its ledger, only the status knows a cluster's commit.
         let commit = match (&member.unavailable, status.reading()) {
@@ -273,6 +281,7 @@ impl ClusterReport {
             health: status.health(),
             commit,
             detail: detail(status),
+            daemon: status.daemon(),
             next_steps: status.next_steps(&reader),
         }
     }
@@ -339,7 +348,11 @@ fn detail(status: &ClusterStatus) -> String {
         }
         _ => condition.message(),
     };
-    shown.into_iter().map(message).collect::<Vec<_>>().join("; ")
+    let mut messages: Vec<String> = shown.into_iter().map(message).collect();
+    if status.daemon().is_notable() {
+        messages.extend(status.find(Kind::NoDaemon).map(Condition::message));
+    }
+    messages.join("; ")
 }
 
 fn sorted(clusters: impl Iterator<Item = ClusterReport>) -> Vec<ClusterReport> {

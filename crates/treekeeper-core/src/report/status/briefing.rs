@@ -1,9 +1,19 @@
 //! The top of a screen: one short headline, the failure, and the holds with their origins.
 
+use treekeeper_model::Phrase;
+use treekeeper_model::cluster::hold_origin;
+use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{NAMED_MAX, Revision};
+use treekeeper_model::{printable, utc};
 
+use super::sentence::UNSIGNED_STOP;
+use crate::observation::DaemonPresence;
+use crate::promotion::FailedChange;
 use crate::promotion::{Verdict, VerdictState, Wait};
 use crate::status::{ClusterCondition, ClusterStatus, Condition, Kind};
+
+/// The two ways out of a daemon that is down.
+pub const DAEMON_DOWN_HINT: &str = "start it, or if it is gone for good, run `treekeeper serve --retire`";
 
 /// The conditions under which a cluster is not known to work again after a rollback.
 const UNCONFIRMED: [Kind; 8] = [
@@ -21,6 +31,17 @@ const UNCONFIRMED: [Kind; 8] = [
 pub struct Briefing {
     pub headline: String,
     pub cause: Option<String>,
+}
+
+/// A stop, a pause or a pin on a screen.
+pub struct HoldRow {
+    pub label: &'static str,
+    /// The words before the author, such as the paused activity and its end.
+    pub scope: String,
+    /// The author and the time, if they are recorded.
+    pub author: Option<(String, String)>,
+    /// The reason as its author wrote it.
+    pub reason: Option<String>,
 }
 
 impl ClusterStatus {
@@ -151,7 +172,43 @@ impl ClusterStatus {
                 treekeeper_model::listed(&verdict.left, NAMED_MAX)
             );
         }
+        cause.extend(self.overwritten_by_rollback().map(|clause| format!("; {clause}")));
         Some((&verdict.commit, cause))
+    }
+
+    /// Names the other clients' writes that the rollback to the deployed commit has overwritten; safe to print.
+    pub fn overwritten_by_rollback(&self) -> Option<String> {
+        let paths = &self.known.state()?.undone_deployment()?.overwritten;
+        let paths = treekeeper_model::listed(paths, NAMED_MAX);
+        (!paths.is_empty()).then(|| {
+            format!(
+                "the rollback has overwritten changes from outside git at {}",
+                printable(&paths)
+            )
+        })
+    }
+
+    /// Returns the lines of a failure: one for each commit with its znodes; safe to print.
+    pub fn failure_lines(&self, subjects: &Subjects) -> Vec<String> {
+        let Some((failed, _)) = self.failure() else {
+            return Vec::new();
+        };
+        let Some((since, _)) = self.failed_range() else {
+            // A first deployment has no earlier commit to compare with.
+            return vec![format!("the deployment of {}", subjects.name(failed.as_str()))];
+        };
+        let Some(change) = self.failed_change() else {
+            return FailedChange::unknown(since, failed).lines();
+        };
+
+        let mut lines = change.lines();
+        if lines.len() > 1 {
+            lines.insert(
+                0,
+                "these commits were deployed together, and any of them can be the cause:".to_owned(),
+            );
+        }
+        lines
     }
 
     /// Returns who has set a hold, when and why; `None` for another condition, or if that is not recorded.
@@ -159,30 +216,89 @@ impl ClusterStatus {
         match hold {
             Condition::Stopped(_) => self.stop_origin(),
             Condition::HostsPaused => self.reading()?.cluster().pause_origin(),
-            Condition::Pinned(pin) => Some(treekeeper_model::cluster::hold_origin(
-                &pin.by,
-                &pin.at,
-                pin.reason.as_deref(),
-            )),
+            Condition::Pinned(pin) => Some(hold_origin(&pin.by, &pin.at, pin.reason.as_deref())),
             Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => Some(pause.details()),
             _ => None,
         }
     }
 
-    /// Returns the label and the text of each hold.
-    pub fn hold_rows(&self) -> Vec<(&'static str, String)> {
-        let row = |condition: &Condition| match condition {
-            Condition::Stopped(_) => Some(("stopped", self.hold_origin(condition)?)),
-            Condition::Pinned(pin) => Some(("pinned", pin.reported())),
-            Condition::HostsPaused => {
-                let origin = self
-                    .hold_origin(condition)
-                    .unwrap_or_else(|| "(by whom and why is not recorded)".to_owned());
-                Some(("paused", format!("host deploys {origin}")))
-            }
-            Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => Some(("paused", pause.line())),
-            _ => None,
+    /// Says that the daemon is down, and how to retire it, or that its state is unknown.
+    pub fn daemon_note(&self) -> Option<Phrase> {
+        let Condition::NoDaemon(daemon) = self.find(Kind::NoDaemon)? else {
+            return None;
         };
-        self.conditions.iter().filter_map(row).collect()
+        let message = Phrase::from(daemon.presence.message());
+        match daemon.presence {
+            DaemonPresence::Down => Some(message.words("; ").then(&DAEMON_DOWN_HINT.into())),
+            DaemonPresence::Unknown => Some(message),
+            DaemonPresence::Running | DaemonPresence::None => None,
+        }
+    }
+
+    /// Returns a row for each hold.
+    pub fn hold_rows(&self) -> Vec<HoldRow> {
+        self.conditions
+            .iter()
+            .filter_map(|condition| self.hold_row(condition))
+            .collect()
+    }
+
+    fn hold_row(&self, condition: &Condition) -> Option<HoldRow> {
+        let unsigned = |label, scope: &str| HoldRow {
+            label,
+            scope: scope.to_owned(),
+            author: None,
+            reason: None,
+        };
+        let signed = |label, scope: &str, by: &str, at: &str, reason: &Option<String>| HoldRow {
+            author: Some((by.to_owned(), at.to_owned())),
+            reason: reason.clone(),
+            ..unsigned(label, scope)
+        };
+
+        Some(match condition {
+            Condition::Stopped(_) => match self.shown_stop_note() {
+                Some(note) => signed("stopped", "", &note.by, &note.at, &note.reason),
+                None => unsigned("stopped", UNSIGNED_STOP),
+            },
+            Condition::Pinned(pin) => signed(
+                "pinned",
+                &format!("at {:.12} ", pin.commit),
+                &pin.by,
+                &pin.at,
+                &pin.reason,
+            ),
+            Condition::HostsPaused => match self.reading()?.cluster().pause_note() {
+                Some(note) => signed("paused", "host deploys ", &note.by, &note.at, &note.reason),
+                None => unsigned("paused", "host deploys (by whom and why is not recorded)"),
+            },
+            Condition::SyncsPaused(pause) | Condition::HealingPaused(pause) => {
+                // The notice of the restore gives that reason once for both pauses.
+                let reason = if pause.is_of_a_rewind() {
+                    &None
+                } else {
+                    &pause.reason
+                };
+                signed(
+                    "paused",
+                    &format!("{} ", pause.scope()),
+                    &pause.by,
+                    &utc(pause.at),
+                    reason,
+                )
+            }
+            _ => return None,
+        })
+    }
+}
+
+impl HoldRow {
+    /// Returns the row without its label; safe to print.
+    pub fn text(&self) -> String {
+        let origin = self
+            .author
+            .as_ref()
+            .map(|(by, at)| hold_origin(by, at, self.reason.as_deref()));
+        format!("{}{}", self.scope, origin.unwrap_or_default())
     }
 }

@@ -12,6 +12,7 @@ use treekeeper_model::{CommandLine, Phrase, Revision, printable, short_version};
 use treekeeper_sync::action::{Step, StepAction, StepKind, Subject};
 use treekeeper_sync::gate::HostConvergence;
 
+use crate::observation::DaemonPresence;
 use crate::outcome::OutcomeWord;
 use crate::promotion::{FailedChange, Verdict};
 use crate::report::hint::Invocation;
@@ -81,6 +82,8 @@ pub struct StatusReport {
     convergence: Option<HostConvergence>,
     /// Whether this replica deploys, heals and notifies.
     is_leader: bool,
+    /// Whether a daemon serves the cluster.
+    daemon: DaemonPresence,
     /// The leader, if known; safe to print.
     leader: Option<String>,
     /// The temporary pauses, each of which expires automatically.
@@ -150,6 +153,8 @@ pub struct LocalStatus<'a> {
     /// Why the newest commit is not deployed.
     blockers: &'a [String],
     problems: Vec<String>,
+    /// Whether a daemon serves the cluster.
+    daemon: DaemonPresence,
     observed: ObservationTimes,
     /// The word that the text of `status`, `fleet` and the dashboard show.
     word: ClusterCondition,
@@ -304,6 +309,7 @@ impl ClusterStatus {
             state: self.summary(),
             condition: self.summary(),
             word: self.word(),
+            daemon: self.daemon(),
             sync: self.sync(),
             health: self.health(),
             held_back: known.held_back.clone(),
@@ -366,6 +372,7 @@ impl ClusterStatus {
             reading: self.reading_report(self.reading()?, reader),
             condition: self.summary(),
             word: self.word(),
+            daemon: self.daemon(),
             sentence: self.sentence(),
             sync: self.sync(),
             health: self.health(),
@@ -492,6 +499,15 @@ impl ClusterStatus {
 }
 
 impl NextStep {
+    /// Returns the step with its consequences, and without its command.
+    pub fn text(&self) -> &str {
+        &self.text
+    }
+
+    /// Returns whether the cluster gets there by itself.
+    pub fn is_wait(&self) -> bool {
+        self.kind == Some(StepKind::Wait)
+    }
     fn of(step: &Step, reader: &Invocation) -> NextStep {
         let arguments = step.command().unwrap_or_default();
         let mut next = NextStep {

@@ -8,7 +8,7 @@ mod sentence;
 mod tests;
 mod text;
 
-pub use briefing::Briefing;
+pub use briefing::{Briefing, DAEMON_DOWN_HINT, HoldRow};
 pub use json::{FailedDeployReport, HoldReport, LocalStatus, NextStep, StatusReport};
 pub use monitoring::MonitorReport;
 pub use sentence::{HEAL_WITHHELD, capitalized};

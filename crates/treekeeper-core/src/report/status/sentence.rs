@@ -1,5 +1,6 @@
 //! The headline of a status.
 
+use treekeeper_model::cluster::StopNote;
 use treekeeper_model::counted;
 
 use crate::promotion::HEALTH_CHECK;
@@ -8,6 +9,9 @@ use crate::status::{Cause, ClusterStatus, Condition, Kind, StatusInputs};
 
 /// The reason why a daemon with `drift = "heal"` leaves drift.
 pub const HEAL_WITHHELD: &str = "Self-healing only reports it, because on_drift is \"never-overwrite\".";
+
+/// The origin of a stop that has no note.
+pub(super) const UNSIGNED_STOP: &str = "by a host or by hand";
 
 impl ClusterStatus {
     /// Returns the sentence about the leading condition, or else about the state in ZooKeeper.
@@ -64,7 +68,11 @@ impl ClusterStatus {
     /// Returns the first line of a screen. In an incident it is short, because the commit and the cause follow.
     pub fn headline(&self) -> String {
         let Some(failed) = self.failed_tree() else {
-            return self.rollback_headline().unwrap_or_else(|| self.sentence());
+            return self.rollback_headline().unwrap_or_else(|| match self.leading() {
+                // The notice of the restore follows.
+                Some(Condition::SyncsPaused(pause)) if pause.is_of_a_rewind() => self.briefing().headline,
+                _ => self.sentence(),
+            });
         };
         let fate = match failed.cause {
             Cause::Stage(_) => "has failed elsewhere or was rejected",
@@ -79,16 +87,22 @@ impl ClusterStatus {
 
     /// Returns who has stopped the cluster and why, without a cause that is shown with the failed commit.
     pub fn stop_origin(&self) -> Option<String> {
+        self.find(Kind::Stopped)?;
+        Some(
+            self.shown_stop_note()
+                .map_or(UNSIGNED_STOP.to_owned(), |note| note.reported()),
+        )
+    }
+
+    pub(super) fn shown_stop_note(&self) -> Option<StopNote> {
         let Condition::Stopped(note) = self.find(Kind::Stopped)? else {
             return None;
         };
-        let Some(mut note) = note.clone() else {
-            return Some("by a host or by hand".to_owned());
-        };
+        let mut note = note.clone()?;
         if (note.by == HEALTH_CHECK || note.is_failure) && self.has(Kind::Failed) {
             note.reason = None;
         }
-        Some(note.reported())
+        Some(note)
     }
 }
 

@@ -9,7 +9,7 @@ use crate::report::age;
 use crate::report::cluster::reading::Rows;
 use crate::report::hint::Invocation;
 use crate::status::drift::Drift;
-use crate::status::{ClusterStatus, Condition, FailedTree, HealthReason, Kind, SyncReason};
+use crate::status::{ClusterStatus, Condition, HealthReason, Kind, SyncReason};
 
 /// The most contested znodes that the text names.
 const CONTESTED_SHOWN_MAX: usize = 10;
@@ -27,6 +27,7 @@ impl ClusterStatus {
             .chain(self.target())
             .chain(self.known.pending_release())
             .chain(of_incident)
+            .chain(self.failed_change().and_then(FailedChange::only_commit))
             .chain(self.verdict().map(|verdict| &verdict.commit))
             .map(ToString::to_string)
             .collect()
@@ -35,21 +36,17 @@ impl ClusterStatus {
     /// Returns the status as text; safe to print.
     pub fn text(&self, subjects: &Subjects, reader: &Invocation, rows: Rows, now: Timestamp) -> String {
         let mut lines = vec![self.headline(), row("state", self.word().into_str())];
-        if let Some((commit, cause)) = self.failure() {
-            lines.push(row("failed", &subjects.name(commit.as_str())));
+        if let Some((_, cause)) = self.failure() {
             lines.extend(
-                self.failed_change()
-                    .and_then(FailedChange::origin)
-                    .map(|origin| row("commits", &format!("the change comes from {origin}"))),
-            );
-            lines.extend(
-                self.failed_tree()
-                    .and_then(changed)
-                    .map(|paths| row("changed", &format!("{paths} (since the last good commit)"))),
+                self.failure_lines(subjects)
+                    .iter()
+                    .map(|line| row("failed", line)),
             );
             lines.push(row("cause", &cause));
         }
-        for (name, text) in self.hold_rows() {
+        for hold in self.hold_rows() {
+            let name = hold.label;
+            let text = hold.text();
             let origin = text.find("by ").map_or(&text[..], |start| &text[start..]);
             let is_in_headline =
                 lines[0].contains(origin) && name == self.word().into_str() && self.hold_rows().len() == 1;
@@ -57,6 +54,10 @@ impl ClusterStatus {
                 lines.push(row(name, &text));
             }
         }
+        lines.extend(
+            self.daemon_note()
+                .map(|note| row("daemon", &reader.complete(&note))),
+        );
         for step in self.steps() {
             lines.push(row(
                 "next",
@@ -267,15 +268,4 @@ impl ClusterStatus {
 
 fn row(name: &str, value: &str) -> String {
     format!("{name:<10}{value}")
-}
-
-/// Lists the znodes in which a failed commit differs from the last good one.
-fn changed(failed: &FailedTree) -> Option<String> {
-    let plan = failed.rollback.as_ref()?.plan.as_ref()?;
-    let named = listed(&plan.changed, plan.changed.len());
-    match plan.changes - plan.changed.len() {
-        _ if plan.changes == 0 => None,
-        0 => Some(named),
-        more => Some(format!("{named} and {more} more")),
-    }
 }

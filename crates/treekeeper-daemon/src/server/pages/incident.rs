@@ -4,6 +4,7 @@ use treekeeper_app::service::{Answer, Query};
 use treekeeper_core::promotion::FailedChange;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::status::ClusterStatus;
+use treekeeper_model::subjects::Subjects;
 
 use super::changes::ChangeView;
 use super::commit::Commit;
@@ -15,9 +16,10 @@ const CHANGES_MAX: usize = 3;
 
 /// A failed commit that is live, or was rolled back.
 pub(super) struct Incident {
-    pub(super) commit: Commit,
-    /// The commits that made the change, unless it is that of `commit` alone.
-    pub(super) origin: Option<String>,
+    /// A line for each commit with its znodes.
+    pub(super) lines: Vec<String>,
+    /// The commit, if it has made the whole change.
+    pub(super) commit: Option<Commit>,
     /// Such as the output of the health check.
     pub(super) cause: String,
 
@@ -34,9 +36,13 @@ impl Incident {
         known: &Commits,
     ) -> Option<Incident> {
         let (failed, cause) = status.failure()?;
+        let subjects = known
+            .iter()
+            .map(|(id, commit)| (id.clone(), commit.subject.clone()));
+        let only = status.failed_change().and_then(FailedChange::only_commit);
         let mut incident = Incident {
-            commit: Commit::new(failed.as_str(), known),
-            origin: status.failed_change().and_then(FailedChange::origin),
+            lines: status.failure_lines(&Subjects(subjects.collect())),
+            commit: only.map(|commit| Commit::new(commit.as_str(), known)),
             cause,
             changes: Vec::new(),
             omitted: 0,

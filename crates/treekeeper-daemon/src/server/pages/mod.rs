@@ -70,8 +70,8 @@ pub(crate) struct Frame {
     /// The sync status and the health, each with its label and its color.
     pub(crate) tags: Vec<Tag>,
     invocation: Invocation,
-    /// The quoted subjects that stand for commits in sentences, by short id.
-    subjects: BTreeMap<String, String>,
+    /// The names of the known commits in sentences, by id: the quoted subject, or else the short id.
+    commit_names: BTreeMap<String, String>,
     pub(crate) is_stopped: bool,
     /// Whether the header has the stop button; without a sign-in, its form explains how to get one.
     pub(crate) may_stop: bool,
@@ -129,7 +129,11 @@ impl Frame {
             },
             tags: tags(&report.sync(), &report.health()).into(),
             invocation: context.invocation(),
-            subjects: BTreeMap::new(),
+            commit_names: report
+                .commits()
+                .into_iter()
+                .map(|id| (id.clone(), short_version(&id)))
+                .collect(),
             is_stopped,
             // On a stopped cluster, the button resumes it. A visitor who is not signed in sees the button
             // too, and its form explains how to sign in.
@@ -157,7 +161,7 @@ impl Frame {
             tone: PLAIN,
             tags: Vec::new(),
             invocation: Invocation::default(),
-            subjects: BTreeMap::new(),
+            commit_names: BTreeMap::new(),
             is_stopped: false,
             may_stop: false,
             has_fleet: false,
@@ -188,45 +192,27 @@ impl Frame {
         parts
     }
 
-    /// Splits a sentence into its text, its code and its times, and names its commits for display.
+    /// Returns a sentence as it was written, except for the words that are the id of a known commit.
     pub(crate) fn words(&self, text: impl AsRef<str>) -> Vec<Part> {
-        let mut parts = Vec::new();
-        for (place, part) in text
-            .as_ref()
-            .split('`')
-            .enumerate()
-            .filter(|(_, part)| !part.is_empty())
-        {
-            if place % 2 == 1 {
-                parts.push(Part::Code(with_short_commits(part)));
-                continue;
+        let text = text.as_ref();
+        let mut shown = String::new();
+        for word in text.split_inclusive(' ') {
+            let (bare, end) = word.split_at(word.trim_end_matches([' ', '.', ',', ':', ';', ')']).len());
+            match self.commit_names.get(bare) {
+                Some(name) if !text.contains(&format!("{bare} {name}")) => shown += name,
+                _ => shown += bare,
             }
-            for word in with_short_commits(part).split_inclusive(' ') {
-                let (bare, end) = word.split_at(word.trim_end_matches([' ', '.', ',', ':', ';', ')']).len());
-                // The time is shown as "5 min ago", so drop a preceding "at".
-                if matches!(&parts[..], [.., Part::Text(before), _] if before == "at")
-                    && bare.parse::<Timestamp>().is_ok()
-                {
-                    parts.truncate(parts.len() - 2);
-                }
-                parts.push(match self.subjects.get(bare) {
-                    Some(subject) if !part.contains(subject) => Part::Text(subject.clone()),
-                    _ if bare.parse::<Timestamp>().is_ok() => Part::Time(bare.to_owned()),
-                    _ => Part::Text(if bare == "->" { "\u{2192}" } else { bare }.to_owned()),
-                });
-                parts.push(Part::Text(end.to_owned()));
-            }
+            shown += end;
         }
-        parts
+        vec![Part::Text(shown)]
     }
 
     /// Makes sentences name these commits by their subjects.
     fn naming(mut self, known: &Commits) -> Frame {
         for (id, commit) in known.iter().filter(|(_, commit)| !commit.subject.is_empty()) {
-            self.subjects.insert(
-                short_version(id),
-                treekeeper_model::subjects::quoted_subject(&commit.subject),
-            );
+            let subject = treekeeper_model::subjects::quoted_subject(&commit.subject);
+            self.commit_names.insert(short_version(id), subject.clone());
+            self.commit_names.insert(id.clone(), subject);
         }
         self
     }
@@ -331,18 +317,6 @@ pub(crate) fn line_tone(line: &str) -> &'static str {
     }
 }
 
-fn with_short_commits(text: &str) -> String {
-    let mut short = String::with_capacity(text.len());
-    let mut rest = text;
-    while let Some(start) = rest.find(|character: char| character.is_ascii_hexdigit()) {
-        let run = rest[start..].bytes().take_while(u8::is_ascii_hexdigit).count();
-        short.push_str(&rest[..start]);
-        short.push_str(&short_version(&rest[start..start + run]));
-        rest = &rest[start + run..];
-    }
-    short + rest
-}
-
 /// Formats a time for display. With scripts, the page shows an age, and this text is its tooltip.
 pub(crate) fn time(at: impl AsRef<str>) -> String {
     let at = at.as_ref();
@@ -402,20 +376,15 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sentences_have_code_and_short_commits() {
-        let commit = "0defaced".repeat(5);
-        let parts = Frame::bare("").words(format!(
-            "host a is at {commit} since 2026-01-05T11:00:00+02:00, run `sync {commit}` caf\u{e9}"
-        ));
-        let marked = parts.into_iter().map(|part| match part {
-            Part::Text(text) => text,
-            Part::Code(code) => format!("[{code}]"),
-            Part::Time(at) => format!("({})", time(&at)),
-        });
-        assert_eq!(
-            marked.collect::<String>(),
-            "host a is at 0defaced0def since (2026-01-05 09:00:00 UTC), run [sync 0defaced0def] caf\u{e9}"
-        );
+    fn only_the_id_of_a_known_commit_is_shortened() {
+        let known = "0defaced".repeat(5);
+        let other = "c0ffee00".repeat(5);
+        let mut frame = Frame::bare("");
+        frame.commit_names.insert(known.clone(), short_version(&known));
+
+        let rest = format!("/releases/{known} has {other} -> `x` at 2026-01-05T11:00:00+02:00");
+        let parts = frame.words(format!("at {known}, {rest}"));
+        assert!(matches!(&parts[..], [Part::Text(text)] if *text == format!("at 0defaced0def, {rest}")));
     }
 
     #[test]

@@ -11,14 +11,17 @@ use axum::response::Response;
 use serde::Deserialize;
 use treekeeper_core::report::history::Commits;
 use treekeeper_core::report::hosts::RolloutReport;
+use treekeeper_core::report::status::HoldRow;
 use treekeeper_core::report::status::{Briefing, HEAL_WITHHELD};
 use treekeeper_core::status::hosts::HostState;
 use treekeeper_core::status::reading::HostReport;
 use treekeeper_core::status::{Busy, ClusterStatus, Condition, Kind, Summary};
 use treekeeper_model::code::Code;
+use treekeeper_model::printable;
 use treekeeper_model::utc;
 use treekeeper_sync::operation::Timestamp;
 
+use super::Part;
 use super::activity::Row as Note;
 use super::commit::{self, Commit};
 use super::hosts::{rank, since, tone};
@@ -53,7 +56,7 @@ struct Overview {
     frame: Frame,
     headline: String,
     /// The cause, the holds and the other facts, each with its label.
-    facts: Vec<(&'static str, String)>,
+    facts: Vec<(&'static str, Vec<Part>)>,
     /// The deployed commit, and the newest one if it differs, each with its label.
     commits: Vec<(&'static str, Commit)>,
     /// When the cluster was read.
@@ -82,6 +85,38 @@ struct Overview {
     there: usize,
     converged: usize,
     missing: usize,
+}
+
+/// A row of the summary.
+enum Fact {
+    Sentence(&'static str, String),
+    Hold(HoldRow),
+}
+
+impl Fact {
+    fn text(&self) -> String {
+        match self {
+            Fact::Sentence(_, text) => text.clone(),
+            Fact::Hold(hold) => hold.text(),
+        }
+    }
+
+    /// Returns the label and the content. The reason of a hold stays exactly as its author wrote it.
+    fn shown(self, frame: &Frame) -> (&'static str, Vec<Part>) {
+        let hold = match self {
+            Fact::Sentence(label, text) => return (label, frame.words(text)),
+            Fact::Hold(hold) => hold,
+        };
+        let mut parts = frame.words(hold.scope);
+        if let Some((by, at)) = hold.author {
+            parts.extend([Part::Text(format!("by {by} since ")), Part::Time(at)]);
+        }
+        parts.extend(
+            hold.reason
+                .map(|reason| Part::Text(format!(": {}", printable(&reason)))),
+        );
+        (hold.label, parts)
+    }
 }
 
 struct HostView {
@@ -166,7 +201,7 @@ fn commits(report: &ClusterStatus, known: &Commits) -> Vec<(&'static str, Commit
 }
 
 /// Returns the cause, the holds, and whatever else needs attention; none repeats an earlier one.
-fn facts(snapshot: &Snapshot, cause: Option<String>) -> Vec<(&'static str, String)> {
+fn facts(snapshot: &Snapshot, cause: Option<String>) -> Vec<Fact> {
     let report = &snapshot.report;
     let mut others = Vec::from_iter(snapshot.outage.clone().map(|why| ("unavailable", why)));
     others.extend(report.problems().into_iter().map(|problem| ("warning", problem)));
@@ -208,18 +243,18 @@ fn facts(snapshot: &Snapshot, cause: Option<String>) -> Vec<(&'static str, Strin
     }
     others.extend(report.notes().into_iter().map(|note| ("note", note)));
 
-    let mut facts = Vec::from_iter(cause.map(|cause| ("cause", cause)));
-    facts.extend(report.hold_rows());
+    let mut facts = Vec::from_iter(cause.map(|cause| Fact::Sentence("cause", cause)));
+    facts.extend(report.hold_rows().into_iter().map(Fact::Hold));
     let incident = report.incident_messages();
     let failure = report.failure().map(|(_, cause)| cause);
     for (label, text) in others {
         let mut told = facts
             .iter()
-            .map(|(_, text)| text)
-            .chain(&incident)
-            .chain(&failure);
-        if !told.any(|told| told.contains(&text) || (!told.is_empty() && text.contains(told))) {
-            facts.push((label, text));
+            .map(Fact::text)
+            .chain(incident.clone())
+            .chain(failure.clone());
+        if !told.any(|told| told.contains(&text) || (!told.is_empty() && text.contains(&told))) {
+            facts.push(Fact::Sentence(label, text));
         }
     }
     facts
@@ -253,12 +288,12 @@ fn page(frame: Frame, snapshot: &Snapshot) -> Overview {
     let Briefing { headline, cause } = report.briefing();
     let facts = facts(snapshot, cause);
     let (mut reasons, conflict_lines) = blockers(report);
-    reasons.retain(|reason| !facts.iter().any(|(_, text)| text.contains(reason)));
+    reasons.retain(|reason| !facts.iter().any(|fact| fact.text().contains(reason)));
 
     Overview {
+        facts: facts.into_iter().map(|fact| fact.shown(&frame)).collect(),
         frame,
         headline,
-        facts,
         commits: Vec::new(),
         read_at: report.observed_at().map(utc).unwrap_or_default(),
 

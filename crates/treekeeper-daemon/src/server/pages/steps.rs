@@ -183,6 +183,9 @@ pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Stri
     };
 
     let relapse = || {
+        if status.has(Kind::Reverted) {
+            return None;
+        }
         let Condition::RolledBack(verdict) = status.find(Kind::RolledBack)? else {
             return None;
         };

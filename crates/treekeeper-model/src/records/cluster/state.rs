@@ -7,6 +7,7 @@ use serde::de::IntoDeserializer;
 use serde::{Deserialize, Deserializer, Serialize, Serializer};
 use sha2::{Digest, Sha256};
 
+use super::rollback::{ReturnedChanges, UndoneDeployment};
 use super::roots::{self, RootNames, Roots};
 use super::stop::hold_origin;
 use super::{HostsPath, LockStyle, Meaning, OWN_NODE_BYTES_MAX, ROOTS_PATH, STATE_PATH, StopNote};
@@ -181,6 +182,12 @@ pub struct ClusterState {
     pub ran_before: Option<RanBefore>,
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub allowed: Option<UsedAllowances>,
+    /// The failed changes that the last sync has brought back.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub returned: Option<ReturnedChanges>,
+    /// The deployment that a rollback has undone.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub undone: Option<UndoneDeployment>,
     /// Which writes of `/hosts` have chosen no version.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub carried: Option<super::CarriedVersion>,
@@ -273,6 +280,8 @@ impl ClusterState {
             rollback_target: None,
             ran_before: None,
             allowed: None,
+            returned: None,
+            undone: None,
             carried: None,
             protected: Vec::new(),
             identities: Vec::new(),
@@ -360,6 +369,24 @@ impl ClusterState {
                 entries: entries.to_vec(),
             });
         }
+    }
+
+    /// Records the warnings about failed changes that the sync of a commit brings back.
+    pub fn note_returned(&mut self, commit: &Revision, mut warnings: Vec<String>) {
+        self.returned.take_if(|returned| returned.at != *commit);
+        if !warnings.is_empty() {
+            warnings.truncate(crate::NAMED_DETAILED_MAX);
+            self.returned = Some(ReturnedChanges {
+                at: commit.clone(),
+                warnings,
+            });
+        }
+    }
+
+    /// Returns the deployment that the rollback to the deployed commit has undone.
+    pub fn undone_deployment(&self) -> Option<&UndoneDeployment> {
+        let undone = self.undone.as_ref()?;
+        (self.commit.as_ref() == Some(&undone.at) && self.rollback_target == self.commit).then_some(undone)
     }
 
     /// Notes that `commit` has the tree of `tree_sha256`.

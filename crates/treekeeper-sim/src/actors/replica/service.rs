@@ -375,6 +375,10 @@ impl controller::Service for Service {
         None
     }
 
+    fn fetch_fix(_: &Failure) -> Option<String> {
+        None
+    }
+
     fn has_git_failed(receipt: &Receipt) -> bool {
         matches!(&receipt.outcome, Outcome::Failed(failure) if failure.message == git::UNREACHABLE)
     }
@@ -407,13 +411,14 @@ impl controller::Service for Service {
             repository.get(commit.parent.as_ref()?)
         });
 
-        let mut commits = Vec::new();
+        let mut candidates = Vec::new();
         for commit in line.take_while(|commit| !older.contains(&commit.revision)) {
-            if repository.get(commit.parent.as_ref()?)?.desired != commit.desired {
-                commits.insert(0, git::revision(&commit.revision));
-            }
+            let parents = commit.parent.iter().map(|parent| git::revision(parent));
+            candidates.insert(0, (git::revision(&commit.revision), parents.collect()));
         }
-        Some(FailedChange::new(since, failed, commits))
+        FailedChange::attribute(since, failed, &candidates, |commit| {
+            self.tree(commit).map(Arc::new)
+        })
     }
 
     async fn written(&self, commit: &Revision, before: Option<&Revision>) -> Result<Arc<Written>, Problem> {

@@ -40,7 +40,7 @@ impl OnCall {
         let fleet = &Rc::clone(&self.fleet);
         let cluster = self.scene(0).world.below(fleet.clusters.len() as u64) as usize;
         let scene = &self.scene(cluster);
-        let event = scene.world.below(if scene.machines.is_empty() { 17 } else { 23 });
+        let event = scene.world.below(if scene.machines.is_empty() { 19 } else { 25 });
         scene
             .world
             .trace(|| format!("event {event} in cluster {cluster}"));
@@ -69,12 +69,14 @@ impl OnCall {
             14 => self.hold_during_fetch(cluster).await,
             15 => self.restore_servers(cluster).await,
             16 => self.fail_among_other_commits().await,
-            17 | 21 => self.join_broken(cluster).await,
-            18 | 19 => {
+            17 => self.push_several(),
+            18 => self.roll_back_needlessly(cluster).await,
+            19 | 23 => self.join_broken(cluster).await,
+            20 | 21 => {
                 scene.machines.set(HOSTS[1], Hardware::Broken);
                 author::push_good(scene);
             }
-            20 => {
+            22 => {
                 scene.machines.set(HOSTS[1], Hardware::Dying);
                 author::push_good(scene);
             }
@@ -83,6 +85,50 @@ impl OnCall {
                 self.run(cluster, Action::Drain(DrainBody { host, end: false }))
                     .await;
             }
+        }
+    }
+
+    /// Pushes up to five commits at once. With a health check, any of them is bad.
+    fn push_several(&self) {
+        let scene = self.scene(0);
+        for _ in 0..scene.world.below(3) {
+            author::push_good(&scene);
+        }
+        if self.fleet.clusters[0].rules.has_probe {
+            author::push_bad(&self.fleet, Harm::Unhealthy);
+        }
+        for _ in 0..scene.world.below(3) {
+            author::push_other_service_over(&scene, &scene.repository.tip());
+        }
+    }
+
+    /// N12: after the rollback of a good commit, the steps offer a way to deploy that commit again.
+    async fn roll_back_needlessly(&mut self, cluster: usize) {
+        author::push_good(&self.scene(cluster));
+        self.follow_to_the_end().await;
+        self.proven.remove(&cluster);
+        self.run(
+            cluster,
+            Action::Rollback(RollbackBody::new("1".to_owned(), Default::default())),
+        )
+        .await;
+        self.settle().await;
+
+        let status = self.status(cluster);
+        if !status.has(Kind::Pinned) {
+            return;
+        }
+        self.scene(0).world.count("on call: needless rollbacks");
+        let offers_retry = status
+            .steps()
+            .iter()
+            .any(|step| matches!(step.run(), Some(Action::Retry(_))));
+        if self.fleet.clusters[cluster].rules.is_in_stage && !offers_retry {
+            self.blame(
+                "N12",
+                cluster,
+                "the stage keeps the commit out, and no retry is offered",
+            );
         }
     }
 

@@ -111,6 +111,7 @@ impl OnCall {
         scene.world.sleep(SETTLE).await;
         for cluster in 0..self.fleet.clusters.len() {
             let status = self.status(cluster);
+            self.check_attribution(cluster, &status);
             if status.word() == ClusterCondition::Ok {
                 self.proven
                     .extend(status.commit().map(|commit| (cluster, commit.clone())));
@@ -137,6 +138,37 @@ impl OnCall {
         }
         if let Some(cluster) = self.disagreement() {
             self.blame("N1", cluster, "the fleet shows something else");
+        }
+    }
+
+    /// N11: a failure names a commit for a znode only if the commit has changed that znode.
+    fn check_attribution(&self, cluster: usize, status: &ClusterStatus) {
+        let scene = self.scene(0);
+        let changes = status
+            .failed_change()
+            .into_iter()
+            .flat_map(|change| change.changes.iter().flatten());
+        for change in changes {
+            let Some(commit) = change
+                .commit
+                .as_ref()
+                .and_then(|id| scene.repository.get(id.as_str()))
+            else {
+                continue;
+            };
+            let parent = commit.parent.as_ref().and_then(|id| scene.repository.get(id));
+            let is_unchanged = |path: &String| {
+                parent.as_ref().and_then(|parent| parent.desired.nodes.get(path))
+                    == commit.desired.nodes.get(path)
+            };
+            scene.world.count("on call: attributed commits");
+            if change.znodes.iter().any(is_unchanged) {
+                self.blame(
+                    "N11",
+                    cluster,
+                    "a commit is named for a znode that it has not changed",
+                );
+            }
         }
     }
 

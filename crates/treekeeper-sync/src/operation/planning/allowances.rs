@@ -1,5 +1,6 @@
 //! The `[[allow]]` entries of a commit: which of them count, what they lift, and why the others do not.
 
+use treekeeper_model::AllowKind;
 use treekeeper_model::{Allowance, Allowed, Intent, ZnodePath};
 
 use super::configsets::SolrCheck;
@@ -134,6 +135,7 @@ impl<'a> Deployment<'a> {
     /// Records the entries that take effect, and explains the others where the plan would need them.
     pub fn report_allowances(&self, plan: &mut Plan, solr: &SolrCheck, receipt: &mut Receipt) {
         receipt.missing_allowances.clear();
+        receipt.allow_from_git.clone_from(&self.options.allow_from_git);
         let mut reindexed = solr.reindexed.clone();
         let mut findings = std::mem::take(&mut receipt.schema_findings);
         for finding in &mut findings {
@@ -163,6 +165,10 @@ impl<'a> Deployment<'a> {
                 .filter(|entry| entry.allowed == needed)
             {
                 receipt.warn_once(self.excuse(entry));
+            }
+            // An orphan blocks nothing, so its entry is suggested only where it would count.
+            if self.options.allow_from_git.contains(&AllowKind::Prune) {
+                self.explain(needed, receipt);
             }
         }
 

@@ -9,7 +9,7 @@ use treekeeper_model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, l
 use treekeeper_sources::document::Format;
 
 use super::{Draft, saved};
-use crate::gate::{self, Blocker, Recurrence, Withheld};
+use crate::gate::{self, Blocker, Withheld};
 use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
@@ -41,7 +41,9 @@ pub(super) fn check_sync(
     }
     deployment.warn_of_skipped_canaries(&mut run.receipt);
     deployment.warn_of_named_failure(&mut run.receipt);
-    deployment.warn_of_recurrences(&mut run.receipt);
+    for warning in deployment.recurrence_warnings() {
+        run.receipt.warn_once(warning);
+    }
 
     // Drift is judged first, while the plan's data are still redacted like those of the live tree.
     let drift = deployment.refused_drift(&plan, live);
@@ -249,16 +251,19 @@ impl Deployment<'_> {
         }
     }
 
-    /// Warns of the parts of a failed change that return beside a possible fix.
-    fn warn_of_recurrences(&self, receipt: &mut Receipt) {
-        if self.recurrences.iter().any(|recurrence| recurrence.is_whole) {
-            return;
+    /// Returns a warning for each commit whose failed znodes this one brings back, unless that gets it refused.
+    pub fn recurrence_warnings(&self) -> Vec<String> {
+        let is_held = self.options.admission.holds_recurrence_in(&self.target.revision)
+            && self.recurrences.iter().any(|recurrence| recurrence.is_whole);
+        if is_held {
+            return Vec::new();
         }
-        for Recurrence { description, .. } in self.recurrences {
-            receipt.warn_once(format!(
-                "this commit brings back {description}, which is part of a deployment that failed here"
-            ));
-        }
+        let changes = self.recurrences.iter().flat_map(|recurrence| &recurrence.changes);
+        changes
+            .map(|change| {
+                format!("this commit brings back {change}, which is part of a deployment that failed here")
+            })
+            .collect()
     }
 
     /// Returns the order in which hosts deploy the commit, if that is configured and their version changes.

@@ -33,7 +33,12 @@ impl Deployment<'_> {
         let desired = self.desired;
         let options = &self.options;
         let mode = self.on_drift();
-        if options.reverts.is_none() && mode == OnDrift::Overwrite && options.held.paths.is_empty() {
+        let is_rollback = self.policy.intent == Intent::Rollback;
+        if options.reverts.is_none()
+            && mode == OnDrift::Overwrite
+            && options.held.paths.is_empty()
+            && !is_rollback
+        {
             return;
         }
 
@@ -78,7 +83,9 @@ impl Deployment<'_> {
                 .iter()
                 .filter(|change| commits.is_drift(change, live));
             let drifted = drifted.map(|change| change.path().clone());
-            plan.conflicts = drifted.filter(|path| keeps || commits.change(path)).collect();
+            plan.conflicts = drifted
+                .filter(|path| keeps || is_rollback || commits.change(path))
+                .collect();
         }
         if options.reverts.is_none() && mode.keeps() {
             self.merge_shared_json(plan, commits);

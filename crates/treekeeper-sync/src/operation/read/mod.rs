@@ -55,6 +55,7 @@ pub async fn read_cluster<'a>(run: &mut Run<'_>, operation: &'a Operation) -> Re
         stop_seen,
     };
     reading.record(run);
+    run.first_generation = run.receipt.generation;
     reading.check_stop(run)?;
     Ok(reading)
 }

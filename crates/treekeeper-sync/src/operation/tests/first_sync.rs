@@ -20,7 +20,7 @@ fn what_no_file_names_is_not_deleted_by_the_first_sync() {
     refused: /a was never synced by treekeeper, and contains 1 znode and 1 property that are not in git
     ");
     insta::assert_snapshot!(world().sync_with(|options, _| options.mode = Mode::Plan), @"
-    read fetch relate files read observe files
+    read fetch relate files read observe files read
     planned, would be refused: /a was never synced by treekeeper, and contains 1 znode and 1 property that are not in git
     ");
 }

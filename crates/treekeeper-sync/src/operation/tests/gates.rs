@@ -359,7 +359,7 @@ fn a_lock_that_is_held_ends_it() {
 #[test]
 fn a_dry_run_takes_no_lock() {
     insta::assert_snapshot!(World::new().sync_with(|options, _| options.mode = Mode::DryRun), @"
-    read fetch relate files read observe files
+    read fetch relate files read observe files read
     planned
     ");
 }
@@ -371,7 +371,7 @@ fn a_plan_is_made_whatever_would_refuse_it() {
         ..at("null")
     };
     insta::assert_snapshot!(first(reading).sync_with(|options, _| options.mode = Mode::Plan), @"
-    read fetch relate files read observe files
+    read fetch relate files read observe files read
     planned, would be refused: the cluster is stopped, by a host or by hand
     ");
     insta::assert_snapshot!(first(lagging()).sync_with(|options, _| options.mode = Mode::Plan), @"

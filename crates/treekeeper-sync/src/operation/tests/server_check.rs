@@ -79,7 +79,7 @@ fn rejected(transaction: usize, operation: usize, cause: OpFault) -> (&'static s
 #[test]
 fn the_very_transaction_is_asked_about_without_the_lock() {
     insta::assert_snapshot!(check_on_server(three_kinds(), |_, _| {}), @r#"
-    read fetch relate files read observe files check done
+    read fetch relate files read observe files check read done
     planned
     transaction 0
       set /hosts {"version":"NEW"} @3
@@ -98,7 +98,7 @@ fn the_very_transaction_is_asked_about_without_the_lock() {
 #[test]
 fn of_batches_what_is_alone_is_asked_about_and_of_the_rest_the_acls() {
     insta::assert_snapshot!(check_on_server(three_kinds(), tiny), @r#"
-    read fetch relate files read observe files check access done
+    read fetch relate files read observe files check access read done
     planned
     transaction 0
       set /hosts {"version":false} @3
@@ -131,7 +131,7 @@ fn a_first_sync_is_asked_about_as_if_its_nodes_were_there() {
         ..World::new()
     };
     insta::assert_snapshot!(check_on_server(world, |_, _| {}), @r#"
-    read fetch files read observe check done
+    read fetch files read observe check read done
     planned
     transaction 0
       set /hosts {"version":"NEW"} @0

@@ -3,10 +3,13 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
+use treekeeper_model::NAMED_REVIEW_MAX;
+use treekeeper_model::cluster::UndoneDeployment;
 use treekeeper_model::cluster::{ClusterState, HostsNode, KeptGrants, Phase, Pin, RanBefore};
 use treekeeper_model::protect::Glob;
 use treekeeper_model::{Bump, Intent, Revision, RootScope, utc};
 
+use crate::gate::HostConvergence;
 use crate::operation::Timestamp;
 use crate::operation::evaluate::Deployment;
 use crate::operation::fetch::versions::is_pinned_at;
@@ -47,6 +50,7 @@ impl Deployment<'_> {
             state.rollback_target = Some(revision.clone());
         }
         if read.commit != state.commit {
+            state.undone = self.undone_deployment(read, plan, now);
             let commit = if state.rollback_target.is_none() {
                 self.last_run(read)
             } else {
@@ -69,6 +73,7 @@ impl Deployment<'_> {
         state.hosts = self.cluster.hosts_path.clone();
         state.grants = KeptGrants::default();
         state.note_allowed(&self.target.revision, &plan.allowed);
+        state.note_returned(&self.target.revision, self.recurrence_warnings());
         state.protected = self.protected_from_now_on();
 
         // The same tree keeps its digest in the format that it has, which older releases may still read.
@@ -157,6 +162,39 @@ impl Deployment<'_> {
         self.pin(&mut state, now);
         self.sign(&mut state, now);
         state
+    }
+
+    /// Returns the record of the deployment that a rollback undoes. Further rollbacks keep the first one's record.
+    fn undone_deployment(
+        &self,
+        read: &ClusterState,
+        plan: &Plan,
+        now: Timestamp,
+    ) -> Option<UndoneDeployment> {
+        if self.policy.intent != Intent::Rollback {
+            return None;
+        }
+        let at = self.versions.deployed_revision();
+        let conflicts = plan.conflicts.iter().take(NAMED_REVIEW_MAX);
+        let overwritten = conflicts.map(|path| path.as_str().to_owned()).collect();
+        if let Some(earlier) = read.undone_deployment()
+            && earlier.commit != self.target.revision
+        {
+            return Some(UndoneDeployment {
+                at,
+                overwritten,
+                ..earlier.clone()
+            });
+        }
+
+        let failure = HostConvergence::of(self.cluster, &self.context.hosts, now).failure;
+        Some(UndoneDeployment {
+            at,
+            commit: self.cluster.current()?,
+            failed_hosts: failure.map(|failure| failure.hosts).unwrap_or_default(),
+            have_hosts_failed_again: false,
+            overwritten,
+        })
     }
 
     /// Returns the last commit that the hosts have run: the deployed one, unless a host has not got past its predecessor.

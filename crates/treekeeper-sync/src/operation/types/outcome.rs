@@ -6,6 +6,7 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
+use treekeeper_model::AllowKind;
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::LiftBlocker;
@@ -171,6 +172,8 @@ pub struct Receipt {
     pub only_prunes: bool,
     /// The `[[allow]]` entries that the commit needs and lacks.
     pub missing_allowances: Vec<Allowed>,
+    /// The kinds of entries that the cluster accepts.
+    pub allow_from_git: Vec<AllowKind>,
     /// Whether the rollback's plan removes roots without `--prune-roots`.
     pub removes_added_roots: bool,
     /// The blockers that would refuse a sync of the plan (`Mode::Plan` only).
@@ -243,6 +246,13 @@ pub enum FollowUpEnd {
 }
 
 impl Receipt {
+    /// Returns the missing `[[allow]]` entries that the cluster would accept.
+    pub fn acceptable_allowances(&self) -> Vec<&Allowed> {
+        let missing = self.missing_allowances.iter();
+        missing
+            .filter(|entry| self.allow_from_git.contains(&entry.kind()))
+            .collect()
+    }
     /// Returns whether the removal of the added roots may be what has prevented a rollback.
     pub fn may_work_without_removals(&self) -> bool {
         self.removes_added_roots

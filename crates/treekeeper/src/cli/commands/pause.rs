@@ -6,6 +6,7 @@ use treekeeper_app::duration::until;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::pauses::Hold;
+use treekeeper_model::utc;
 use treekeeper_sync::action::{Action, PauseBody};
 use treekeeper_sync::operation::Timestamp;
 
@@ -30,7 +31,8 @@ const EXAMPLES: &str = "Examples:
 /// does not wait for the hosts to converge.
 ///
 /// With --sync or --heal, it pauses the automatic work of every `treekeeper serve` on the cluster instead. Such a
-/// pause expires automatically, and does not block `treekeeper sync`.
+/// pause expires automatically, and does not block `treekeeper sync`. It replaces only your own earlier pause; of
+/// several, the longest holds.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct PauseArgs {
@@ -53,11 +55,7 @@ pub struct PauseArgs {
 
 /// Pauses host deploys, automatic syncs or self-healing.
 pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
-    let until = options
-        .until
-        .as_deref()
-        .map(|text| until(text, Timestamp::now()))
-        .transpose()?;
+    let until = options.until.as_deref().map(pause_end).transpose()?;
     let hold = match (until, &options.heal, options.sync) {
         (None, _, _) => Hold::Hosts,
         (Some(until), Some(path), _) => Hold::Heal {
@@ -76,4 +74,19 @@ pub fn run(global: &Global, options: &PauseArgs) -> Result<Exit, Problem> {
         &options.server,
         Action::Pause(PauseBody(hold)),
     )
+}
+
+/// Parses `--until`. A time in the past is more likely a mistake than a request to end everyone's pause.
+fn pause_end(text: &str) -> Result<Timestamp, Problem> {
+    let now = Timestamp::now();
+    let end = until(text, now)?;
+    if end < now {
+        return Err(
+            Problem::usage(format!("--until {} is in the past", utc(end))).with_hint(
+                "check the date and the time zone; to end a pause, use `resume` with --sync or --heal",
+            ),
+        );
+    }
+    // This time is over on a daemon's clock too, even if that is behind ours.
+    Ok(if end == now { Timestamp::UNIX_EPOCH } else { end })
 }

@@ -21,7 +21,7 @@ pub struct ResumeArgs {
     /// Let hosts run VERSION even though the live tree is at another commit
     #[arg(long, short, requires = "version")]
     force: bool,
-    /// Resume automatic syncs instead
+    /// Resume automatic syncs instead, ending everyone's pause
     #[arg(long, conflicts_with_all = ["version", "heal"])]
     sync: bool,
     /// Resume self-healing of this znode and its descendants instead [default: all znodes]

@@ -8,7 +8,10 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::Problem;
 use treekeeper_app::config::{MetricsKey, ServeKeys};
+use treekeeper_app::operate::retire;
+use treekeeper_app::session::on_writing_session;
 use treekeeper_core::outcome::exit::Exit;
+use treekeeper_core::report::reply::Nothing;
 use treekeeper_daemon::daemon::{self, Configuration, LoadedConfiguration, Log};
 use treekeeper_daemon::supervisor::Notice;
 use treekeeper_sync::reconciler::{Drift, Syncing};
@@ -18,7 +21,7 @@ use crate::cli::flags::{OnDriftArgs, choice};
 use crate::cli::foreground::{end_by, report_checked};
 use crate::cli::global::Global;
 use crate::cli::interrupt::Interrupts;
-use crate::cli::runtime::block_on_to_the_end;
+use crate::cli::runtime::{block_on, block_on_to_the_end};
 use crate::cli::{hints, reply, say};
 
 /// How long the daemon may take to finish the transaction in flight, release the lock and close the session.
@@ -88,6 +91,9 @@ pub struct ServeArgs {
     /// Check the configuration and exit
     #[arg(long)]
     check: bool,
+    /// Record that no daemon serves the cluster any more, and exit
+    #[arg(long, conflicts_with = "check")]
+    retire: bool,
 }
 
 impl ServeArgs {
@@ -145,6 +151,9 @@ pub(crate) struct Ready {
 
 /// Serves until a signal arrives.
 pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
+    if options.retire {
+        return retire(global);
+    }
     let configuration = options.configuration(global)?;
     for warning in configuration.fleet.warnings() {
         say::warning(&warning);
@@ -168,6 +177,33 @@ pub fn run(global: &Global, options: &ServeArgs) -> Result<Exit, Problem> {
         .await?;
         Ok(Exit::Done)
     })
+}
+
+/// Retires the daemon of every cluster that it would serve.
+fn retire(global: &Global) -> Result<Exit, Problem> {
+    let clusters = match global.cluster() {
+        Some(_) => vec![global.settings()?],
+        None => global.fleet()?.clusters,
+    };
+    for cluster in &clusters {
+        let had_daemon = block_on(on_writing_session(&cluster.connection()?, async |session| {
+            retire::retire(session).await
+        }))?;
+        let result = if had_daemon {
+            "The daemon is retired."
+        } else {
+            "Nothing changed: no daemon serves the cluster."
+        };
+        match clusters.len() {
+            1 => say::say(result),
+            _ => say::say(&format!("{}: {result}", cluster.cluster_name())),
+        }
+    }
+
+    if global.json {
+        reply::print_ok(Nothing {})?;
+    }
+    Ok(Exit::Done)
 }
 
 /// The daemon's log on standard error.

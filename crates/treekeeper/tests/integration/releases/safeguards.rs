@@ -363,7 +363,7 @@ fn an_agent_keeps_the_version_that_it_held_after_a_restore() {
         let created_ms = cluster.session.try_get("/hosts").unwrap().1.ctime.to_string();
         let home = cluster.treekeeper.home();
         std::fs::create_dir(home.join("run")).unwrap();
-        for name in ["host_version", "hosts_seen", "status"] {
+        for name in ["agent.lock", "host_version", "hosts_seen", "output.log", "status"] {
             let text = release.read(&format!("holding-run-directory/{name}"));
             cluster
                 .treekeeper

@@ -2,6 +2,7 @@
 
 mod backup_laws;
 mod bad_input;
+mod daemon_steps;
 mod first_steps;
 mod host_steps;
 mod one_answer;

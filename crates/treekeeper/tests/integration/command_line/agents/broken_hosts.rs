@@ -173,3 +173,49 @@ fn every_view_waits_for_a_missing_host_until_it_is_drained() {
         fixture.run(command).expect(0);
     }
 }
+
+#[test]
+fn a_host_that_fails_on_the_rollback_too_clears_the_commit() {
+    let health = "[health]\nrun = ['true']\nevery = '100ms'\nperiod = '0s'\non_failure = 'stop'";
+    for (configuration, first_action) in [(health, "retry"), ("", "unpin")] {
+        let fixture = Fixture::synced(APP_FILES);
+        fixture.configure(configuration);
+        let (_agent, machine) = start(&fixture, "web");
+        fixture.run("sync --wait").expect(0);
+        let full = machine.file("full", "");
+        fixture.push(2);
+        fixture.run("sync --wait").expect(9);
+
+        fixture.run("rollback 1 --force").expect(0);
+        wait("the second failure", || advice(&fixture).contains("repair web"));
+        std::fs::remove_file(full).unwrap();
+        fixture.run("resume").expect(0);
+        wait("the hosts", || {
+            status(&fixture)["convergence"]["state"] == "converged"
+        });
+        assert_eq!(
+            status(&fixture)["next_steps"][0]["action"],
+            first_action,
+            "{}",
+            advice(&fixture)
+        );
+    }
+}
+
+#[test]
+fn a_target_that_no_host_can_deploy_offers_the_commit_that_they_run() {
+    let fixture = Fixture::synced(APP_FILES);
+    let running = fixture.push(2);
+    fixture.run("sync").expect(0);
+    let (_agent, machine) = start(&fixture, "web");
+    let full = machine.file("full", "");
+    fixture.run("rollback 1").expect(0);
+
+    let offer = format!("rollback {running:.12} --force");
+    wait("the offer", || fixture.run("status").stdout.contains(&offer));
+    std::fs::remove_file(full).unwrap();
+    fixture.run(&offer).expect(0);
+    wait("the hosts", || {
+        status(&fixture)["convergence"]["state"] == "converged"
+    });
+}

@@ -169,8 +169,12 @@ fn a_commit_on_top_of_a_failed_one_is_reviewed_before_the_pin_goes() {
     fixture.run("sync --wait").expect(9);
     fixture.configure("");
     fixture.run("rollback 1").expect(0);
-    fixture.commit_value("still bad");
+    fixture.commit_tree("/app\n  v = 'bad'\n  other = 1\n");
     let status = fixture.run("status --fetch").stdout;
     assert!(status.contains("if it brings back"), "{status}");
     assert_eq!(offered(&status, ""), ["plan"]);
+
+    fixture.commit_value("fixed");
+    let status = fixture.run("status --fetch").stdout;
+    assert!(!status.contains("if it brings back"), "{status}");
 }

@@ -36,7 +36,7 @@ fn status_shows_hosts_and_what_ails_them() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     The deployed commit has failed, and is still live.
     state     failed
-    failed    <first short> "Edit"
+    failed    the deployment of <first short> "Edit"
     cause     the deploy failed on web-2; 2 hosts succeeded
     next      preview the rollback to the previous deployment: `treekeeper rollback 1 --dry-run --force`
     next      push a fix or a revert, and then see how to deploy it: `treekeeper status --fetch`
@@ -307,6 +307,7 @@ fn status_of_an_empty_cluster_and_of_a_damaged_one() {
         "unknown": null,
         "vanished": []
       },
+      "daemon": "none",
       "denied": [],
       "drift": null,
       "failed_deploy": null,

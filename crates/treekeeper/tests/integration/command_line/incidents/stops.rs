@@ -79,7 +79,7 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
     assert_snapshot!(fixture.printed(&["status"]), @r#"
     ALL STOP: the deployed commit has failed, and is still live.
     state     stopped
-    failed    <first short> "Edit"
+    failed    the commits 012345678901..<first short>, which could not be read
     cause     the deploy failed on web-1, web-3; 0 hosts succeeded
     stopped   by MACHINE since TIME: two hosts are down
     next      preview the rollback to 012345678901: `treekeeper rollback 012345678901 --dry-run --force`
@@ -210,7 +210,7 @@ fn daemons_are_held_for_a_while_and_status_shows_it() {
     deployed  <first short> "Edit" by MACHINE at TIME
     branch    main, up to date (fetched 0s ago; --fetch refreshes)
     "#);
-    assert_snapshot!(fixture.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused.");
+    assert_snapshot!(fixture.said(&["pause", "--sync", "--until", "0s"]), @"Automatic syncs are no longer paused. Ended: automatic syncs until TIME by MACHINE since TIME: a drill.");
     assert!(!fixture.printed(&["status"]).contains("daemons"));
     assert_snapshot!(fixture.refusal(&["pause", "--until", "2h"], 64), @"
     error: --until requires --sync or --heal

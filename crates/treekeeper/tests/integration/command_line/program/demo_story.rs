@@ -158,8 +158,7 @@ fn the_whole_story() {
        $ treekeeper status
        ALL STOP: the deployed commit has failed, and is still live.
        state     stopped
-       failed    741c0bc6c378 "No workers"
-       changed   /shop (since the last good commit)
+       failed    741c0bc6c378 "No workers": /shop
        cause     the deploy failed on web-1; 0 hosts succeeded
        stopped   by web-1 since TIME: 741c0bc6c378 failed: /bin/sh exited with code 1: no workers
        next      roll back to a8bcc9df25be "Revert "A bigger pool"", which lifts ALL STOP and pins the cluster until you unpin it:
@@ -217,7 +216,8 @@ fn the_whole_story() {
        ...
        Synced to 976c704bf0c3: 0 created, 0 changed, 0 deleted in 1 transaction (branch main, "Keep the hotfix").
        $ treekeeper resume --heal
-       Self-healing is no longer paused.
+       Self-healing is no longer paused. Ended: self-healing of
+           /configs/shop/stopwords.txt until TIME by MACHINE since TIME: restored from backup 12.
        # both hosts follow
 
     10. A daemon does all of this

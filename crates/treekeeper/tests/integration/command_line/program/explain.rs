@@ -252,7 +252,7 @@ fn name_of_git(error: &GitError) -> &'static str {
             "mirror"
         }
         GitError::Interrupted => "interrupted",
-        GitError::Io { .. } | GitError::DiskFull { .. } => "file-system",
+        GitError::MirrorIo { .. } | GitError::Io { .. } | GitError::DiskFull { .. } => "file-system",
         GitError::FetchFailed { .. }
         | GitError::RepositoryMissing { .. }
         | GitError::RemoteShallow { .. }

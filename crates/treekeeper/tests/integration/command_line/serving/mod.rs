@@ -1,6 +1,7 @@
 //! The daemon, its API and its notifications.
 
 mod dashboard;
+mod dead_daemon;
 pub(super) mod notifications;
 mod pauses;
 pub(super) mod provider;

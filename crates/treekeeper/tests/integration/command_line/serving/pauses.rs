@@ -6,6 +6,7 @@ use treekeeper_testkit::waiting::wait;
 
 use crate::support::fixture::Fixture;
 use crate::support::requests::state;
+use crate::support::treekeeper::Treekeeper;
 
 /// Waits while the file `slow` exists, and says so with the file `waiting`.
 const STALL: &str = "while [ -e ~/slow ]; do touch ~/waiting; sleep 0.05; done";
@@ -80,4 +81,48 @@ fn a_pause_that_a_running_sync_would_end_is_not_confirmed() {
         assert!(refusal.contains("the hosts were not paused"), "{refusal}");
     });
     synced.expect(0);
+}
+
+#[test]
+fn the_pauses_of_several_authors_are_kept_until_a_resume_names_them() {
+    let fixture = Fixture::new();
+    let run_as = |actor: &str, command: &str| {
+        let treekeeper =
+            Treekeeper::without_repository(fixture.connect()).with_environment("TREEKEEPER_ACTOR", actor);
+        treekeeper.run(&Vec::from_iter(command.split(' ')))
+    };
+    run_as("ada", "pause --sync --until 1d").expect(0);
+    let said = run_as("bob", "pause --sync --until 1h").expect(0).stderr;
+    assert!(
+        said.contains("A longer pause still applies") && said.contains("ada"),
+        "{said}"
+    );
+
+    let said = run_as("bob", "pause --sync --until 2020-01-01T00:00Z")
+        .expect(64)
+        .stderr;
+    assert!(said.contains("is in the past"), "{said}");
+    let said = run_as("eve", "pause --sync --until 0s").expect(0).stderr;
+    assert!(said.contains("by ada") && said.contains("by bob"), "{said}");
+    assert!(!fixture.run("status").stdout.contains("paused"));
+}
+
+#[test]
+fn a_slow_task_does_not_take_back_a_stop_that_the_observer_has_published() {
+    let mut fixture = Fixture::for_daemon();
+    fixture.run("sync").expect(0);
+    let stall = format!("case \"$*\" in *'rev-list --count'*) {STALL};; esac");
+    let path = fixture.repository.path_with_git(&stall);
+    fixture.treekeeper = fixture.treekeeper.with_environment("PATH", &path);
+    let (_daemon, address) = fixture.serve_on_webhooks(&["--sync", "manual"]);
+
+    while_stalled(&fixture, || {
+        fixture.run("stop").expect(0);
+        wait("the stop", || state(&address)["stopped"] == true);
+    });
+    wait("the end of the task", || {
+        let status = state(&address);
+        assert_eq!(status["stopped"], true);
+        status["behind"] == 1
+    });
 }

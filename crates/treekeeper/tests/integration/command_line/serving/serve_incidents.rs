@@ -130,7 +130,10 @@ fn resume_ends_each_kind_of_pause() {
         run("resume --heal /app/b")
             .starts_with("A wider pause still applies. Self-healing of /app is paused")
     );
-    assert_eq!(run("resume --sync"), "Automatic syncs are no longer paused.\n");
+    assert!(
+        run("resume --sync")
+            .starts_with("Automatic syncs are no longer paused. Ended: automatic syncs until")
+    );
     assert_eq!(pauses(), 3);
     assert!(run("resume --heal /app").contains("the remaining 1 narrower pause"));
     assert_eq!(pauses(), 2);

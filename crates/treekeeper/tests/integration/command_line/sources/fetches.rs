@@ -2,6 +2,7 @@
 //! need more of it.
 
 use insta::assert_snapshot;
+use treekeeper_testkit::waiting::wait;
 
 use crate::support::fixture::Fixture;
 use crate::support::server::Server;
@@ -117,4 +118,57 @@ fn status_knows_the_fetch_of_a_sync_that_named_the_default_branch() {
     let fixture = fixture();
     fixture.run("sync --branch main").expect(0);
     assert!(fixture.printed(&["status"]).contains("main, up to date"));
+}
+
+#[test]
+fn the_status_waits_only_for_a_fetch_that_may_succeed_later() {
+    let fixture = Fixture::synced(FILES);
+    for (answer, kind) in [
+        ("ssh: connect to host h port 22: Connection refused", "wait"),
+        ("remote: ERROR: Your SSH key has expired.", "decide"),
+        ("ERROR: Repository not found.", "decide"),
+        ("The organization requires single sign-on.", "decide"),
+    ] {
+        let script =
+            format!("case \" $* \" in *' fetch '* | *' ls-remote '*) echo '{answer}' >&2; exit 128;; esac");
+        let treekeeper = Treekeeper::new(fixture.connect(), fixture.repository.path())
+            .with_environment("PATH", &fixture.repository.path_with_git(&script))
+            .with_environment("TREEKEEPER_GIT_RETRIES", "0");
+        treekeeper.run(&["sync"]).expect(1);
+        let status: serde_json::Value =
+            serde_json::from_str(&treekeeper.stdout(&["status", "--json"])).unwrap();
+        assert_eq!(status["next_steps"][0]["kind"], kind, "{answer}");
+    }
+}
+
+#[test]
+fn a_mirror_that_cannot_be_created_says_how_to_move_it() {
+    let fixture = Fixture::synced(FILES);
+    fixture.treekeeper.file("file", "");
+    let said = fixture.run("plan --tree-directory file/mirror").expect(1).stderr;
+    assert!(said.contains("move the mirror with --tree-directory"), "{said}");
+}
+
+#[test]
+fn a_sync_during_the_fetch_of_a_plan_is_no_drift() {
+    let fixture = Fixture::synced(FILES);
+    fixture.commit("second", &[("a.zk", "/a\n  n = 2\n  /b\n")]);
+    let stall =
+        "case \" $* \" in *' fetch '*) while [ -e ~/slow ]; do touch ~/waiting; sleep 0.05; done;; esac";
+    let planner = Treekeeper::new(fixture.connect(), fixture.repository.path())
+        .with_environment("PATH", &fixture.repository.path_with_git(stall))
+        .with_environment("TREEKEEPER_ON_DRIFT", "never-overwrite");
+    let slow = planner.file("slow", "");
+
+    let plan = planner.start(&["plan"]);
+    wait("the fetch", || planner.home().join("waiting").exists());
+    fixture.run("sync").expect(0);
+    fixture.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
+    std::fs::remove_file(slow).unwrap();
+
+    let said = fixture.both(&plan.finish().expect(0));
+    assert!(
+        said.contains("n = 2 -> 3") && !said.contains("conflict") && !said.contains("drift"),
+        "{said}"
+    );
 }

@@ -178,8 +178,10 @@ fn sync_respects_the_gates_of_its_stage() {
     prod: Waiting for an approval of A.
       prod-1  waiting      -             out-of-sync  unknown
         A is not deployed yet: stage prod requires an approval
+        next: review and approve A: `treekeeper approve prod A`
       prod-2  waiting      -             out-of-sync  unknown
         A is not deployed yet: stage prod requires an approval
+        next: review and approve A: `treekeeper approve prod A`
 
     A "Edit"
     "#);

@@ -152,3 +152,17 @@ fn the_suggested_entry_is_no_wider_than_the_change() {
         "delete = 31\nunder = \"/jobs/old\"\n",
     );
 }
+
+#[test]
+fn refusals_and_the_status_offer_an_entry_only_where_it_is_accepted() {
+    for (configuration, is_offered) in [(ACCEPT, true), ("", false)] {
+        let fixture = synced(&(root("jobs", 30) + "/old\n"), configuration);
+        let offers = |command| fixture.both(&fixture.run(command)).contains("[[allow]]");
+
+        fixture.commit_with_settings("orphan", &root("jobs", 30), "");
+        assert_eq!(offers("plan"), is_offered);
+        fixture.commit_with_settings("tidy", "/jobs\n", "");
+        assert_eq!(offers("sync"), is_offered);
+        assert_eq!(offers("status"), is_offered);
+    }
+}

@@ -1,6 +1,8 @@
 //! A failure names the commits of its change, which stays out after a rollback until a commit touches it.
 
 use serde_json::{Value, json};
+use treekeeper_testkit::repository::text_of;
+use treekeeper_testkit::waiting::wait;
 
 use crate::support::fixture::Fixture;
 
@@ -69,7 +71,7 @@ fn a_retry_admits_the_held_commit_and_leaves_the_failed_one_failed() {
 }
 
 #[test]
-fn a_change_beside_the_fault_deploys_with_a_warning_of_the_other_roots() {
+fn a_change_beside_the_fault_deploys_with_a_warning_of_each_returning_znode() {
     for stages in STAGES {
         let (fixture, _) = failed(stages, "rollback", &[BAD, OTHER]);
         fixture.push_files(&[("app.zk", "/app\n  workers = 0\n  /pool\n"), OTHER]);
@@ -78,7 +80,116 @@ fn a_change_beside_the_fault_deploys_with_a_warning_of_the_other_roots() {
                 .run(&format!("{command} --cluster dev-1"))
                 .expect(0)
                 .stderr;
-            assert!(said.contains("brings back the change of /crm"), "{said}");
+            assert!(
+                said.contains("brings back the change of /app, /crm from"),
+                "{said}"
+            );
         }
     }
+}
+
+#[test]
+fn a_forced_or_retried_commit_warns_of_the_failed_change() {
+    for admit in ["sync --force", "retry"] {
+        let (fixture, [culprit, _]) = failed("", "rollback", &[BAD]);
+        let held = fixture.push_files(&[BAD, OTHER]);
+        let mut sync = admit;
+        if admit == "retry" {
+            fixture.run(&format!("retry {held} --cluster dev-1")).expect(0);
+            sync = "sync";
+        }
+        let said = fixture.run(&format!("{sync} --cluster dev-1")).expect(0).stderr;
+        assert!(
+            said.contains(&format!("brings back the change of /app from {culprit:.12}")),
+            "{said}"
+        );
+    }
+}
+
+#[test]
+fn a_daemon_announces_a_failed_znode_that_returns() {
+    let (fixture, [culprit, _]) = failed("", "rollback", &[BAD]);
+    let events = fixture.treekeeper.file("events", "");
+    let notify = format!(
+        "[[notify]]\ncommand = ['sh', '-c', 'cat >> {}']\n",
+        events.display()
+    );
+    fixture.configure_clusters(&(fixture.health("0s", "rollback") + &notify));
+    let _daemon = fixture.serve_on_webhooks(&[]);
+    fixture.wait_until_idle();
+
+    fixture.push_files(&[("app.zk", "/app\n  workers = 0\n  /pool\n")]);
+    let warning = format!("brings back the change of /app from {culprit:.12}");
+    wait("the notification", || text_of(&events).contains(&warning));
+}
+
+#[test]
+fn each_commit_of_a_monorepo_is_named_for_its_own_znodes() {
+    let fixture = Fixture::new();
+    let mut files = vec![
+        ("base/a.zk", "/a\n  text = @\"texts/a.txt\"\n  /old\n"),
+        ("prod/b.zk", "/b\n"),
+        ("shared/x", "1"),
+        ("base/texts/a.txt", "1"),
+        ("src/main.c", ""),
+    ];
+    fixture.commit("first", &files);
+    let layers = "git.path = ['base', 'prod']\n[[mount]]\nat = '/conf'\nfrom = 'shared'\nlayout = 'files'\n";
+    fixture.configure(layers);
+    fixture.run("sync").expect(0);
+
+    for (name, place, text) in [
+        ("mounted", 2, "2"),
+        ("unrelated", 4, "main"),
+        ("value", 3, "2"),
+        ("deletion", 0, "/a\n  text = @\"texts/a.txt\"\n"),
+        ("comment", 0, "# Hello\n/a\n  text = @\"texts/a.txt\"\n"),
+    ] {
+        files[place].1 = text;
+        fixture.commit(name, &files);
+    }
+    fixture.configure(&format!(
+        "{layers}[health]\nrun = ['false']\nfailures = 1\non_failure = 'report'"
+    ));
+    fixture.run("sync --wait").expect(9);
+
+    let rows = || {
+        let status = fixture.printed(&["status"]);
+        Vec::from_iter(status.lines().filter(|row| row.starts_with("failed"))).join("\n")
+    };
+    let before = rows();
+    insta::assert_snapshot!(before, @r#"
+    failed    these commits were deployed together, and any of them can be the cause:
+    failed    <mounted short> "Edit": /conf/x
+    failed    <value short> "Edit": /a
+    failed    <deletion short> "Edit": /a/old
+    "#);
+    fixture.run("rollback 1").expect(0);
+    assert_eq!(rows(), before);
+}
+
+#[test]
+fn an_automatic_rollback_names_the_writes_that_it_overwrites() {
+    let fixture = Fixture::synced(&[GOOD, OTHER]);
+    let check = format!(
+        "{} set /crm owner=1 -z {}; exit 1",
+        env!("CARGO_BIN_EXE_treekeeper"),
+        fixture.connect()
+    );
+    let once = format!("[ -e ~/checked ] && exit 0; touch ~/checked; {check}");
+    fixture.configure(&format!(
+        "[health]\nrun = ['sh', '-c', {once:?}]\nevery = '200ms'\nfailures = 1\non_failure = 'rollback'"
+    ));
+    fixture.push_files(&[BAD, OTHER]);
+
+    let said = fixture.run("sync --wait").expect(9).stderr;
+    assert!(
+        said.contains("conflict: /crm was also changed in ZooKeeper"),
+        "{said}"
+    );
+    let status = fixture.run("status").stdout;
+    assert!(
+        status.contains("overwritten changes from outside git at /crm"),
+        "{status}"
+    );
 }

@@ -1,0 +1,294 @@
+//! The attribution of a failed deployment: which commit has changed which znode.
+//!
+//! A commit is named for a znode only if both its tree and those of its parents were read, and differ there.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use schemars::JsonSchema;
+use serde::{Deserialize, Serialize};
+use treekeeper_model::subjects::Subjects;
+use treekeeper_model::{DesiredTree, NAMED_BRIEF_MAX, Revision, ZnodePath, counted, printable};
+use treekeeper_sync::gate::{ChangeOrigin, UndoneChange, changed_znodes};
+
+/// The most commits whose znodes are stored, and the most znodes for each. Both keep the ledger small.
+const CHANGES_MAX: usize = 20;
+const ZNODES_MAX: usize = 10;
+/// The most commits that get a line of their own.
+const LINES_MAX: usize = 10;
+
+/// The commits behind a failure: those since the last good commit that have changed the cluster's tree.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct FailedChange {
+    /// The last good commit.
+    pub since: Revision,
+    /// The commit whose deployment has failed.
+    pub failed: Revision,
+    /// Oldest first; empty if git could not be read.
+    pub commits: Vec<Revision>,
+    /// How many further commits are not listed.
+    pub omitted: usize,
+    /// The subjects of the first commits.
+    pub subjects: Subjects,
+    /// The znodes that differ from the last good commit, by commit and oldest first; absent if they are unknown.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub changes: Option<Vec<CommitChange>>,
+    /// The commits that touch the cluster's files, but have errors or were not read in time.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub unread: Vec<Revision>,
+}
+
+/// One commit's part of a failed change.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
+pub struct CommitChange {
+    /// Null for the znodes that no listed commit accounts for.
+    pub commit: Option<Revision>,
+    /// The first of the znodes; empty if the commit has changed only ACL rules or ownership.
+    pub znodes: Vec<String>,
+    /// The number of all its znodes.
+    pub count: usize,
+}
+
+impl FailedChange {
+    /// Returns a change of which only the range is known.
+    pub fn unknown(since: &Revision, failed: &Revision) -> FailedChange {
+        FailedChange {
+            since: since.clone(),
+            failed: failed.clone(),
+            commits: Vec::new(),
+            omitted: 0,
+            subjects: Subjects::default(),
+            changes: None,
+            unread: Vec::new(),
+        }
+    }
+
+    /// Attributes the difference between two commits to the `candidates`, which are oldest first and have their
+    /// parents. `read` returns the tree of a commit. The result is `None` if it lacks one of the two.
+    pub fn attribute(
+        since: &Revision,
+        failed: &Revision,
+        candidates: &[(Revision, Vec<Revision>)],
+        mut read: impl FnMut(&Revision) -> Option<Arc<DesiredTree>>,
+    ) -> Option<FailedChange> {
+        let good_tree = read(since)?;
+        let failed_tree = read(failed)?;
+        let difference = changed_znodes(&good_tree, &failed_tree);
+        let has_other_rules = !have_same_rules(&good_tree, &failed_tree);
+
+        let mut change = FailedChange::unknown(since, failed);
+        let mut changes = Vec::new();
+        let mut unexplained = difference.clone();
+        for (commit, parents) in candidates {
+            let parents: Option<Vec<_>> = parents.iter().map(&mut read).collect();
+            let Some((parents, tree)) = parents.zip(read(commit)) else {
+                change.unread.push(commit.clone());
+                continue;
+            };
+
+            // A merge has made a change itself only where it differs from every parent.
+            let of_parents = parents.iter().map(|parent| changed_znodes(parent, &tree));
+            let own = of_parents.reduce(|one, other| &one & &other).unwrap_or_default();
+            let changes_rules = parents.iter().all(|parent| !have_same_rules(parent, &tree));
+            if own.is_empty() && !changes_rules {
+                continue;
+            }
+            change.commits.push(commit.clone());
+
+            // A later commit may have undone this one.
+            let lasting = &own & &difference;
+            if (!lasting.is_empty() || (changes_rules && has_other_rules)) && changes.len() < CHANGES_MAX {
+                unexplained.retain(|path| !lasting.contains(path));
+                changes.push(CommitChange::new(Some(commit), &lasting));
+            }
+        }
+
+        if !unexplained.is_empty() {
+            changes.push(CommitChange::new(None, &unexplained));
+        }
+        change.changes = Some(changes);
+        Some(change)
+    }
+
+    /// Returns the commits that the lines name.
+    pub fn named_commits(&self) -> impl Iterator<Item = &Revision> {
+        let changes = self.changes.iter().flatten();
+        changes.filter_map(|change| change.commit.as_ref())
+    }
+
+    /// Returns the commit that has made the whole change, if there is one.
+    pub fn only_commit(&self) -> Option<&Revision> {
+        match self.changes.as_deref()? {
+            [only] => only.commit.as_ref(),
+            _ => None,
+        }
+    }
+
+    /// Returns a line for each commit with its znodes; safe to print.
+    pub fn lines(&self) -> Vec<String> {
+        self.first_lines(LINES_MAX)
+    }
+
+    /// Joins the first lines, unless the failed commit alone has made the change; safe to print.
+    pub fn origin(&self) -> Option<String> {
+        let is_own = |change: &CommitChange| change.commit.as_ref() == Some(&self.failed);
+        if self.changes.as_ref()?.iter().all(is_own) {
+            return None;
+        }
+        Some(self.first_lines(NAMED_BRIEF_MAX).join("; "))
+    }
+
+    /// Returns the end of a sentence about the failure, which is empty if there is no [`FailedChange::origin`].
+    pub fn clause(&self) -> String {
+        self.origin()
+            .map(|origin| format!("; the change comes from {origin}"))
+            .unwrap_or_default()
+    }
+
+    /// Returns the change as the gate compares it, beginning after `since`.
+    pub(super) fn undone(&self, since: &Revision) -> UndoneChange {
+        let origin = |change: &CommitChange| ChangeOrigin {
+            name: self.name_of(change),
+            znodes: change.znodes.clone(),
+            is_partial: change.count > change.znodes.len(),
+        };
+        UndoneChange {
+            since: since.clone(),
+            failed: self.failed.clone(),
+            origins: self.changes.iter().flatten().map(origin).collect(),
+        }
+    }
+
+    /// Keeps only the first commits. If that drops some znodes, they become unknown.
+    pub(super) fn truncate(&mut self, commits_max: usize) {
+        self.omitted += self.commits.len().saturating_sub(commits_max);
+        self.commits.truncate(commits_max);
+        self.unread.truncate(commits_max);
+        self.changes.take_if(|changes| changes.len() > commits_max);
+    }
+
+    fn first_lines(&self, lines_max: usize) -> Vec<String> {
+        let Some(changes) = &self.changes else {
+            return vec![format!("the commits {}, which could not be read", self.range())];
+        };
+        if changes.is_empty() {
+            return vec![format!(
+                "the deployment of {:.12}, which changed no znode",
+                self.failed
+            )];
+        }
+
+        let line = |change| format!("{}: {}", self.name_of(change), change.listed_znodes());
+        let mut lines: Vec<String> = changes.iter().take(lines_max).map(line).collect();
+        if changes.len() > lines_max {
+            lines.push(format!("further commits in {}", self.range()));
+        }
+        lines
+    }
+
+    fn name_of(&self, change: &CommitChange) -> String {
+        match &change.commit {
+            Some(commit) => self.subjects.name(commit.as_str()),
+            None => format!("unidentified commits in {}", self.range()),
+        }
+    }
+
+    fn range(&self) -> String {
+        format!("{:.12}..{:.12}", self.since, self.failed)
+    }
+}
+
+impl CommitChange {
+    fn new(commit: Option<&Revision>, znodes: &BTreeSet<ZnodePath>) -> CommitChange {
+        let first = znodes.iter().take(ZNODES_MAX);
+        CommitChange {
+            commit: commit.cloned(),
+            znodes: first.map(|path| path.as_str().to_owned()).collect(),
+            count: znodes.len(),
+        }
+    }
+
+    fn listed_znodes(&self) -> String {
+        let named = &self.znodes[..self.znodes.len().min(NAMED_BRIEF_MAX)];
+        let text = match self.count.saturating_sub(named.len()) {
+            _ if named.is_empty() => "ACL rules or ownership".to_owned(),
+            0 => named.join(", "),
+            more => format!("{} and {}", named.join(", "), counted(more, "more znode")),
+        };
+        printable(&text).into_owned()
+    }
+}
+
+fn have_same_rules(one: &DesiredTree, other: &DesiredTree) -> bool {
+    one.acl_rules == other.acl_rules && one.ownership == other.ownership
+}
+
+#[cfg(test)]
+mod tests {
+    use treekeeper_sources::layer::{self, Rules};
+    use treekeeper_sources::treefile::SourceFile;
+
+    use super::*;
+
+    fn commit(number: usize) -> Revision {
+        Revision::parse(&number.to_string().repeat(40)).unwrap()
+    }
+
+    /// Returns the lines for commits that are numbered from 0, each with its tree file and its parents.
+    fn lines(history: &[(&str, &[usize])]) -> String {
+        let read = |id: &Revision| {
+            let (text, _) = history[id.as_str()[..1].parse::<usize>().unwrap()];
+            let file = SourceFile {
+                name: "app.zk".to_owned(),
+                bytes: text.into(),
+            };
+            layer::evaluate(vec![file], &Rules::default()).ok().map(Arc::new)
+        };
+        let with_parents = |number: usize| {
+            (
+                commit(number),
+                history[number].1.iter().copied().map(commit).collect(),
+            )
+        };
+        let candidates: Vec<_> = (1..history.len()).map(with_parents).collect();
+
+        let change = FailedChange::attribute(&commit(0), &commit(history.len() - 1), &candidates, read);
+        change.unwrap().lines().join("\n")
+    }
+
+    #[test]
+    fn each_commit_is_named_with_its_own_znodes() {
+        let history: [(_, &[_]); 4] = [
+            ("/a\n/b\n", &[]),
+            ("/a\n  n = 1\n/b\n", &[0]),
+            ("# A comment\n/b\n/a\n  n=1\n", &[1]),
+            ("/a\n  n = 1\n/c\n/d\n/e\n/f\n", &[2]),
+        ];
+        insta::assert_snapshot!(lines(&history), @r"
+        111111111111: /a
+        333333333333: /b, /c, /d and 2 more znodes
+        ");
+    }
+
+    #[test]
+    fn a_reverted_commit_and_a_clean_merge_are_not_named() {
+        let history: [(_, &[_]); 5] = [
+            ("/a\n", &[]),
+            ("/a\n  n = 1\n", &[0]),
+            ("/a\n", &[1]),
+            ("/a\n/b\n", &[0]),
+            ("/a\n/b\n", &[2, 3]),
+        ];
+        insta::assert_snapshot!(lines(&history), @"333333333333: /b");
+    }
+
+    #[test]
+    fn a_commit_after_an_unreadable_one_is_not_blamed_for_it() {
+        let history: [(_, &[_]); 3] = [
+            ("/a\n", &[]),
+            ("/a\n  n = 1\n/b\n  n =\n", &[0]),
+            ("/a\n  n = 1\n", &[1]),
+        ];
+        insta::assert_snapshot!(lines(&history), @"unidentified commits in 000000000000..222222222222: /a");
+    }
+}

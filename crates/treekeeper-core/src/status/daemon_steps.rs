@@ -1,0 +1,83 @@
+//! The changes to the next steps of a cluster whose daemon is not known to run.
+
+use treekeeper_model::Revision;
+use treekeeper_sync::action::{Action, Deployer, Overrides, Step, StepAction, StepKind, Subject};
+use treekeeper_sync::remedies::SyncCommand;
+
+use super::condition::{Condition, Kind, NoDaemon};
+use crate::observation::DaemonPresence;
+use crate::promotion::Wait;
+
+/// The holds under which a daemon deploys nothing.
+const HOLDS: [Kind; 5] = [
+    Kind::Stopped,
+    Kind::StopDue,
+    Kind::Pinned,
+    Kind::HostsPaused,
+    Kind::SyncsPaused,
+];
+
+/// Returns the sync of the deployed commit, which does the work that no daemon will do; `None` if one may run.
+pub(super) fn continuation(daemon: &NoDaemon, text: &str) -> Option<Step> {
+    if daemon.presence == DaemonPresence::Unknown {
+        return None;
+    }
+    let sync = SyncCommand::new(Deployer::Sync, daemon.commit.as_ref()?, Overrides::default());
+    Some(Step {
+        waits: true,
+        ..sync.step(StepKind::Act, text)
+    })
+}
+
+/// Makes each sync wait for its verdict, and puts the start of a dead daemon in the place of its work.
+pub(super) fn adapt(steps: &mut Vec<Step>, daemon: &NoDaemon, conditions: &[Condition]) {
+    for step in steps.iter_mut() {
+        step.waits |= daemon.has_health_check
+            && matches!(step.run(), Some(Action::Sync(sync)) if !sync.overrides.repair);
+    }
+
+    if daemon.presence == DaemonPresence::Down
+        && let Some(place) = steps
+            .iter()
+            .position(|step| awaits_daemon(step) || is_plain_sync(step))
+    {
+        steps.insert(place, start(conditions));
+        steps.retain(|step| !awaits_daemon(step));
+        for step in steps.iter_mut().filter(|step| is_plain_sync(step)) {
+            step.text.insert_str(0, "or ");
+        }
+    }
+}
+
+/// Returns whether a step waits for anything but the hosts, the lock or git.
+fn awaits_daemon(step: &Step) -> bool {
+    use Subject::{Fetch, Hosts, Lock};
+    step.kind == StepKind::Wait && !matches!(step.action, Some(StepAction::Show(Hosts | Lock | Fetch)))
+}
+
+fn is_plain_sync(step: &Step) -> bool {
+    step.kind == StepKind::Act && step.consequences.is_empty() && matches!(step.run(), Some(Action::Sync(_)))
+}
+
+fn start(conditions: &[Condition]) -> Step {
+    let is_held = conditions
+        .iter()
+        .any(|condition| HOLDS.contains(&condition.kind()));
+    match conditions.iter().find_map(coming_commit) {
+        Some((text, commit)) if !is_held => Step::new(StepKind::Decide, text).of(commit),
+        _ => Step::new(StepKind::Decide, "start the daemon"),
+    }
+}
+
+/// Returns the commit that a daemon would deploy, with the words that lead to it.
+fn coming_commit(condition: &Condition) -> Option<(&'static str, &Revision)> {
+    const DUE: &str = "start the daemon, whose next sync deploys the newest commit, currently";
+    const GATED: &str = "start the daemon, which waits for the gates and then deploys";
+    match condition {
+        Condition::Behind(next) => Some((DUE, next.commit.as_ref()?)),
+        Condition::Released(commit) => Some((DUE, commit)),
+        Condition::Withheld(next) | Condition::BlockedByHosts(next) => Some((GATED, next.commit.as_ref()?)),
+        Condition::HeldBack(held) if !matches!(held.wait, Wait::Rejected(_)) => Some((GATED, &held.commit)),
+        _ => None,
+    }
+}

@@ -1,0 +1,83 @@
+//! Every screen says when the daemon is down, until it is started again or retired.
+
+use insta::assert_snapshot;
+use serde_json::Value;
+use treekeeper_testkit::waiting::wait;
+use treekeeper_zookeeper::{Acl, Permissions};
+
+use crate::support::fixture::Fixture;
+use crate::support::other_client;
+
+fn status(fixture: &Fixture) -> Value {
+    serde_json::from_str(&fixture.run("status --json --exit-code").expect(0).stdout).unwrap()
+}
+
+/// Returns a synced cluster whose daemon has ended.
+fn with_dead_daemon() -> Fixture {
+    let mut fixture = Fixture::for_daemon();
+    fixture.run("sync").expect(0);
+    assert_eq!(status(&fixture)["daemon"], "none");
+
+    fixture.start_daemon(&[]);
+    wait("the election", || status(&fixture)["daemon"] == "running");
+    fixture.run("serve --retire").expect(3);
+    fixture.stop_daemon();
+    fixture
+}
+
+#[test]
+fn a_dead_daemon_is_reported_until_it_is_retired() {
+    let fixture = with_dead_daemon();
+    assert_eq!(status(&fixture)["word"], "ok");
+    let screens = || {
+        ["status", "fleet", "doctor"].map(|screen| {
+            fixture
+                .both(&fixture.run(screen).expect(0))
+                .contains("no daemon is running")
+        })
+    };
+    assert_eq!(screens(), [true; 3]);
+
+    fixture.run("serve --retire").expect(0);
+    assert_eq!(screens(), [false; 3]);
+}
+
+#[test]
+fn the_start_of_a_dead_daemon_names_the_commit_that_it_deploys() {
+    let mut fixture = with_dead_daemon();
+    fixture.treekeeper = fixture
+        .treekeeper
+        .with_environment("TREEKEEPER_HEALTH_RUN", "['true']");
+    fixture.commit_value("next");
+
+    let status = fixture.printed(&["status", "--fetch"]);
+    let rows = status
+        .lines()
+        .filter(|row| row.starts_with("next") || row.starts_with("daemon"));
+    assert_snapshot!(Vec::from_iter(rows).join("\n"), @r#"
+    daemon    no daemon is running, so nothing is deployed, checked or rolled back automatically; start it, or if it is gone for good, run `treekeeper serve --retire --config HOME/treekeeper.toml`
+    next      start the daemon, whose next sync deploys the newest commit, currently <next short> "Edit"
+    next      or deploy the newest commit: `treekeeper sync --wait --config HOME/treekeeper.toml`
+    "#);
+}
+
+#[test]
+fn an_unreadable_election_is_unknown() {
+    let fixture = with_dead_daemon();
+    let closed = [Acl::new(Permissions::ADMIN, "world", "anyone")];
+    other_client::wait(
+        fixture
+            .session()
+            .client()
+            .set_acl("/treekeeper/leader", &closed, -1),
+    )
+    .unwrap();
+
+    assert_eq!(status(&fixture)["daemon"], "unknown");
+    assert!(
+        fixture
+            .run("status")
+            .stdout
+            .contains("it is unknown whether a daemon is running")
+    );
+}

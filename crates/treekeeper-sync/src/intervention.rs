@@ -9,7 +9,6 @@ mod decide;
 
 use std::time::Duration;
 
-use decide::Decision;
 use jiff::Timestamp;
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy, Pin, StateNode};
 use treekeeper_model::code::Code;
@@ -17,6 +16,7 @@ use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_model::{ClusterVersion, Observed, RecordFault, Revision, Value, ZnodePath, printable};
 
 use crate::operation::{Depth, Failure, Op, OpFault};
+use decide::Decision;
 
 /// The maximum number of attempts when other clients write at the same time, or connections break.
 pub const TRIES_MAX: usize = 5;
@@ -135,6 +135,8 @@ pub enum Ending {
         pin: Option<(Pin, Box<ClusterReading>)>,
         /// The commit that was rolled back, if it stays out without the pin. The caller adds it from the ledger.
         rejected: Option<Revision>,
+        /// Whether automatic syncs are paused. The caller adds it too.
+        is_paused: bool,
     },
     /// The cluster's state does not allow the intervention.
     Refused(Refusal),

@@ -7,8 +7,7 @@ use treekeeper_core::controller::Mirrored;
 use treekeeper_core::status::GitFailure;
 use treekeeper_model::{DesiredTree, Ownership, Revision, ZnodePath};
 use treekeeper_sources::layer::{DeclaredMount, Rules, Vault};
-use treekeeper_sources::treefile::named_files;
-use treekeeper_sources::treefile::{Diagnostic, SourceFile};
+use treekeeper_sources::treefile::{Diagnostic, SourceFile, named_files};
 use treekeeper_sync::gate::Relation;
 use treekeeper_sync::operation::{Evaluation, Failure, Fetched, KnownCommits, ValidFiles};
 

@@ -9,8 +9,7 @@ use strum::Display;
 use treekeeper_model::code::Code;
 use treekeeper_model::{Phrase, listed, phrase, shell_word};
 
-use super::complaint::fetch_hint;
-use super::complaint::{MOVE_MIRROR, UNKNOWN_FIX, is_outage};
+use super::complaint::{MOVE_MIRROR, UNKNOWN_FIX, fetch_hint, is_outage};
 use super::text::escape;
 
 /// The kind of an entry in a git tree or a directory.

@@ -9,8 +9,7 @@ use std::time::{Duration, Instant};
 use treekeeper_core::status::GitFailure;
 use treekeeper_model::Revision;
 
-use super::complaint::UNKNOWN_FIX;
-use super::complaint::{is_disk_full, is_object_error, is_permanent, was_cut_off};
+use super::complaint::{UNKNOWN_FIX, is_disk_full, is_object_error, is_permanent, was_cut_off};
 use super::error::{GitError, Limit};
 use super::mirror::{LIST_BYTES_MAX, Mirror};
 use super::options::GitOptions;

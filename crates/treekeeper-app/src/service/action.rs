@@ -6,7 +6,6 @@ use std::time::Duration;
 use tokio_util::sync::CancellationToken;
 use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::controller::steps::drop_owed;
-use treekeeper_core::controller::store::ledger;
 use treekeeper_core::controller::store::records;
 use treekeeper_core::controller::{self, Runtime, rollback};
 use treekeeper_core::outcome::exit::Exit;
@@ -478,13 +477,21 @@ impl ClusterService {
         if let Ending::Unpinned {
             pin: Some(_),
             rejected,
+            is_paused,
         } = &mut ending
-        {
-            let read = run
+            && let Some(Ok(records)) = run
                 .cancel
-                .run_until_cancelled(ledger::read(run.connection.session()))
-                .await;
-            *rejected = read.and_then(|read| read.ok()?.0.kept_out().cloned());
+                .run_until_cancelled(records::read(run.connection.session()))
+                .await
+        {
+            let ledger = records.ledger.known().ok().and_then(Option::as_deref);
+            *rejected = ledger.and_then(|ledger| ledger.kept_out().cloned());
+            let mut pauses = records
+                .pauses
+                .partial()
+                .into_iter()
+                .flat_map(|pauses| pauses.lasting(Timestamp::now()));
+            *is_paused = pauses.any(|pause| matches!(pause.hold, Hold::Sync { .. }));
         }
 
         // The ledger may know that the resumed version has failed.

@@ -19,8 +19,7 @@ use treekeeper_model::{OnDrift, Ownership, Revision, ZnodePath, json_object};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::Recurrence;
 use treekeeper_sync::intervention::{Command, Ending};
-use treekeeper_sync::operation::Failure;
-use treekeeper_sync::operation::{Depth, Event, Outcome, Receipt, Restore};
+use treekeeper_sync::operation::{Depth, Event, Failure, Outcome, Receipt, Restore};
 use treekeeper_sync::solr::CatchUp;
 
 use super::{ClusterService, Detail, FleetGates, Run, blocking};

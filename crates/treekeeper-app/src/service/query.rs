@@ -16,8 +16,7 @@ use treekeeper_sync::operation::{Failure, Mode, Outcome, Receipt};
 use treekeeper_sync::remedies::Command;
 
 use super::answer::{Answer, StatusAnswer};
-use super::observe::Fetch;
-use super::observe::REPEATS_MAX;
+use super::observe::{Fetch, REPEATS_MAX};
 use super::{ClusterService, Run, blocking, unless};
 use crate::deploy::{restore, sync};
 use crate::engine::{self, Updates};

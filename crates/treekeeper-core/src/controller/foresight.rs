@@ -14,8 +14,7 @@ use super::runtime::Runtime;
 use super::service::{Run, Service, Task};
 use crate::admission::{SyncRequest, Trigger};
 use crate::promotion::FailedChange;
-use crate::status::StatusInputs;
-use crate::status::{Attempt, ClusterStatus, RollbackPlan};
+use crate::status::{Attempt, ClusterStatus, RollbackPlan, StatusInputs};
 
 /// How long a plan may delay an answer for the sake of its next steps.
 pub const PLAN_MAX: Duration = Duration::from_secs(5);

@@ -13,8 +13,7 @@ use treekeeper_model::{OnDrift, Revision, ZnodePath};
 use treekeeper_sync::action::ActionRequest;
 use treekeeper_sync::gate::{Automatic, Recurrence};
 use treekeeper_sync::intervention;
-use treekeeper_sync::operation::Failure;
-use treekeeper_sync::operation::{Event, Receipt, Restore};
+use treekeeper_sync::operation::{Event, Failure, Receipt, Restore};
 use treekeeper_sync::plan::DriftFingerprint;
 use treekeeper_sync::solr::{CatchUp, ReloadResults};
 

@@ -1,7 +1,6 @@
 //! Failed changes: the commits that made them, and the rule that keeps them out after a rollback.
 
-use treekeeper_model::NAMED_BRIEF_MAX;
-use treekeeper_model::Revision;
+use treekeeper_model::{NAMED_BRIEF_MAX, Revision};
 use treekeeper_sync::gate::UndoneChange;
 
 use super::attribution::FailedChange;

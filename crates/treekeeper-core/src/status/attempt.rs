@@ -1,8 +1,7 @@
 //! The facts about a sync or a rollback that was tried or planned, without its plan.
 
-use treekeeper_model::AllowKind;
-use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
+use treekeeper_model::{AllowKind, Revision};
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 use treekeeper_sync::plan::{Origin, OrphanReason};

@@ -12,8 +12,7 @@ use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 use treekeeper_sync::plan::Counts;
 
 use super::attempt::Attempt;
-use super::inputs::GitFailure;
-use super::inputs::HeldBack;
+use super::inputs::{GitFailure, HeldBack};
 use crate::observation::DaemonPresence;
 use crate::promotion::{FailedChange, Verdict, Wait};
 use crate::status::drift::{Drift, UnknownDrift};

@@ -13,8 +13,7 @@ use treekeeper_sync::operation::Timestamp;
 
 use super::attempt::Attempt;
 use crate::observation::ReadingWithRecords;
-use crate::promotion::Comparison;
-use crate::promotion::{ClusterDecision, FailedChange, StageEvents, SyncTarget, Wait};
+use crate::promotion::{ClusterDecision, Comparison, FailedChange, StageEvents, SyncTarget, Wait};
 use crate::status::reading::ReadingWithDrift;
 
 /// The last [`ReadingWithDrift`], with the facts from git, the stage and the daemon.

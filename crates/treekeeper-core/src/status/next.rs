@@ -16,11 +16,9 @@ use treekeeper_sync::remedies::safe_steps::{self, push_fix, safe_steps};
 use treekeeper_sync::remedies::{Command, SyncCommand, consequence, overrides_of};
 
 use super::attempt::Attempt;
-use super::condition::NoDaemon;
-use super::condition::{Cause, Condition, FailedTree, Kind, NextCommit};
-use super::host_steps;
+use super::condition::{Cause, Condition, FailedTree, Kind, NextCommit, NoDaemon};
 use super::inputs::HeldBack;
-use super::{GitFailure, daemon_steps};
+use super::{GitFailure, daemon_steps, host_steps};
 use crate::promotion::{Rejection, Verdict, Wait};
 use crate::status::drift::UnknownDrift;
 
@@ -312,7 +310,7 @@ impl Situation<'_> {
             return Some(safe_steps::retry(Decide, text, failed, None));
         }
         if self.may_have_fix() {
-            self.review_of_fix(failed)
+            self.review_of_fix()
         } else {
             Some(push_fix())
         }
@@ -433,17 +431,11 @@ impl Situation<'_> {
     }
 
     /// Returns the review of a commit that a hold keeps back after a rollback. It may only add to the failed change.
-    fn review_of_fix(&self, failed: &Revision) -> Option<Step> {
+    fn review_of_fix(&self) -> Option<Step> {
         let is_held = [Kind::Stopped, Kind::Pinned, Kind::HostsPaused, Kind::SyncsPaused]
             .into_iter()
             .any(|kind| self.has(kind));
-        (is_held && !self.has(Kind::Refused) && !self.has(Kind::Reverted)).then(|| {
-            Step::inspect(
-                "check the next sync, and first push a revert if it brings back the change of",
-                Subject::Plan,
-            )
-            .of(failed)
-        })
+        (is_held && !self.has(Kind::Refused) && !self.has(Kind::Reverted)).then(check_for_relapse)
     }
 
     /// Returns the review of the next sync, while a restore of ZooKeeper keeps automatic syncs paused.
@@ -459,22 +451,19 @@ impl Situation<'_> {
 
     /// Returns what must come before the end of a hold, because that lets the newest commit in.
     fn before_lifting(&self) -> Option<Step> {
-        let rolled_back = self.conditions.iter().find_map(|condition| match condition {
-            Condition::RolledBack(verdict) => Some(&verdict.commit),
-            _ => None,
-        });
         if self.has(Kind::HostsAtFault) {
             return None;
         }
-        match (rolled_back, self.may_have_fix()) {
-            (Some(failed), true) => self.review_of_fix(failed),
-            _ if !self.has(Kind::Pinned) => None,
-            (_, true) if self.has(Kind::Reverted) => None,
-            (_, true) => Some(Step::inspect(
-                "check the next sync, and first push a revert if it brings back what was rolled back",
-                Subject::Plan,
-            )),
-            (_, false) => self.has(Kind::HeldBack).then(push_fix),
+        if self.has(Kind::RolledBack) && self.may_have_fix() {
+            return self.review_of_fix();
+        }
+        if !self.has(Kind::Pinned) {
+            return None;
+        }
+        if self.may_have_fix() {
+            (!self.has(Kind::Reverted)).then(check_for_relapse)
+        } else {
+            self.has(Kind::HeldBack).then(push_fix)
         }
     }
 
@@ -851,6 +840,15 @@ impl Situation<'_> {
 /// Returns the sync of the newest commit. It passes every gate, and naming the commit would need a higher role.
 fn plain_sync(text: &str) -> Step {
     Step::new(Act, text).running(Action::Sync(SyncBody::default()))
+}
+
+/// Returns the review of a commit that may still have a failed change. It names no commit, because any commit of the
+/// failed push can be the cause; the plan names those whose znodes return.
+fn check_for_relapse() -> Step {
+    Step::inspect(
+        "check the next sync, and first push a revert if it brings back what was rolled back",
+        Subject::Plan,
+    )
 }
 
 /// Returns the steps after a rollback that has not made the cluster healthy.

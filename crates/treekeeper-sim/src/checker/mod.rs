@@ -394,7 +394,7 @@ impl Checker {
             self.note_leader();
         }
         if is_about(HOSTS) {
-            self.note_released_hosts();
+            self.note_released_hosts(transaction);
             self.note_convergence();
         }
         if is_about(HOSTS) || is_about(STATE) {

@@ -4,9 +4,11 @@
 
 use std::collections::BTreeSet;
 
+use serde_json::Value;
+
 use super::mirror::{Mirror, Moment};
 use super::record::{Record, Undone};
-use super::{Checker, Granted, QUEUES};
+use super::{Checker, Granted, HOSTS, QUEUES};
 
 /// What the checker knew when a backup was taken.
 #[derive(Debug)]
@@ -46,7 +48,8 @@ impl Checker {
 
     /// Goes back, as the servers do now.
     pub fn restore(&mut self, past: &Past) {
-        self.rollouts.restore(past.named.clone());
+        let version = past.mirror.property(HOSTS, "version").and_then(Value::as_str);
+        self.rollouts.restore(version.map(str::to_owned));
         self.mirror.restore(&past.mirror);
         self.times.push(self.now);
         self.managed.clone_from(&past.managed);

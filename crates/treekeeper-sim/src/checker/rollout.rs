@@ -1,8 +1,7 @@
 //! The invariants of agents, A1 to A4 of docs/internals/testing.md: who may deploy when, and what a deploying host
 //! reports.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use memkeeper::database::{Applied, Transaction};
 use serde_json::Value;
@@ -128,8 +127,9 @@ impl Checker {
         restore.is_some_and(|restore| !restore.released.contains(name)) && self.reports_holding(name)
     }
 
-    /// Ends the exemption of each host that runs a version which was chosen after the restore.
-    pub(super) fn note_released_hosts(&mut self) {
+    /// Ends the exemption of each host that reports a version which was chosen after the restore. Only its own write
+    /// counts, because the copy has old nodes of hosts.
+    pub(super) fn note_released_hosts(&mut self, transaction: &Transaction) {
         let Some(restore) = &self.rollouts.last_restore else {
             return;
         };
@@ -141,7 +141,8 @@ impl Checker {
             return;
         }
 
-        let hosts = self.mirror.children(HOSTS).map(|(name, _)| name);
+        let written = transaction.changes.iter().map(path_of);
+        let hosts = written.filter_map(|path| path.strip_prefix(HOSTS)?.strip_prefix('/'));
         let released: Vec<String> = hosts
             .filter(|name| {
                 self.version_run(&format!("{HOSTS}/{name}")) == version && !self.reports_holding(name)

@@ -5,9 +5,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use treekeeper_model::{
-    DesiredTree, NAMED_BRIEF_MAX, NAMED_MAX, Revision, Share, ZnodePath, listed, printable,
+    DesiredTree, NAMED_BRIEF_MAX, NAMED_MAX, Revision, Share, Text, Value, ZnodePath, decode, listed,
+    printable, write_json,
 };
-use treekeeper_model::{Text, Value, decode, write_json};
 
 use crate::solr::layout::{CONFIG_FILE, configset_of};
 

@@ -306,6 +306,7 @@ fn unpin(cluster: &ClusterReading) -> Decision {
         return Decision::End(Ending::Unpinned {
             pin: None,
             rejected: None,
+            is_paused: false,
         });
     };
     state.pinned = None;
@@ -318,6 +319,7 @@ fn unpin(cluster: &ClusterReading) -> Decision {
     let ending = Ending::Unpinned {
         pin: Some((pin, Box::new(cluster.clone()))),
         rejected: None,
+        is_paused: false,
     };
     write(cluster, None, Some(state), ending)
 }

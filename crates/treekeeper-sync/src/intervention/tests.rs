@@ -151,7 +151,7 @@ fn ending(ending: &Ending) -> String {
         Ending::Held { wanted, tree_at } => format!("held, wanted {}, tree at {tree_at:.12}", wanted.short()),
         Ending::Paused => "paused".to_owned(),
         Ending::Repinned => "pinned again".to_owned(),
-        Ending::Unpinned { rejected: _, pin } => {
+        Ending::Unpinned { pin, .. } => {
             format!("unpinned, was {:?}", pin.as_ref().map(|(pin, _)| &pin.by))
         }
         Ending::Refused(refusal) => {

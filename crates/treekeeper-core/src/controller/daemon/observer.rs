@@ -14,8 +14,7 @@ use treekeeper_sync::operation::Timestamp;
 use treekeeper_sync::reconciler::Work;
 
 use super::process::{CancelOf, ConnectionOf, Process, RuntimeOf, WatchesOf};
-use super::publisher::Reader;
-use super::publisher::{PublicationId, StatusPublisher};
+use super::publisher::{PublicationId, Reader, StatusPublisher};
 use super::refresh::Refreshes;
 use crate::controller::connection::{Connection, WatchedChanges, Watches};
 use crate::controller::membership::Membership;

@@ -7,8 +7,7 @@ use futures_util::{FutureExt, StreamExt};
 use treekeeper_model::Revision;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_sync::exchange::agent::first;
-use treekeeper_sync::operation::Failure;
-use treekeeper_sync::operation::{self, Mode, Outcome, Receipt};
+use treekeeper_sync::operation::{self, Failure, Mode, Outcome, Receipt};
 use treekeeper_sync::reconciler::{Ending, Event, Moment};
 use treekeeper_sync::remedies::Command;
 

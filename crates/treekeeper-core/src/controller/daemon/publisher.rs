@@ -15,8 +15,7 @@ use crate::controller::runtime::Runtime;
 use crate::controller::service::Service;
 use crate::controller::signal::Signal;
 use crate::promotion::{ClusterBlocker, ClusterHealth};
-use crate::status::ReadOrder;
-use crate::status::StatusInputs;
+use crate::status::{ReadOrder, StatusInputs};
 
 /// The codes of blockers that the fleet view shows in another way, or that clear by themselves.
 const NOT_BLOCKING: [Code; 6] = [

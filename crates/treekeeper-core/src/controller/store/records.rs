@@ -12,8 +12,7 @@ use treekeeper_sync::reconciler::HEALS_PATH;
 use treekeeper_sync::reconciler::election::LEADER_PATH;
 
 use crate::controller::connection::ClusterClient;
-use crate::observation::DaemonPresence;
-use crate::observation::Records;
+use crate::observation::{DaemonPresence, Records};
 use crate::problem::Problem;
 use crate::promotion::{LEDGER_PATH, Ledger};
 

@@ -2,10 +2,9 @@
 
 use schemars::JsonSchema;
 use serde::Serialize;
-use treekeeper_model::Allowed;
-use treekeeper_model::Revision;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Remedy, Retry};
+use treekeeper_model::{Allowed, Revision};
 use treekeeper_sync::action::Step;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Backup, LockHeld, Outcome, Receipt, Restricted, Stale};
@@ -15,6 +14,7 @@ use treekeeper_sync::reconciler;
 use super::check::ServerCheck;
 use super::follow_up;
 use crate::outcome::blockers::{Reason, reasons, reasons_with_hosts_counted};
+
 pub use crate::report::cluster::backup::backup;
 use treekeeper_sync::remedies::{Command, sentence};
 use treekeeper_sync::solr::{NeededReload, SchemaFinding};

@@ -3,9 +3,9 @@
 use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy, Host, Phase};
-use treekeeper_model::short_version;
 use treekeeper_model::{
     ClusterVersion, CommandLine, NAMED_MAX, Phrase, RecordFault, Revision, counted, listed, phrase,
+    short_version,
 };
 use treekeeper_sync::intervention::{Ending, Refusal};
 use treekeeper_sync::operation::Failure;
@@ -142,9 +142,13 @@ pub fn lines(ending: &Ending) -> Vec<Line> {
         Ending::Unpinned {
             pin: Some((pin, cluster)),
             rejected,
+            is_paused,
         } => vec![
             Line::Text(format!("Unpinned: it was pinned {}.", pin.reported())),
-            Line::Note(after_unpin(cluster, rejected.as_ref())),
+            Line::Note(
+                hold_after_unpin(cluster, *is_paused)
+                    .unwrap_or_else(|| after_unpin(cluster, rejected.as_ref())),
+            ),
         ],
         // The caller reports these as errors.
         Ending::Refused(_) | Ending::Failed(_) | Ending::Unknown(_) => Vec::new(),
@@ -204,6 +208,16 @@ fn resumed(version: &ClusterVersion, is_incomplete: bool, has_hosts: bool) -> St
     }
 }
 
+/// Describes the stop or the pause that still keeps commits out after the removal of a pin.
+fn hold_after_unpin(cluster: &ClusterReading, is_paused: bool) -> Option<Phrase> {
+    if cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Stop) {
+        return Some(
+            "The cluster is still stopped; once it is resumed, syncs follow the branch again.".into(),
+        );
+    }
+    is_paused.then(|| "Automatic syncs are still paused; `treekeeper status` shows the next step.".into())
+}
+
 /// Describes the consequences of removing a pin.
 fn after_unpin(cluster: &ClusterReading, rejected: Option<&Revision>) -> Phrase {
     if let Some(commit) = rejected {
@@ -213,9 +227,6 @@ fn after_unpin(cluster: &ClusterReading, rejected: Option<&Revision>) -> Phrase 
             commit,
             commit
         );
-    }
-    if cluster.hosts_node.is_some() && cluster.version() == Ok(ClusterVersion::Stop) {
-        return "The cluster is still stopped; once it is resumed, syncs follow the branch again.".into();
     }
     match cluster.state.state() {
         Some(state) if cluster.state.is_applying() => format!(

@@ -9,6 +9,7 @@ use treekeeper_model::subjects::Subjects;
 use treekeeper_model::{
     NAMED_BRIEF_MAX, Phrase, Revision, counted, listed, phrase, printable, short_version,
 };
+use treekeeper_sync::action::Action;
 
 use crate::observation::DaemonPresence;
 use crate::outcome::exit::Exit;
@@ -416,6 +417,12 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Member
     };
 
     let rejected = (0..=stage).find_map(|stage| facts.rejection(stage, tip));
+    let needs_retry = |(_, status): &MemberStatus| {
+        matches!(
+            status.steps().first().and_then(|step| step.run()),
+            Some(Action::Retry(_))
+        )
+    };
     match (
         waiting_for(clusters.iter().filter(is_open)),
         &decision.unapproved,
@@ -425,6 +432,9 @@ fn sentence(facts: &Facts, stage: usize, decision: &Decision, clusters: &[Member
         (Some(open), ..) => format!("Waiting for {open}"),
         (_, Some(commit), _) => format!("Waiting for an approval of {commit:.12}"),
         _ if decision.commit.as_ref() == Some(tip) => format!("Up to date at {tip:.12}"),
+        (_, _, Some(rejection)) if clusters.iter().any(needs_retry) => {
+            format!("Waiting for a retry: {tip:.12} {rejection}")
+        }
         (_, _, Some(rejection)) => format!("Waiting for a new commit: {tip:.12} {rejection}"),
         _ => match stage.checked_sub(1) {
             Some(before) => format!(

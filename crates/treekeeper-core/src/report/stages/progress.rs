@@ -343,8 +343,20 @@ fn without_verdict(
         return of_unavailable(cause);
     }
 
+    // A newer commit has taken its place even if it has failed and was rolled back.
+    let mut judged = member
+        .health
+        .ledger
+        .verdicts
+        .iter()
+        .map(|verdict| &verdict.commit);
+    let newer = member.current().filter(is_newer).or_else(|| match wait {
+        Some(Wait::OtherCommit { .. }) => judged.find(is_newer),
+        _ => None,
+    });
+
     // First come the reasons why the commit does not reach this cluster at all.
-    match (wait, member.current().filter(is_newer)) {
+    match (wait, newer) {
         (Some(wait @ Wait::Rejected(_)), _) => return (CommitState::Blocked, wait.to_string()),
         (_, Some(newer)) => return superseded(newer),
         (Some(Wait::OtherCommit { commit: other, .. }), _) if is_newer(&other) => return superseded(other),

@@ -1,15 +1,12 @@
 //! The top of a screen: one short headline, the failure, and the holds with their origins.
 
-use treekeeper_model::Phrase;
 use treekeeper_model::cluster::hold_origin;
 use treekeeper_model::subjects::Subjects;
-use treekeeper_model::{NAMED_MAX, Revision};
-use treekeeper_model::{printable, utc};
+use treekeeper_model::{NAMED_MAX, Phrase, Revision, printable, utc};
 
 use super::sentence::UNSIGNED_STOP;
 use crate::observation::DaemonPresence;
-use crate::promotion::FailedChange;
-use crate::promotion::{Verdict, VerdictState, Wait};
+use crate::promotion::{FailedChange, Verdict, VerdictState, Wait};
 use crate::status::{ClusterCondition, ClusterStatus, Condition, Kind};
 
 /// The two ways out of a daemon that is down.

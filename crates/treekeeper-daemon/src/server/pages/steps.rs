@@ -203,7 +203,9 @@ pub(super) fn warning(action: ActionKind, status: &ClusterStatus) -> Option<Stri
         )),
         ActionKind::Heal => Some(format!("this replaces any hotfix by the values of {}", failed?)),
         ActionKind::Sync => Some(format!("{} is live; check that this plan fixes it", failed?)),
-        ActionKind::Unpin => held_by(&[Kind::Stopped]).or_else(relapse),
+        ActionKind::Unpin => held_by(&[Kind::Stopped])
+            .or_else(relapse)
+            .or_else(|| held_by(&[Kind::SyncsPaused])),
         ActionKind::Approve | ActionKind::Promote | ActionKind::Retry => {
             held_by(&[Kind::Stopped, Kind::Pinned, Kind::HostsPaused, Kind::SyncsPaused])
         }

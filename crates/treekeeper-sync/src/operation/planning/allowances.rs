@@ -1,7 +1,6 @@
 //! The `[[allow]]` entries of a commit: which of them count, what they lift, and why the others do not.
 
-use treekeeper_model::AllowKind;
-use treekeeper_model::{Allowance, Allowed, Intent, ZnodePath};
+use treekeeper_model::{AllowKind, Allowance, Allowed, Intent, ZnodePath};
 
 use super::configsets::SolrCheck;
 use crate::gate::Relation;

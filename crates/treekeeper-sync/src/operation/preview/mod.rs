@@ -2,16 +2,16 @@
 
 mod server_check;
 
+use treekeeper_model::remedy::Retry;
+
 use super::evaluate::Subject;
 use super::progress::Progress;
 use super::read::Reading;
 use super::run::{End, Run};
 use super::transactions::too_large_failure;
-use super::{Depth, Failure};
-use super::{Mode, Outcome, gates, planning};
+use super::{Depth, Failure, Mode, Outcome, gates, planning};
 use crate::plan;
 use crate::plan::saved::PlanBase;
-use treekeeper_model::remedy::Retry;
 
 /// How often a preview is computed while other syncs overtake it.
 pub const ATTEMPTS_MAX: usize = 3;

@@ -3,11 +3,11 @@
 use std::cell::LazyCell;
 use std::collections::BTreeSet;
 
-use treekeeper_model::NAMED_REVIEW_MAX;
-use treekeeper_model::cluster::UndoneDeployment;
-use treekeeper_model::cluster::{ClusterState, HostsNode, KeptGrants, Phase, Pin, RanBefore};
+use treekeeper_model::cluster::{
+    ClusterState, HostsNode, KeptGrants, Phase, Pin, RanBefore, UndoneDeployment,
+};
 use treekeeper_model::protect::Glob;
-use treekeeper_model::{Bump, Intent, Revision, RootScope, utc};
+use treekeeper_model::{Bump, Intent, NAMED_REVIEW_MAX, Revision, RootScope, utc};
 
 use crate::gate::HostConvergence;
 use crate::operation::Timestamp;

@@ -6,11 +6,10 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::sync::Arc;
 
-use treekeeper_model::AllowKind;
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{Allowed, ClusterVersion, Revision, RootScope, ZnodePath, Zxid, printable};
+use treekeeper_model::{AllowKind, Allowed, ClusterVersion, Revision, RootScope, ZnodePath, Zxid, printable};
 use treekeeper_sources::treefile::Diagnostic;
 
 use crate::action::{Step, SyncBody};

@@ -219,3 +219,26 @@ fn a_target_that_no_host_can_deploy_offers_the_commit_that_they_run() {
         status(&fixture)["convergence"]["state"] == "converged"
     });
 }
+
+#[test]
+fn stage_waits_for_a_retry_once_the_hosts_have_deployed_the_failed_commit() {
+    let fixture = Fixture::synced(APP_FILES);
+    let health = "[health]\nrun = ['true']\nevery = '100ms'\nperiod = '0s'\non_failure = 'stop'\n";
+    fixture.configure(health);
+    let (_agent, machine) = start(&fixture, "web");
+    let cluster = format!(
+        "[clusters.web]\nzookeeper = '{}'\nstage = 'prod'\n",
+        fixture.connect()
+    );
+    fixture.configure(&format!("{health}{cluster}[[stage]]\nname = 'prod'\n"));
+    fixture.run("sync --wait --cluster web").expect(0);
+    let full = machine.file("full", "");
+    fixture.push(2);
+    fixture.run("sync --wait --cluster web").expect(9);
+
+    std::fs::remove_file(full).unwrap();
+    fixture.run("resume --cluster web").expect(0);
+    wait("the retry", || {
+        fixture.run("fleet").stdout.contains("prod: Waiting for a retry")
+    });
+}

@@ -83,6 +83,7 @@ fn status_shows_hosts_and_what_ails_them() {
         "unknown": null,
         "vanished": []
       },
+      "daemon": "none",
       "denied": [],
       "drift": {
         "changed": 0,

@@ -193,3 +193,31 @@ fn an_automatic_rollback_names_the_writes_that_it_overwrites() {
         "{status}"
     );
 }
+
+#[test]
+fn review_step_does_not_name_a_commit_that_changed_no_znode() {
+    let (fixture, [_, readme]) = failed("", "report", &[BAD]);
+    fixture.run("rollback 1 --cluster dev-1").expect(0);
+    fixture.push_files(&[("app.zk", "/app\n  workers = 0\n  /pool\n")]);
+
+    let status = fixture.run("status --fetch --cluster dev-1").stdout;
+    let step = status.lines().find(|line| line.starts_with("next")).unwrap();
+    assert!(step.contains("first push a revert"), "{status}");
+    assert!(!step.contains(&readme[..12]), "{status}");
+}
+
+#[test]
+fn older_commit_of_a_failed_push_is_superseded() {
+    let (fixture, [culprit, _]) = failed(STAGES[1], "rollback", &[BAD]);
+    let progress = fixture.run(&format!("fleet --commit {culprit}")).stdout;
+    assert!(progress.contains("superseded"), "{progress}");
+}
+
+#[test]
+fn unpin_reports_that_syncs_are_still_paused() {
+    let (fixture, _) = failed("", "report", &[BAD]);
+    fixture.run("rollback 1 --cluster dev-1").expect(0);
+    fixture.run("pause --sync --until 1h --cluster dev-1").expect(0);
+    let output = fixture.run("unpin --cluster dev-1").expect(0);
+    assert!(fixture.both(&output).contains("Automatic syncs are still paused"));
+}

@@ -223,7 +223,8 @@ fn after_unpin(cluster: &ClusterReading, rejected: Option<&Revision>) -> Phrase 
     if let Some(commit) = rejected {
         let commit = short_version(commit.as_str());
         return phrase!(
-            "Syncs deploy new commits again, but not {}, which was rolled back; `treekeeper retry {}` admits it.",
+            "Syncs deploy new commits again, but not {}, which was rolled back; `treekeeper retry {}` \
+             admits it.",
             commit,
             commit
         );

@@ -199,8 +199,10 @@ impl Frame {
         for word in text.split_inclusive(' ') {
             let (bare, end) = word.split_at(word.trim_end_matches([' ', '.', ',', ':', ';', ')']).len());
             match self.commit_names.get(bare) {
-                Some(name) if !text.contains(&format!("{bare} {name}")) => shown += name,
-                _ => shown += bare,
+                // A sentence that quotes the subject itself keeps the id.
+                Some(name) if text.contains(name) => shown += &short_version(bare),
+                Some(name) => shown += name,
+                None => shown += bare,
             }
             shown += end;
         }

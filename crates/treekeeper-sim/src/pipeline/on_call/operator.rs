@@ -43,6 +43,8 @@ pub(super) struct OnCall {
     pub fleet: Rc<Fleet>,
     /// The clusters and the numbers of the bad values that have failed in them.
     failed: BTreeSet<(usize, u64)>,
+    /// Those that have failed a health check, which no fault of a host explains.
+    unhealthy: BTreeSet<(usize, u64)>,
     /// The commits that have failed in any cluster, and are therefore suspect in the others.
     suspects: BTreeSet<Revision>,
     /// By cluster: the last commit with which it was `ok`, unless an operator or a restore has gone back since.
@@ -55,6 +57,7 @@ impl OnCall {
         OnCall {
             fleet,
             failed: BTreeSet::new(),
+            unhealthy: BTreeSet::new(),
             suspects: BTreeSet::new(),
             proven: BTreeMap::new(),
         }
@@ -121,11 +124,16 @@ impl OnCall {
                 .filter(|verdict| verdict.state == VerdictState::Failed)
             {
                 self.suspects.insert(verdict.commit.clone());
-                self.failed.extend(
-                    self.bad_values(verdict.commit.as_str())
-                        .into_iter()
-                        .map(|value| (cluster, value)),
-                );
+                for value in self.bad_values(verdict.commit.as_str()) {
+                    self.failed.insert((cluster, value));
+                    if !verdict
+                        .reason
+                        .as_ref()
+                        .is_some_and(|reason| reason.starts_with("host "))
+                    {
+                        self.unhealthy.insert((cluster, value));
+                    }
+                }
             }
         }
 
@@ -385,6 +393,11 @@ impl OnCall {
             _ => (None, "on call: decisions"),
         };
         world.count(count);
+        // Hosts that fail on the rollback's target too have shown nothing about the commit's values.
+        if matches!(action, Action::Retry(_)) && before.has(Kind::HostsAtFault) {
+            self.failed
+                .retain(|value| value.0 != cluster || self.unhealthy.contains(value));
+        }
         let has_failed = |commit: &str| {
             self.bad_values(commit)
                 .iter()

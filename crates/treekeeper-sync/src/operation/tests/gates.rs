@@ -375,7 +375,7 @@ fn a_plan_is_made_whatever_would_refuse_it() {
     planned, would be refused: the cluster is stopped, by a host or by hand
     ");
     insta::assert_snapshot!(first(lagging()).sync_with(|options, _| options.mode = Mode::Plan), @"
-    read fetch relate files read observe files
+    read fetch relate files read observe files read
     planned, would be refused: host web has not converged (older -> OLD)
     ");
 }

@@ -157,9 +157,9 @@ fn is_outdated(next: &StatusInputs, published: &StatusInputs) -> bool {
         return true;
     }
 
-    // The daemon's own session never goes back, unless the servers were restored.
-    let may_lag = next.read_order.is_of_observer
-        || (published.read_order.is_of_observer && at.duration_since(*before_at) <= LAG_MAX);
+    // The daemon's own session never goes back, unless the servers were restored, which an outage precedes.
+    let is_recent = published.outage.is_none() && at.duration_since(*before_at) <= LAG_MAX;
+    let may_lag = next.read_order.is_of_observer || (published.read_order.is_of_observer && is_recent);
     may_lag && read.zxid().is_some() && read.zxid() < before.zxid()
 }
 

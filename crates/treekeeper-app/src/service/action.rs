@@ -474,41 +474,9 @@ impl ClusterService {
             *has_hosts = intervene::may_have_hosts(run.connection).await;
         }
 
-        if let Ending::Unpinned {
-            pin: Some(_),
-            rejected,
-            is_paused,
-        } = &mut ending
-            && let Some(Ok(records)) = run
-                .cancel
-                .run_until_cancelled(records::read(run.connection.session()))
-                .await
-        {
-            let ledger = records.ledger.known().ok().and_then(Option::as_deref);
-            *rejected = ledger.and_then(|ledger| ledger.kept_out().cloned());
-            let mut pauses = records
-                .pauses
-                .partial()
-                .into_iter()
-                .flat_map(|pauses| pauses.lasting(Timestamp::now()));
-            *is_paused = pauses.any(|pause| matches!(pause.hold, Hold::Sync { .. }));
-        }
-
-        // The ledger may know that the resumed version has failed.
-        if let Ending::Resumed {
-            version,
-            failed: failed @ None,
-            ..
-        } = &mut ending
-        {
-            let stored = run
-                .cancel
-                .run_until_cancelled(records::read(run.connection.session()))
-                .await;
-            *failed = stored
-                .and_then(|records| records.ok()?.ledger.known().ok()?.as_ref()?.failed_deploy())
-                .filter(|deploy| version.is(&deploy.commit));
-        }
+        run.cancel
+            .run_until_cancelled(add_failures(&mut ending, run.connection))
+            .await;
 
         let next_steps = async {
             match &ending {
@@ -569,6 +537,40 @@ impl ClusterService {
             problem: None,
             detail: Detail::Operation(Box::new(receipt), command),
         }
+    }
+}
+
+/// Adds to `ending` what the ledger and the pauses say about the commit that was unpinned or resumed.
+async fn add_failures(ending: &mut Ending, connection: &Connection) {
+    match ending {
+        Ending::Unpinned {
+            pin: Some(_),
+            rejected,
+            is_paused,
+        } => {
+            let Ok(records) = records::read(connection.session()).await else {
+                return;
+            };
+            let ledger = records.ledger.known().ok().and_then(Option::as_deref);
+            *rejected = ledger.and_then(|ledger| ledger.kept_out().cloned());
+            let mut pauses = records
+                .pauses
+                .partial()
+                .into_iter()
+                .flat_map(|pauses| pauses.lasting(Timestamp::now()));
+            *is_paused = pauses.any(|pause| matches!(pause.hold, Hold::Sync { .. }));
+        }
+        Ending::Resumed {
+            version,
+            failed: failed @ None,
+            ..
+        } => {
+            let records = records::read(connection.session()).await.ok();
+            *failed = records
+                .and_then(|records| records.ledger.known().ok()?.as_ref()?.failed_deploy())
+                .filter(|deploy| version.is(&deploy.commit));
+        }
+        _ => {}
     }
 }
 

@@ -197,7 +197,12 @@ fn finish(
     let output = String::from_utf8_lossy(if written.is_empty() { &errors } else { &[] });
     Err(ProgramError::Failed {
         status,
-        last_line: output.lines().next_back().unwrap_or_default().to_owned(),
+        last_line: output
+            .trim_end()
+            .lines()
+            .next_back()
+            .unwrap_or_default()
+            .to_owned(),
         output: output.into_owned(),
     })
 }

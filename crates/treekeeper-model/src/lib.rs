@@ -15,7 +15,9 @@ mod znodes;
 
 pub use commit::acl_rules;
 pub use commit::allowance::{AllowKind, Allowance, Allowed};
-pub use commit::desired::{DesiredNode, DesiredTree, Mounted, Part, RootScope};
+pub use commit::desired::{
+    DesiredNode, DesiredTree, MountWarnings, Mounted, MountedDirectory, Part, RootScope,
+};
 pub use commit::tree_digest::TreeDigest;
 pub use options::choices::{Bump, OnDrift, Overlay};
 pub use options::intent::Intent;

@@ -27,7 +27,7 @@ use treekeeper_model::{ClusterVersion, DataVersion, Intent, Observed, Revision, 
 
 use crate::action::Overrides;
 
-pub use admission::{Admission, Withheld, replaced_before_heal};
+pub use admission::{Admission, PastSync, Withheld, replaced_before_heal};
 pub use blocker::Blocker;
 pub use branch::{BranchChoice, TargetBranch};
 pub use conflicts::Conflicts;

@@ -9,12 +9,12 @@ use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::SecretNames;
 use treekeeper_model::{DesiredTree, Layers, Ownership, printable};
 use treekeeper_sources::layer::validation::{Finding, Rule, Sources, json_faults};
-use treekeeper_sources::layer::{self, DeclaredMount, EncryptedFiles, Rules, Vault};
+use treekeeper_sources::layer::{self, DeclaredMount, EncryptedFiles, ExpandedMounts, Rules, Vault};
 use treekeeper_sources::treefile::{self, Diagnostic, Label, SourceFile, directory_of};
 use treekeeper_sync::solr;
 
 use super::schemas;
-use crate::engine::{self, Decrypters, SettingsFault};
+use crate::engine::{self, Decrypters, MountedTree, SettingsFault};
 use crate::git::{self, AsCommitted, Committed, DirectoryFiles, GitError, ReadLimits, SETTINGS_FILE};
 use crate::problem::Problem;
 
@@ -147,11 +147,13 @@ impl TreeFiles {
         mounts.extend(rules.mounts.iter().map(DeclaredMount::configured));
         let mounted = mounts.len();
         warnings.extend(self.files.iter().flat_map(treefile::warnings));
+        let mut expanded = ExpandedMounts::default();
         let desired = match desired {
-            Some(desired) => match self.mount(desired, mounts.clone(), rules, vault)? {
-                Ok((desired, found)) => {
-                    warnings.extend(found);
-                    Some(desired)
+            Some(desired) => match self.mount(desired, &mounts, rules, vault)? {
+                Ok(tree) => {
+                    warnings.extend(tree.warnings);
+                    expanded = tree.mounts;
+                    Some(tree.desired)
                 }
                 Err(found) => {
                     diagnostics.extend(found);
@@ -178,7 +180,7 @@ impl TreeFiles {
                 .iter()
                 .flat_map(|(_, ownership)| json_faults(desired, ownership, &rules.secret_names));
             let found = self
-                .validate(desired, faults.collect(), validate, &mounts, rules)
+                .validate(desired, faults.collect(), validate, &expanded.mounts, rules)
                 .into_iter();
             let (warned, wrong): (Vec<_>, Vec<_>) = found.partition(|it| it.code.is_warning());
             warnings.extend(warned);
@@ -186,12 +188,11 @@ impl TreeFiles {
         }
 
         let shown = |path: &PathBuf| printable(&path.to_string_lossy()).into_owned();
-        let from: Vec<&str> = mounts
-            .iter()
-            .map(|declared| declared.mount.from.as_str())
-            .collect();
         Ok(ValidationResult {
-            unmounted: layer::unmounted_warning(&from, self.committed.files.iter().map(String::as_str)),
+            unmounted: layer::unmounted_warning(
+                &expanded.all,
+                self.committed.files.iter().map(String::as_str),
+            ),
             files: self.files.len(),
             mounted,
             has_settings: !self.settings.is_empty(),
@@ -261,22 +262,30 @@ impl TreeFiles {
     fn mount(
         &self,
         desired: DesiredTree,
-        mounts: Vec<DeclaredMount>,
+        mounts: &[DeclaredMount],
         rules: &Rules,
         mut vault: Vault,
-    ) -> Result<engine::MountResult, Problem> {
+    ) -> Result<Result<MountedTree, Vec<Diagnostic>>, Problem> {
         let mounted = match &self.directory {
             Some(directory) if !mounts.is_empty() => {
                 let mut files = self.below(directory);
                 engine::mounted(desired, mounts, rules, &mut files, &mut vault)?
             }
-            _ => Ok((desired, Vec::new())),
+            _ => Ok(MountedTree {
+                desired,
+                mounts: ExpandedMounts {
+                    mounts: mounts.to_vec(),
+                    ..ExpandedMounts::default()
+                },
+                warnings: Vec::new(),
+            }),
         };
         let encrypted = Arc::clone(&vault.rules);
-        Ok(mounted.and_then(|(desired, mut warnings)| {
-            let desired = vault.open(desired, &rules.layer_limits)?;
-            warnings.extend(EncryptedFiles::not_compared(&encrypted, &desired));
-            Ok((desired, warnings))
+        Ok(mounted.and_then(|mut tree| {
+            tree.desired = vault.open(tree.desired, &rules.layer_limits)?;
+            tree.warnings
+                .extend(EncryptedFiles::not_compared(&encrypted, &tree.desired));
+            Ok(tree)
         }))
     }
 

@@ -98,9 +98,7 @@ pub fn repository(repository: Option<Result<Repository, Problem>>, rules: &Rules
         scope
             .subtrees
             .extend(defined.map(|root| ZnodePath::root().join(root)));
-        scope
-            .subtrees
-            .extend(settings.mounts.iter().map(|declared| declared.mount.at.clone()));
+        scope.subtrees.extend(source.mount_points(&revision, &settings)?);
         scope.ignored = settings.ownership.with(&rules.ownership);
         if !settings.encrypted.is_empty() {
             sealed = not_decrypted(source.tree_in_mirror(&revision, &Arc::new(rules.clone()))?);

@@ -5,13 +5,13 @@ use treekeeper_sources::layer::unmounted_warning;
 use treekeeper_sync::gate::Blocker;
 use treekeeper_sync::operation::{Outcome, Receipt};
 
-use crate::git::{EntryChange, Mirror, is_tree_file};
+use crate::git::{EntryChange, Mirror};
 
 /// Returns whether [`annotate`] has anything to look up.
 pub(super) fn needs_annotation(receipt: &Receipt) -> bool {
     let has_lost_files =
         receipt.sources.is_empty() && matches!(receipt.outcome, Outcome::Refused(_) | Outcome::Planned);
-    receipt.revision.is_some() && (has_lost_files || base_of_plan(receipt).is_some())
+    receipt.revision.is_some() && (has_lost_files || base_of_change(receipt).is_some())
 }
 
 /// Adds where lost files went, and warns of added files that no mount covers.
@@ -30,28 +30,24 @@ pub(super) fn annotate(receipt: &mut Receipt, mirror: &Mirror) {
         }
     }
 
-    if let Some(changes) = base_of_plan(receipt).and_then(|base| mirror.changes(&base, &revision)) {
+    if let Some(changes) = base_of_change(receipt).and_then(|base| mirror.changes(&base, &revision)) {
         let changes = mirror.in_directory(&changes);
         let added = changes
             .iter()
             .filter(|change| change.how == EntryChange::Added)
             .map(|change| change.entry.text());
-        let warning = unmounted_warning(&Vec::from_iter(mounted(receipt)), added);
+        let warning = unmounted_warning(&receipt.mounts, added);
         receipt.warnings.extend(warning);
     }
 }
 
-/// Returns the deployed commit, if the receipt is the plan of another commit with mounts.
-fn base_of_plan(receipt: &Receipt) -> Option<Revision> {
+/// Returns the deployed commit, if the receipt is the plan or the sync of another commit with mounts.
+fn base_of_change(receipt: &Receipt) -> Option<Revision> {
     let base = receipt.from.as_ref().and_then(ClusterVersion::revision)?;
-    let is_plan = matches!(receipt.outcome, Outcome::Planned) && receipt.revision.as_ref() != Some(&base);
-    (is_plan && mounted(receipt).next().is_some()).then_some(base)
-}
-
-fn mounted(receipt: &Receipt) -> impl Iterator<Item = &str> {
-    receipt
-        .sources
-        .iter()
-        .map(String::as_str)
-        .filter(|name| !is_tree_file(name.as_bytes()))
+    let has_plan = matches!(
+        receipt.outcome,
+        Outcome::Planned | Outcome::Applied | Outcome::InSync
+    );
+    let is_change = has_plan && receipt.revision.as_ref() != Some(&base);
+    (is_change && !receipt.mounts.is_empty()).then_some(base)
 }

@@ -8,7 +8,7 @@ use std::sync::Arc;
 
 use treekeeper_model::{DesiredTree, Revision};
 use treekeeper_sources::layer::validation::{Checks, ValidationSummary};
-use treekeeper_sources::layer::{self, Assembly, DeclaredMount, Rules, Vault};
+use treekeeper_sources::layer::{self, Assembly, DeclaredMount, ExpandedMounts, Rules, Vault};
 use treekeeper_sources::treefile::{Diagnostic, SourceFile};
 use treekeeper_sync::operation::{Evaluation, Failure, ValidFiles};
 
@@ -24,6 +24,7 @@ pub(super) struct CommitTree {
     pub desired: DesiredTree,
     /// Includes the mounts of the machine configuration.
     pub settings: Arc<RepositorySettings>,
+    pub mounts: Arc<ExpandedMounts>,
     pub listing: Listing,
     /// The base for the incremental read of the next commit; `None` after a full read.
     pub assembly: Option<Assembly>,
@@ -94,6 +95,7 @@ impl CommitTree {
                 allowances: self.settings.allowances.as_slice().into(),
                 ..self.desired.clone()
             }),
+            mounts: Arc::clone(&self.mounts.all),
             protect: self.settings.protect.clone(),
             unread: self.listing.unread.clone(),
             validated: self.validated.clone(),
@@ -135,11 +137,13 @@ impl CommitReader<'_> {
         let mut vault = self.decrypters.vault(&settings.encrypted);
         let with_values = self.with_values(&files, &mut vault)?;
         let mut desired = layer::evaluate(files, with_values.as_ref().unwrap_or(self.rules))?;
+        let mut mounts = ExpandedMounts::default();
         if !settings.mounts.is_empty() {
             let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits).in_directories();
-            let mounts = settings.mounts.clone();
-            (desired, _) =
-                mounted(desired, mounts, self.rules, &mut files, &mut vault).map_err(failure)??;
+            let tree =
+                mounted(desired, &settings.mounts, self.rules, &mut files, &mut vault).map_err(failure)??;
+            desired = tree.desired;
+            mounts = tree.mounts;
         }
         let desired = vault.open(desired, &self.rules.layer_limits)?;
 
@@ -147,7 +151,7 @@ impl CommitReader<'_> {
         // count.
         let bytes_below = self.mirror.take_bytes_below();
         let checks = self.checks(&settings)?;
-        self.validate(&desired, &settings, &checks)?;
+        self.validate(&desired, &mounts.mounts, &checks)?;
 
         let listed = self
             .mirror
@@ -160,6 +164,7 @@ impl CommitReader<'_> {
             bytes: listing.bytes() + bytes_below,
             listing,
             settings: Arc::new(settings),
+            mounts: Arc::new(mounts),
             assembly: None,
             checks,
         })

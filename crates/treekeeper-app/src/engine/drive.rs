@@ -302,7 +302,9 @@ impl Driver<'_> {
             {
                 receipt.subject = subject;
             }
-        } else if needs_annotation(receipt) {
+        }
+
+        if needs_annotation(receipt) {
             let mut copy = Box::new(receipt.clone());
             let annotating = git.run(move |source| {
                 annotate(&mut copy, source.mirror()?);

@@ -55,7 +55,7 @@ pub use file_values::with_file_values;
 pub use git_failure::failure;
 pub use intervene::{intervene, intervene_on};
 pub use live::{CacheClient, CacheRequest};
-pub use mounts::{MountResult, kind, mounted, read_data, within};
+pub use mounts::{MountedTree, kind, list_mounts, mounted, read_data, within};
 pub use settings::{RepositorySettings, SettingsFault, globs, repository_settings};
 pub use source::RepositorySource;
 pub use updates::{Update, UpdateStream, Updates, updates};

@@ -2,8 +2,12 @@
 //!
 //! The core decides which files may be mounted and how they become znodes. Without mounts nothing here runs.
 
+use std::sync::Arc;
+
 use treekeeper_model::{ChunkBuilder, DesiredTree, SharedBytes, Span};
-use treekeeper_sources::layer::{self, DeclaredMount, Kind, MountEntry, MountedFile, Rules, Vault};
+use treekeeper_sources::layer::{
+    self, DeclaredMount, EncryptedFiles, ExpandedMounts, Kind, MountEntry, MountedFile, Rules, Vault,
+};
 use treekeeper_sources::treefile::Diagnostic;
 
 use crate::git::{Entry, EntryKind, FileSink, FileSource, GitError};
@@ -11,8 +15,18 @@ use crate::git::{Entry, EntryKind, FileSink, FileSource, GitError};
 /// A chunk of memory that has reached this size takes no further file.
 const CHUNK_BYTES: usize = 64 << 20;
 
-/// The tree with its mounts and the warnings about them, or the errors.
-pub type MountResult = Result<(DesiredTree, Vec<Diagnostic>), Vec<Diagnostic>>;
+/// A tree with its mounts.
+pub struct MountedTree {
+    pub desired: DesiredTree,
+    pub mounts: ExpandedMounts,
+    pub warnings: Vec<Diagnostic>,
+}
+
+/// The expanded mounts, and the entries at and below their paths.
+pub struct ListedMounts {
+    pub mounts: ExpandedMounts,
+    pub entries: Vec<Entry>,
+}
 
 /// Returns the tree with these mounts added, or all errors of the mounts.
 ///
@@ -20,32 +34,100 @@ pub type MountResult = Result<(DesiredTree, Vec<Diagnostic>), Vec<Diagnostic>>;
 /// Fails if the files can't be listed or read.
 pub fn mounted(
     desired: DesiredTree,
-    mut declared: Vec<DeclaredMount>,
+    declared: &[DeclaredMount],
     rules: &Rules,
     files: &mut dyn FileSource,
     vault: &mut Vault,
-) -> Result<MountResult, GitError> {
+) -> Result<Result<MountedTree, Vec<Diagnostic>>, GitError> {
+    let ListedMounts { mounts, entries } = match list_mounts(declared, &vault.rules, files)? {
+        Ok(listed) => listed,
+        Err(errors) => return Ok(Err(errors)),
+    };
+
     let limits = &rules.layer_limits;
-    let read = read_mounted(&declared, None, rules, files)?;
-    if read.is_ok() {
-        note_unmounted_configs(&mut declared, files)?;
-    }
+    let read = read_mounted(&mounts.mounts, entries, rules, files)?;
     Ok(read.and_then(|files| {
         let sealed = |(mut declared, mut files): (_, Vec<_>)| {
             vault
                 .seal_mount(&mut declared, &mut files, limits)
                 .map(|()| (declared, files))
         };
-        let mounts: Result<_, _> = declared.into_iter().zip(files).map(sealed).collect();
-        layer::mount(desired, mounts?, limits)
+        let layers: Result<_, _> = mounts.mounts.iter().cloned().zip(files).map(sealed).collect();
+        let (mut desired, warnings) = layer::mount(desired, layers?, limits)?;
+        desired.directories = Arc::clone(&mounts.directories);
+        Ok(MountedTree {
+            desired,
+            mounts,
+            warnings,
+        })
     }))
 }
 
-/// Finds the configsets that a mount's `subdirectory` leaves out.
-pub(super) fn note_unmounted_configs(
-    declared: &mut [DeclaredMount],
+/// Lists the files of the mounts and expands their directories; returns all errors that the listing shows.
+///
+/// # Errors
+/// Fails if the files can't be listed.
+pub fn list_mounts(
+    declared: &[DeclaredMount],
+    encrypted: &[EncryptedFiles],
     files: &mut dyn FileSource,
-) -> Result<(), GitError> {
+) -> Result<Result<ListedMounts, Vec<Diagnostic>>, GitError> {
+    // No file is listed if a declaration is itself invalid.
+    let refused = layer::refused(declared);
+    if !refused.is_empty() {
+        return Ok(Err(refused));
+    }
+
+    let from: Vec<&str> = declared.iter().map(|one| one.mount.from.as_str()).collect();
+    let mut entries = files.list(&from)?;
+    entries.sort_by(|one, other| one.name.cmp(&other.name));
+    let listing = |from: &&str| Vec::from_iter(entries_below(&entries, from).map(|(_, entry)| entry));
+    let listings: Vec<_> = from.iter().map(listing).collect();
+
+    // Git lists nothing below a submodule, which would look like a missing directory.
+    let mut errors = Vec::new();
+    for (declaration, _) in declared
+        .iter()
+        .zip(&listings)
+        .filter(|(_, listed)| listed.is_empty())
+    {
+        let submodule = files.submodule_above(&declaration.mount.from)?;
+        errors.extend(submodule.map(|submodule| layer::inside_submodule(declaration, &submodule)));
+    }
+    if !errors.is_empty() {
+        return Ok(Err(errors));
+    }
+
+    let expanded = layer::expand(declared, &listings, &|file| {
+        EncryptedFiles::of(encrypted, file).map_or(file, |rule| rule.plain_name(file))
+    });
+    Ok(expanded.map(|mut mounts| {
+        note_unmounted_configs(&mut mounts.mounts, &entries);
+        ListedMounts { mounts, entries }
+    }))
+}
+
+/// Returns the entries at and below a path, each with its index. `entries` is sorted by name.
+fn entries_below<'a>(entries: &'a [Entry], from: &str) -> impl Iterator<Item = (usize, MountEntry<'a>)> {
+    let from = from.as_bytes();
+    let prefix = if from == b"." { b"" } else { from };
+    // Those that begin with the path are adjacent.
+    let start = entries.partition_point(|entry| &entry.name[..] < prefix);
+    let near = (start..)
+        .zip(&entries[start..])
+        .take_while(move |(_, entry)| entry.name.starts_with(prefix));
+    near.filter_map(move |(place, entry)| {
+        let listed = MountEntry {
+            path: within(&entry.name, from)?,
+            kind: kind(entry.kind),
+            bytes: entry.bytes.unwrap_or(0),
+        };
+        Some((place, listed))
+    })
+}
+
+/// Finds the configsets that a mount's `subdirectory` leaves out.
+fn note_unmounted_configs(declared: &mut [DeclaredMount], entries: &[Entry]) {
     let inside = |declared: &DeclaredMount, file: &str| {
         Some(String::from_utf8_lossy(within(file.as_bytes(), declared.mount.from.as_bytes())?).into_owned())
     };
@@ -63,59 +145,32 @@ pub(super) fn note_unmounted_configs(
             inside(own, file)
                 .is_some_and(|path| !own.skips(&path) && own.mount.without_subdirectory(&path).is_none())
         };
-        let entries = files.list(&[&own.mount.from])?;
-        let configs = entries
-            .iter()
-            .map(Entry::text)
+        let configs = entries_below(entries, &own.mount.from)
+            .map(|(place, _)| entries[place].text())
             .filter(|file| file.ends_with("/solrconfig.xml"));
         declared[place].unmounted_configs = configs
             .filter(|file| is_outside(file) && !is_taken(file))
             .map(str::to_owned)
             .collect();
     }
-    Ok(())
 }
 
-/// Returns the files of each mount, or all errors of the mounts. With `only`, reads just those entries.
+/// Returns the files of each expanded mount among `entries`, which are sorted by name; or all errors of the mounts.
 ///
 /// # Errors
-/// Fails if the files can't be listed or read.
+/// Fails if the files can't be read.
 pub(super) fn read_mounted(
     declared: &[DeclaredMount],
-    only: Option<Vec<Entry>>,
+    entries: Vec<Entry>,
     rules: &Rules,
     files: &mut dyn FileSource,
 ) -> Result<Result<Vec<Vec<MountedFile>>, Vec<Diagnostic>>, GitError> {
-    // No file is read if a declaration is itself invalid.
-    let refused = layer::refused(declared);
-    if !refused.is_empty() {
-        return Ok(Err(refused));
-    }
-
-    let from: Vec<&str> = declared.iter().map(|one| one.mount.from.as_str()).collect();
-    let mut entries = only.map_or_else(|| files.list(&from), Ok)?;
-    entries.sort_by(|one, other| one.name.cmp(&other.name));
-
     let mut wrong = Vec::new();
     // The index of each file among the entries, and its path in the mount.
     let mut mounts = Vec::new();
     for declaration in declared {
-        let from = declaration.mount.from.as_bytes();
-        let prefix = if from == b"." { b"" } else { from };
-        // The entries are sorted, so those that begin with the mount's path are adjacent.
-        let start = entries.partition_point(|entry| &entry.name[..] < prefix);
-        let near = (start..)
-            .zip(&entries[start..])
-            .take_while(|(_, entry)| entry.name.starts_with(prefix));
-        let below = near.filter_map(|(place, entry)| {
-            let listed = MountEntry {
-                path: within(&entry.name, from)?,
-                kind: kind(entry.kind),
-                bytes: entry.bytes.unwrap_or(0),
-            };
-            Some((place, listed))
-        });
-        let (places, listed): (Vec<usize>, Vec<MountEntry<'_>>) = below.unzip();
+        let (places, listed): (Vec<usize>, Vec<MountEntry<'_>>) =
+            entries_below(&entries, &declaration.mount.from).unzip();
 
         // `select` returns indexes into `listed`, which `places` converts to indexes into `entries`.
         match layer::select(declaration, &listed, &rules.layer_limits) {

@@ -9,11 +9,13 @@ use std::num::NonZero;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::thread;
 
-use treekeeper_sources::layer::{Assembly, DeclaredMount, Edits, EvaluatedFile, MountEdit, Rules, Vault};
+use treekeeper_sources::layer::{
+    Assembly, DeclaredMount, Edits, EvaluatedFile, ExpandedMounts, MountEdit, Rules, Vault,
+};
 use treekeeper_sources::treefile::SourceFile;
 
 use super::commit_tree::{CommitReader, CommitTree, Listing};
-use super::mounts::{note_unmounted_configs, read_mounted, within};
+use super::mounts::{list_mounts, read_mounted, within};
 use super::settings::{RepositorySettings, settings_of};
 use crate::git::{Changed, CommitFiles, Entry, EntryChange, is_settings_file};
 use crate::progress::{Amount, Progress};
@@ -36,7 +38,7 @@ impl CommitReader<'_> {
         let (settings, texts) = texts
             .into_iter()
             .partition(|it| is_settings_file(it.name.as_bytes()));
-        let mut settings = settings_of(settings, self.revision)
+        let settings = settings_of(settings, self.revision)
             .ok()?
             .with_configured(self.rules);
 
@@ -45,12 +47,16 @@ impl CommitReader<'_> {
             files: self.evaluate_each(texts, &mut vault, progress)?,
             ..Edits::default()
         };
+        let mut mounts = ExpandedMounts::default();
         if !settings.mounts.is_empty() {
             let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits).in_directories();
-            let written = read_mounted(&settings.mounts, None, self.rules, &mut files)
+            let listed = list_mounts(&settings.mounts, &settings.encrypted, &mut files)
                 .ok()?
                 .ok()?;
-            note_unmounted_configs(&mut settings.mounts, &mut files).ok()?;
+            mounts = listed.mounts;
+            let written = read_mounted(&mounts.mounts, listed.entries, self.rules, &mut files)
+                .ok()?
+                .ok()?;
             let edit = |written| MountEdit {
                 written,
                 removed: Vec::new(),
@@ -59,11 +65,18 @@ impl CommitReader<'_> {
         }
 
         // The assembly records each file's contribution to the tree, so the next commit can reuse it.
-        let assembly = Assembly::new(&settings.mounts).revised(edits, self.rules, vault)?;
+        let assembly = Assembly::new(&mounts).revised(edits, self.rules, vault)?;
         let listing = Listing::new(listed, &settings.mounts);
         // Add the size of the mounted files and value files.
         let bytes = bytes + self.mirror.take_bytes_below();
-        self.finish(assembly, Arc::new(settings), listing, bytes, None)
+        self.finish(
+            assembly,
+            Arc::new(settings),
+            Arc::new(mounts),
+            listing,
+            bytes,
+            None,
+        )
     }
 
     /// Returns the tree of the commit, given another commit's tree under the same rules and the files that differ
@@ -77,13 +90,25 @@ impl CommitReader<'_> {
             return None;
         }
 
+        // The files of a `leaves` directory determine which mounts there are.
+        let is_in_directory = |changed: &Changed| {
+            let mut directories = known.mounts.directories.iter();
+            directories.any(|directory| within(&changed.entry.name, directory.from.as_bytes()).is_some())
+        };
+        if changes
+            .iter()
+            .any(|it| it.how != EntryChange::Modified && is_in_directory(it))
+        {
+            return None;
+        }
+
         let changed: BTreeSet<&str> = changes.iter().map(|it| it.entry.text()).collect();
         // An unchanged tree file is evaluated again if it takes a value from a changed file.
         let (listing, texts) =
             self.changed_texts(known, &changes, &assembly.with_values(&changed).collect())?;
         let mut vault = self.decrypters.vault(&settings.encrypted);
         let files = self.evaluate_each(texts, &mut vault, &Progress::default())?;
-        let mounts = self.mount_edits(&settings.mounts, &changes)?;
+        let mounts = self.mount_edits(&known.mounts.mounts, &changes)?;
         let assembly = assembly.revised(
             Edits {
                 changed,
@@ -105,7 +130,14 @@ impl CommitReader<'_> {
             .iter()
             .any(|change| known.checks.is_of_schema(change.entry.text()));
         let passed = if has_changed_schema { None } else { Some(known) };
-        self.finish(assembly, Arc::clone(settings), listing, bytes, passed)
+        self.finish(
+            assembly,
+            Arc::clone(settings),
+            Arc::clone(&known.mounts),
+            listing,
+            bytes,
+            passed,
+        )
     }
 
     /// Validates the tree; `None` if it is invalid. `passed` is an earlier tree that has passed the same
@@ -114,6 +146,7 @@ impl CommitReader<'_> {
         &mut self,
         assembly: Assembly,
         settings: Arc<RepositorySettings>,
+        mounts: Arc<ExpandedMounts>,
         listing: Listing,
         bytes: u64,
         passed: Option<&CommitTree>,
@@ -136,6 +169,7 @@ impl CommitReader<'_> {
             validated: checks.validated(&desired, &settings.warnings),
             desired,
             settings,
+            mounts,
             listing,
             assembly: Some(assembly),
             bytes,
@@ -216,7 +250,7 @@ impl CommitReader<'_> {
         self.mirror.add_sizes(&mut entries).ok()?;
         let declared: Vec<DeclaredMount> = with_files.iter().map(|place| mounts[*place].clone()).collect();
         let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits);
-        let written = read_mounted(&declared, Some(entries), self.rules, &mut files)
+        let written = read_mounted(&declared, entries, self.rules, &mut files)
             .ok()?
             .ok()?;
         for (place, written) in with_files.into_iter().zip(written) {

@@ -17,7 +17,7 @@ use super::decrypt::Decrypters;
 use super::early_fetch::EarlyFetch;
 use super::file_values::with_file_values;
 use super::git_failure::failure;
-use super::mounts::{content, mounted};
+use super::mounts::{MountedTree, content, list_mounts, mounted};
 use super::settings::RepositorySettings;
 use crate::git::{
     BlamedCommit, BranchLead, CommitFiles, CommitMetadata, Entry, GitOptions, Halt, Mirror, ReadLimits,
@@ -505,14 +505,32 @@ impl RepositorySource {
         &mut self,
         revision: &Revision,
         desired: DesiredTree,
-        mounts: Vec<DeclaredMount>,
+        mounts: &[DeclaredMount],
         rules: &Rules,
         vault: &mut Vault,
-    ) -> Result<Result<DesiredTree, Vec<Diagnostic>>, Failure> {
+    ) -> Result<Result<MountedTree, Vec<Diagnostic>>, Failure> {
         let limits = self.limits.clone();
         let mut files = CommitFiles::new(self.mirror()?, revision, &limits).in_directories();
-        let mounted = mounted(desired, mounts, rules, &mut files, vault).map_err(failure)?;
-        Ok(mounted.map(|(desired, _)| desired))
+        mounted(desired, mounts, rules, &mut files, vault).map_err(failure)
+    }
+
+    /// Returns the znodes of a commit's mounts, with that of each file in place of a `leaves` directory.
+    ///
+    /// # Errors
+    /// Fails if the mirror cannot be read.
+    pub fn mount_points(
+        &mut self,
+        revision: &Revision,
+        settings: &RepositorySettings,
+    ) -> Result<Vec<ZnodePath>, Failure> {
+        if settings.mounts.is_empty() {
+            return Ok(Vec::new());
+        }
+        let limits = self.limits.clone();
+        let mut files = CommitFiles::new(self.mirror()?, revision, &limits);
+        let listed = list_mounts(&settings.mounts, &settings.encrypted, &mut files).map_err(failure)?;
+        let mounts = listed.map_or_else(|_| settings.mounts.clone(), |listed| listed.mounts.mounts);
+        Ok(mounts.into_iter().map(|declared| declared.mount.at).collect())
     }
 
     /// Returns the desired tree at `revision` if the mirror has the commit and its files are valid. The remote is not

@@ -5,6 +5,7 @@
 use std::sync::Arc;
 
 use treekeeper_model::DesiredTree;
+use treekeeper_sources::layer::DeclaredMount;
 use treekeeper_sources::layer::validation::{Checks, Sources};
 use treekeeper_sources::treefile::SourceFile;
 
@@ -45,7 +46,7 @@ impl CommitReader<'_> {
     pub fn validate(
         &mut self,
         desired: &DesiredTree,
-        settings: &RepositorySettings,
+        mounts: &[DeclaredMount],
         checks: &Checks,
     ) -> Result<(), CommitTreeError> {
         let findings = checks.violations(desired, None, &self.rules.secret_names);
@@ -58,7 +59,7 @@ impl CommitReader<'_> {
         let mut files = CommitFiles::new(self.mirror, self.revision, &self.limits);
         let sources = Sources {
             tree_files: tree_files.into_iter().map(Arc::new).collect(),
-            mounts: &settings.mounts,
+            mounts,
             rules: self.rules,
             read: &mut |path| regular_file(path, u64::MAX, &mut files).ok()?.ok(),
         };

@@ -10,7 +10,7 @@ use std::os::unix::ffi::{OsStrExt, OsStringExt};
 use std::path::{Component, Path, PathBuf};
 use std::thread;
 
-use treekeeper_model::Revision;
+use treekeeper_model::{Revision, file_path};
 
 use super::FileSink;
 use super::blob_cache::BlobCache;
@@ -24,11 +24,17 @@ use super::process::Input;
 use super::read::check_total;
 use super::text::escape_bytes;
 
+/// The mode with which git lists a submodule.
+const SUBMODULE_MODE: &[u8] = b"160000";
+
 /// A source of files that are listed first and read afterwards.
 pub trait FileSource {
     /// Returns all entries except directories at and below these paths, with names relative to the directory of the
     /// tree files.
     fn list(&mut self, from: &[&str]) -> Result<Vec<Entry>, GitError>;
+
+    /// Returns the submodule that is an ancestor of a path, if any.
+    fn submodule_above(&mut self, path: &str) -> Result<Option<String>, GitError>;
 
     /// Reads some of the listed files, all or nothing.
     fn read(&mut self, files: Vec<Entry>, sink: &mut dyn FileSink) -> Result<(), GitError>;
@@ -154,6 +160,28 @@ impl FileSource for CommitFiles<'_> {
         Ok(entries)
     }
 
+    fn submodule_above(&mut self, path: &str) -> Result<Option<String>, GitError> {
+        for ancestor in ancestors(path) {
+            let full = file_path::below(&self.above, ancestor);
+            let command = [
+                "--literal-pathspecs",
+                "ls-tree",
+                "--full-tree",
+                "--",
+                self.revision.as_str(),
+                &full,
+            ];
+            if self
+                .mirror
+                .git(command, Input::Empty)?
+                .starts_with(SUBMODULE_MODE)
+            {
+                return Ok(Some(ancestor.to_owned()));
+            }
+        }
+        Ok(None)
+    }
+
     fn read(&mut self, files: Vec<Entry>, sink: &mut dyn FileSink) -> Result<(), GitError> {
         check_sum(&files, self.limits)?;
         self.mirror.bytes_below += files.iter().filter_map(|entry| entry.bytes).sum::<u64>();
@@ -219,6 +247,11 @@ impl FileSource for DirectoryFiles<'_> {
         Ok(entries)
     }
 
+    fn submodule_above(&mut self, path: &str) -> Result<Option<String>, GitError> {
+        let is_clone = |ancestor: &&str| self.directory.join(ancestor).join(".git").exists();
+        Ok(ancestors(path).find(is_clone).map(str::to_owned))
+    }
+
     fn read(&mut self, files: Vec<Entry>, sink: &mut dyn FileSink) -> Result<(), GitError> {
         self.read_or(files, sink, &|_| Ok(None))
     }
@@ -267,6 +300,11 @@ impl DirectoryFiles<'_> {
         }
         Ok(())
     }
+}
+
+/// Returns the directories above a relative path, the outermost first.
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('/').map(|(end, _)| &path[..end])
 }
 
 fn check_sum(files: &[Entry], limits: &ReadLimits) -> Result<(), GitError> {

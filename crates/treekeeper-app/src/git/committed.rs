@@ -108,6 +108,10 @@ impl FileSource for AsCommitted<'_> {
         Ok(entries)
     }
 
+    fn submodule_above(&mut self, path: &str) -> Result<Option<String>, GitError> {
+        self.0.submodule_above(path)
+    }
+
     fn read(&mut self, files: Vec<Entry>, sink: &mut dyn FileSink) -> Result<(), GitError> {
         self.0.read_or(files, sink, &|file| self.1.filtered(file))
     }

@@ -149,12 +149,13 @@ fn parsed(
     let RepositorySettings {
         mounts, ownership, ..
     } = settings.with_configured(rules);
-    let desired = if mounts.is_empty() {
-        desired
+    let (desired, mounts) = if mounts.is_empty() {
+        (desired, mounts)
     } else {
-        repository
-            .mount(revision, desired, mounts.clone(), rules, &mut vault)?
-            .map_err(|found| invalid(found.len()))?
+        let tree = repository
+            .mount(revision, desired, &mounts, rules, &mut vault)?
+            .map_err(|found| invalid(found.len()))?;
+        (tree.desired, tree.mounts.mounts)
     };
     let desired = vault
         .open(desired, &rules.layer_limits)

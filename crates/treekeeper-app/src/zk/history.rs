@@ -2,7 +2,7 @@
 
 use futures_util::stream::{self, StreamExt};
 use treekeeper_model::history::{EDITS_PATH, Entry, HISTORY_PATH, HistoryRecord, number};
-use treekeeper_model::{Observed, RecordFault};
+use treekeeper_model::{Observed, RecordFault, Zxid};
 use treekeeper_zookeeper::Stat;
 
 use super::session::Presence;
@@ -57,8 +57,9 @@ async fn read_entry(session: &Session, ring: &str, number: u64) -> Result<Option
     let path = format!("{ring}/{}", treekeeper_model::history::name(number));
     let read = || session.client.get_data(&path);
     match session.repeat("reading", &path, read).await {
-        Ok((data, Stat { ctime, .. })) => Ok(Some(HistoryRecord {
+        Ok((data, Stat { ctime, czxid, .. })) => Ok(Some(HistoryRecord {
             number,
+            zxid: Zxid(czxid),
             created_ms: ctime,
             entry: Entry::read(&data),
         })),
@@ -66,6 +67,7 @@ async fn read_entry(session: &Session, ring: &str, number: u64) -> Result<Option
         Err(ZkError::Denied { .. }) => Ok(Some(HistoryRecord {
             number,
             created_ms: 0,
+            zxid: Zxid(0),
             entry: Err("permission denied".to_owned()),
         })),
         Err(error) => Err(error),

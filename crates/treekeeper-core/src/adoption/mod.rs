@@ -5,6 +5,7 @@
 
 mod applications;
 mod existing;
+mod file_names;
 mod formats;
 mod key_values;
 mod repository;

@@ -1,20 +1,19 @@
 //! The layout of a new repository: where each subtree goes, the repository file and the README.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::Path;
 
 use treekeeper_model::dubbo::RuleKind;
-use treekeeper_model::{Layout, SharedBytes, json_object, printable};
+use treekeeper_model::{Layout, SharedBytes, ZnodePath, json_object, printable};
 
 use super::System;
 use super::existing::allows_directory_files;
+use super::file_names::{file_name, is_plain_name, unique};
 use super::root::{AdoptedSubtree, Form};
 
 /// The git attributes that keep the bytes of a file as they are.
 pub const ATTRIBUTES: &str = "-text -filter -ident -working-tree-encoding";
-/// The maximum length of a generated file name, without its extension.
-const NAME_CHARACTERS_MAX: usize = 100;
 
 /// The contents of a new repository.
 #[derive(Clone, Debug, Default)]
@@ -27,7 +26,7 @@ pub struct Repository {
     pub places: Vec<String>,
     /// The files and directories that must not exist yet.
     pub created: Vec<String>,
-    /// The directories that hold mounted files. None is mounted itself, so each can have a `.gitattributes`.
+    /// The directories that hold mounted files. None is a `files` mount itself, so each can have a `.gitattributes`.
     pub directories: BTreeSet<&'static str>,
     /// The files of all subtrees, by their paths in the repository.
     pub files: Vec<(String, SharedBytes)>,
@@ -48,6 +47,14 @@ pub fn repository(roots: &[AdoptedSubtree], entries: &BTreeSet<String>) -> Repos
         .map(|directory| directory.to_string_lossy().to_lowercase())
         .collect();
 
+    // Files go into a directory named after the application, unless that one is mounted or is a submodule.
+    let directory_of = |root: &AdoptedSubtree| {
+        let usual = directory(root)?;
+        let is_taken = existing.contains(&usual) || entries.contains(usual);
+        Some(if is_taken { "adopted" } else { usual })
+    };
+    let contexts = context_directories(roots, directory_of, entries, &mut taken);
+
     for root in roots {
         // The repository already has a directory for this subtree, so only its missing files are added.
         if let Some(existing) = &root.existing {
@@ -63,15 +70,10 @@ pub fn repository(roots: &[AdoptedSubtree], entries: &BTreeSet<String>) -> Repos
             made.places.push(String::new());
             continue;
         }
-        // Files go into a directory named after the application, unless that one is mounted or is a submodule.
-        let directory = directory(root).map(|usual| {
-            if existing.contains(&usual) || entries.contains(usual) {
-                "adopted"
-            } else {
-                usual
-            }
-        });
-        let place = place(root, directory, &mut taken);
+        let directory = directory_of(root);
+        let place = context_file(root, &contexts)
+            .filter(|file| taken.insert(file.to_lowercase()))
+            .unwrap_or_else(|| place(root, directory, &mut taken));
         made.directories.extend(directory);
         made.created.push(place.clone());
         made.files
@@ -94,9 +96,55 @@ pub fn repository(roots: &[AdoptedSubtree], entries: &BTreeSet<String>) -> Repos
         made.created.push(file.clone());
         made.files.push((file, schema.as_bytes().to_vec().into()));
     }
-    made.settings = settings(roots, &made.places);
+    made.settings = settings(roots, &made.places, &contexts);
     made.readme = readme(roots, &made.places);
     made
+}
+
+/// Returns the directory to mount at each znode that holds Spring's contexts.
+fn context_directories(
+    roots: &[AdoptedSubtree],
+    directory_of: impl Fn(&AdoptedSubtree) -> Option<&'static str>,
+    entries: &BTreeSet<String>,
+    taken: &mut BTreeSet<String>,
+) -> BTreeMap<ZnodePath, String> {
+    let contexts = roots
+        .iter()
+        .filter(|root| root.system == System::Spring && fits_directory(root));
+    let homes: BTreeMap<ZnodePath, &str> = contexts
+        .filter_map(|root| root.path.parent().zip(directory_of(root)))
+        .collect();
+
+    let mut directories = BTreeMap::new();
+    for (home, usual) in &homes {
+        // The mount would also deploy the files that are there already.
+        let is_used = |directory: &str| {
+            entries
+                .iter()
+                .any(|entry| Path::new(entry).starts_with(directory))
+        };
+        let mut directory = (*usual).to_owned();
+        let mut is_free = homes.len() == 1 && !is_used(usual);
+        while !is_free {
+            directory = unique(&format!("{usual}/{}", file_name(home.name())), "", taken);
+            is_free = !is_used(&directory);
+        }
+        directories.insert(home.clone(), directory);
+    }
+    directories
+}
+
+/// Returns whether a subtree can be a file of a `leaves` directory.
+fn fits_directory(root: &AdoptedSubtree) -> bool {
+    root.form == Form::Mount(Layout::Leaves)
+        && root.path.names().count() > 1
+        && is_plain_name(root.path.name())
+}
+
+/// Returns the file that a mounted directory would deploy as a subtree.
+fn context_file(root: &AdoptedSubtree, directories: &BTreeMap<ZnodePath, String>) -> Option<String> {
+    let directory = directories.get(&root.path.parent()?)?;
+    fits_directory(root).then(|| format!("{directory}/{}.yaml", root.path.name()))
 }
 
 fn schema_file(kind: &RuleKind) -> String {
@@ -113,25 +161,13 @@ fn directory(root: &AdoptedSubtree) -> Option<&'static str> {
 
 /// Returns a repository path that no other subtree has, even on a case-insensitive file system.
 fn place(root: &AdoptedSubtree, directory: Option<&str>, taken: &mut BTreeSet<String>) -> String {
-    let plain = |(at, character): (usize, char)| match character {
-        '.' if at > 0 => character,
-        _ if character.is_ascii_alphanumeric() || "_-,".contains(character) => character,
-        _ => '_',
-    };
-
     // Every Patroni cluster calls its znode `config`, so the file is named after the parent, the cluster.
     let cluster = if root.system == System::Patroni {
         root.path.names().nth_back(1)
     } else {
         None
     };
-    let name: String = cluster
-        .unwrap_or(root.path.name())
-        .chars()
-        .take(NAME_CHARACTERS_MAX)
-        .enumerate()
-        .map(plain)
-        .collect();
+    let name = file_name(cluster.unwrap_or(root.path.name()));
 
     let above = directory
         .map(|directory| format!("{directory}/"))
@@ -143,13 +179,7 @@ fn place(root: &AdoptedSubtree, directory: Option<&str>, taken: &mut BTreeSet<St
         Form::Mount(Layout::Files) => "",
     };
 
-    let mut place = format!("{above}{name}{ending}");
-    let mut number = 1;
-    while !taken.insert(place.to_lowercase()) {
-        number += 1;
-        place = format!("{above}{name}-{number}{ending}");
-    }
-    place
+    unique(&format!("{above}{name}"), ending, taken)
 }
 
 /// Returns a TOML string. JSON's escapes are valid TOML, and no path has a control character.
@@ -158,7 +188,7 @@ fn quoted(text: &str) -> String {
 }
 
 /// Returns the text of the repository file. `places` has the repository path of each root.
-fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
+fn settings(roots: &[AdoptedSubtree], places: &[String], contexts: &BTreeMap<ZnodePath, String>) -> String {
     // Writing to a String cannot fail.
     let mut text = "# The repository file: which files become which znodes, and the rules for them.\n\
                     # Servers and credentials belong in the machine configuration.\n\n\
@@ -167,17 +197,19 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
                     on_drift = \"never-overwrite\"\n"
         .to_owned();
 
+    let mut unwritten = contexts.clone();
     for (root, place) in roots.iter().zip(places).filter(|(_, place)| !place.is_empty()) {
-        if let Form::Mount(layout) = root.form {
-            let at = quoted(root.path.as_str());
-            let from = quoted(place);
-            let layout = quoted(layout.into_str());
-            let uptake = uptake(root);
-            let _ = write!(
-                text,
-                "\n# {uptake}\n[[mount]]\nat = {at}\nfrom = {from}\nlayout = {layout}\n"
-            );
+        let Form::Mount(layout) = root.form else {
+            continue;
+        };
+        let comment = uptake(root);
+        if context_file(root, contexts).as_ref() != Some(place) {
+            text += &mount(comment, &root.path, place, layout);
             text += &mount_options(root);
+        } else if let Some((home, directory)) =
+            root.path.parent().and_then(|home| unwritten.remove_entry(&home))
+        {
+            text += &mount(comment, &home, &directory, layout);
         }
     }
 
@@ -199,6 +231,13 @@ fn settings(roots: &[AdoptedSubtree], places: &[String]) -> String {
         }
     }
     text
+}
+
+fn mount(comment: &str, at: &ZnodePath, from: &str, layout: Layout) -> String {
+    let at = quoted(at.as_str());
+    let from = quoted(from);
+    let layout = quoted(layout.into_str());
+    format!("\n# {comment}\n[[mount]]\nat = {at}\nfrom = {from}\nlayout = {layout}\n")
 }
 
 /// Returns the sections that leave znodes and keys to applications.

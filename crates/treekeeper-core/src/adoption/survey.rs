@@ -8,6 +8,7 @@ use treekeeper_model::{LiveTree, NodeId, ZnodePath, run_time_root};
 
 use super::Skipped;
 use super::applications::{Application, System, TREEKEEPER, at_home, find, is_fragment, is_listed};
+use super::file_names::is_plain_name;
 
 /// A znode with more children is not divided into a mount for each: a repository file takes 1,000 mounts.
 const MOUNTS_MAX: usize = 300;
@@ -170,8 +171,13 @@ impl Roles<'_> {
         if !is_root && (is_managed || applications.iter().all(|it| it.system == System::Other)) {
             return self.set(home, Role::State(applications[0].reason));
         }
-        // Spring gets a mount for each child, or a single mount if there are none or too many.
-        if has(System::Spring) && !(1..=MOUNTS_MAX).contains(&tree.children(home).len()) {
+        // Spring gets a file for each child, or a single mount if there is none, or too many would need their own.
+        let odd_names = || {
+            tree.children(home)
+                .filter(|id| !is_plain_name(tree.name(*id)))
+                .count()
+        };
+        if has(System::Spring) && (tree.children(home).is_empty() || odd_names() > MOUNTS_MAX) {
             return self.set(home, Role::Configuration(System::Spring));
         }
 

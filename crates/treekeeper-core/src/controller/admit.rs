@@ -7,6 +7,7 @@ use std::sync::Arc;
 use futures_util::future::join;
 use treekeeper_model::history::{HistoryRecord, Kind};
 use treekeeper_model::{Intent, Observed, Revision};
+use treekeeper_sync::gate::PastSync;
 use treekeeper_sync::operation::{Depth, Failure, Mode};
 
 use super::connection::{ClusterClient, Connection};
@@ -211,6 +212,11 @@ impl<S: Service> Admitting<'_, S> {
                 {
                     let ledger = evidence.records.ledger.known().ok().and_then(Option::as_deref);
                     clearance.gates.undone_syncs = undone_by_hand(history, ledger);
+                }
+                // Without `undone_syncs`, a rollback removes no root.
+                if !clearance.gates.undone_syncs.is_empty() {
+                    let records = history.partial().into_iter().flatten();
+                    clearance.gates.past_syncs = records.filter_map(PastSync::of).collect();
                 }
                 return Ok(clearance);
             };

@@ -114,6 +114,7 @@ async fn roll_back<S: Service>(
     if receipt.may_work_without_removals() {
         let mut clearance = clearance.clone();
         clearance.gates.undone_syncs.clear();
+        clearance.gates.past_syncs.clear();
         receipt = Box::pin(operate(
             service,
             Task::Sync(request, &clearance),

@@ -2,7 +2,7 @@
 //!
 //! A *managed root* is a subtree that treekeeper syncs: a top-level znode of a tree file, or the target of a mount.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Bound;
 use std::sync::Arc;
 
@@ -40,6 +40,8 @@ pub struct DesiredTree {
     pub roots: Arc<BTreeMap<Box<str>, RootScope>>,
     /// The subtrees whose data are compared byte by byte, sorted by path.
     pub mounted: Vec<Mounted>,
+    /// The `leaves` mounts of directories, whose files are in `mounted`.
+    pub directories: Arc<[MountedDirectory]>,
     /// The rules for znodes that belong to applications; they take precedence over `tree`.
     pub ownership: Ownership,
     pub acl_rules: Arc<[AclRule]>,
@@ -58,10 +60,30 @@ pub struct Mounted {
     pub trims: bool,
     /// Whether ciphertext and conflict markers in the subtree cause a warning.
     pub has_content_warnings: bool,
-    /// The first warnings about its files, each one line that is safe to print.
-    pub warnings: Vec<String>,
-    /// Likewise, but only for a plan that changes the subtree.
-    pub change_warnings: Vec<String>,
+    pub warnings: MountWarnings,
+}
+
+/// The first warnings about a mount's files, by when a plan shows them; each is one line that is safe to print.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct MountWarnings {
+    /// About files that are not deployed; every plan shows them.
+    pub left_out: Vec<String>,
+    /// About metadata files that become znodes; for a plan that writes one.
+    pub strays: Vec<String>,
+    /// About the keys of a `leaves` file; for a plan that changes the subtree.
+    pub keys: Vec<String>,
+}
+
+/// One layer's `leaves` mount of a directory: each of its files is mounted at `at/STEM`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct MountedDirectory {
+    pub at: ZnodePath,
+    pub from: String,
+    pub trims: bool,
+    /// The stems of the mounted files.
+    pub stems: BTreeSet<String>,
+    /// The stems of the files that exist, but are not mounted.
+    pub skipped: BTreeSet<String>,
 }
 
 impl DesiredTree {
@@ -71,6 +93,7 @@ impl DesiredTree {
             tree,
             roots,
             mounted: Vec::new(),
+            directories: Arc::default(),
             ownership: Ownership::default(),
             acl_rules: Arc::default(),
             allowances: Arc::default(),
@@ -125,7 +148,60 @@ impl DesiredTree {
 
     /// Returns whether the data at a path come from a mount.
     pub fn is_mounted(&self, path: &ZnodePath) -> bool {
-        self.mounted.iter().any(|mounted| path.is_within(&mounted.at))
+        self.mount_of(path).is_some()
+    }
+
+    /// Returns the innermost mount at or above a path.
+    pub fn mount_of(&self, path: &ZnodePath) -> Option<&Mounted> {
+        // A mount sorts before its descendants, so the last one up to the path usually is the answer.
+        let up_to = self.mounted.partition_point(|mounted| mounted.at <= *path);
+        let last = self.mounted[..up_to].last()?;
+        if path.is_within(&last.at) {
+            return Some(last);
+        }
+        self.mount_of(&path.parent()?)
+    }
+
+    /// Returns whether a `leaves` directory is mounted at a path.
+    pub fn is_directory(&self, path: &ZnodePath) -> bool {
+        self.directories.iter().any(|directory| directory.at == *path)
+    }
+
+    /// Returns whether a znode is the mount point of a file of a `leaves` directory.
+    pub fn is_file_of_directory(&self, path: &ZnodePath) -> bool {
+        self.directories_above(path)
+            .any(|it| it.stems.contains(path.name()))
+    }
+
+    /// Returns whether `root` came from a file of a directory in `earlier`, and that file was removed.
+    ///
+    /// A file that is only skipped now, or whose mount is gone or does not trim, was not removed.
+    pub fn has_removed_file(&self, earlier: &DesiredTree, root: &ZnodePath) -> bool {
+        let is_kept = |old: &MountedDirectory| {
+            self.directories_above(root)
+                .any(|new| new.from == old.from && new.trims)
+        };
+        let mut holders = earlier
+            .directories_above(root)
+            .filter(|it| it.stems.contains(root.name()));
+        self.lacks_file(root)
+            && earlier.is_file_of_directory(root)
+            && holders.all(|old| old.trims && is_kept(old))
+    }
+
+    /// Returns whether a znode is a child of a `leaves` directory that has no file for it, not even a skipped one.
+    pub fn lacks_file(&self, root: &ZnodePath) -> bool {
+        let stem = root.name();
+        let mut layers = self.directories_above(root).peekable();
+        layers.peek().is_some() && layers.all(|it| !it.stems.contains(stem) && !it.skipped.contains(stem))
+    }
+
+    /// Returns the directories that are mounted at the parent of a znode.
+    fn directories_above(&self, path: &ZnodePath) -> impl Iterator<Item = &MountedDirectory> {
+        let parent = path.parent();
+        self.directories
+            .iter()
+            .filter(move |directory| Some(&directory.at) == parent.as_ref())
     }
 }
 

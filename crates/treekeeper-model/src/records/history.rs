@@ -9,7 +9,7 @@ use schemars::JsonSchema;
 use serde::{Deserialize, Serialize};
 use strum::IntoStaticStr;
 
-use crate::printable;
+use crate::{Zxid, printable};
 
 /// The parent of the entries; each entry is a znode named by its number.
 pub const HISTORY_PATH: &str = "/treekeeper/history";
@@ -155,6 +155,8 @@ pub struct HistoryRecord {
     pub number: u64,
     /// When the entry was written, in milliseconds since 1970 by the server's clock.
     pub created_ms: i64,
+    /// The transaction that wrote the entry.
+    pub zxid: Zxid,
     /// The parsed entry, or why it cannot be read.
     pub entry: Result<Entry, String>,
 }

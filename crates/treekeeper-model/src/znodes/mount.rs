@@ -56,7 +56,7 @@ pub fn run_time_root(at: &ZnodePath) -> Option<&'static str> {
 pub enum Layout {
     /// Each znode is a file with exactly its bytes, or a directory if it has children.
     Files,
-    /// Each znode is a key of one file, with its text.
+    /// Each znode is a key of a configuration file, with its text.
     Leaves,
 }
 
@@ -106,6 +106,8 @@ pub struct Mount {
     pub subdirectory: Option<String>,
     /// Whether [`SOLR_DATA_FILE`] and [`KEEP_FILE`] describe their directory, instead of becoming znodes.
     pub directory_files: bool,
+    /// Whether the mount was not declared itself, but stands for one file of a `leaves` directory.
+    pub is_of_directory: bool,
 }
 
 impl Mount {
@@ -123,6 +125,7 @@ impl Mount {
             content_warnings: true,
             subdirectory: None,
             directory_files: false,
+            is_of_directory: false,
         }
     }
 
@@ -251,7 +254,7 @@ pub enum MountFault {
     #[error("{0:?} in `profiles` is not a single profile name")]
     Profile(String),
     #[error(
-        "`separator` and `profiles` apply only to layout `leaves`, and `ignore`, `subdirectory` and \
+        "`separator` and `profiles` apply only to layout `leaves`, and `subdirectory` and \
          `directory_files` only to `files`"
     )]
     OfOtherLayout,
@@ -285,7 +288,7 @@ impl TryFrom<Keys> for Mount {
 
         let has_keys_of_other_layout = match keys.layout {
             Layout::Files => keys.separator.is_some() || keys.profiles.is_some(),
-            Layout::Leaves => !keys.ignore.is_empty() || keys.subdirectory.is_some() || keys.directory_files,
+            Layout::Leaves => keys.subdirectory.is_some() || keys.directory_files,
         };
         if has_keys_of_other_layout {
             return Err(MountFault::OfOtherLayout);
@@ -318,6 +321,7 @@ impl TryFrom<Keys> for Mount {
             content_warnings: keys.content_warnings,
             subdirectory: keys.subdirectory.as_deref().map(spelled),
             directory_files: keys.directory_files,
+            is_of_directory: false,
         })
     }
 }
@@ -449,8 +453,8 @@ mod tests {
         `from` must name a directory or a file
         "!b" in `ignore`: of the .gitignore syntax, only names, * and ** are supported
         "b**" in `ignore`: ** must be a whole segment, as in /roles/**
-        `separator` and `profiles` apply only to layout `leaves`, and `ignore`, `subdirectory` and `directory_files` only to `files`
-        `separator` and `profiles` apply only to layout `leaves`, and `ignore`, `subdirectory` and `directory_files` only to `files`
+        `separator` and `profiles` apply only to layout `leaves`, and `subdirectory` and `directory_files` only to `files`
+        `separator` and `profiles` apply only to layout `leaves`, and `subdirectory` and `directory_files` only to `files`
         "a,b" in `profiles` is not a single profile name
         "#);
         for (from, outside) in [("..", true), ("a/../../b", true), ("/etc", true), ("..a", false)] {

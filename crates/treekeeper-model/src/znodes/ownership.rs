@@ -13,7 +13,7 @@ use serde::Serialize;
 use super::protect::{ANY_DEPTH, Glob, name_matches};
 use super::shared_json::{JsonRule, OwnedKeys};
 use super::tree::Tree;
-use crate::{Mount, ZnodePath, printable, quoted};
+use crate::{Layout, Mount, ZnodePath, printable, quoted};
 
 /// The maximum number of globs in one `[ownership]` section.
 const OWNERSHIP_GLOBS_MAX: usize = 10_000;
@@ -104,9 +104,13 @@ impl OwnershipRule {
         })
     }
 
-    /// Returns the rules for a mount's ignore patterns.
+    /// Returns the rules for a mount's ignore patterns. In the `leaves` layout they match files, not znodes.
     pub fn of_mount(mount: &Mount, source: RuleSource) -> impl Iterator<Item = OwnershipRule> {
-        mount.ignore.iter().map(move |pattern| OwnershipRule {
+        let patterns = match mount.layout {
+            Layout::Files => &mount.ignore[..],
+            Layout::Leaves => &[],
+        };
+        patterns.iter().map(move |pattern| OwnershipRule {
             base: mount.at.clone(),
             glob: pattern.glob().clone(),
             written: pattern.to_string().into(),

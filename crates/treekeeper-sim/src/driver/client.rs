@@ -6,7 +6,7 @@ use treekeeper_core::controller::{ClusterClient, Runtime};
 use treekeeper_model::cluster::{ClusterReading, Host, LockStyle};
 use treekeeper_model::history::{self, Entry, HISTORY_PATH, HistoryRecord};
 use treekeeper_model::lock_queue::{Contender, Queue};
-use treekeeper_model::{ClusterVersion, LiveTree, Observed};
+use treekeeper_model::{ClusterVersion, LiveTree, Observed, Zxid};
 use treekeeper_sync::exchange::{Client, Delivery, Fault, Found, ZkReply, ZkRequest, contender};
 use treekeeper_sync::operation::{Denial, Depth, Scope};
 use treekeeper_sync::plan::Plan;
@@ -121,6 +121,7 @@ impl ClusterClient for Session {
             found.extend(node.map(|node| HistoryRecord {
                 number,
                 created_ms: node.stat.ctime_ms,
+                zxid: Zxid(node.stat.czxid),
                 entry: Entry::read(&node.data),
             }));
         }

@@ -22,7 +22,7 @@ use self::group::MountGroup;
 use self::merge::Origin;
 use self::walk::{Source, Walk};
 use super::vault::Secrets;
-use super::{DeclaredMount, Rules, Vault};
+use super::{ExpandedMounts, Rules, Vault};
 use crate::treefile::{self, SourceFile};
 
 /// The desired tree of a valid commit, with the contribution of each source. A clone shares the trees.
@@ -74,11 +74,17 @@ impl EvaluatedFile {
 
 impl Assembly {
     /// Returns an empty assembly; its first revision must include the files of each of these mounts.
-    pub fn new(mounts: &[DeclaredMount]) -> Assembly {
+    pub fn new(expanded: &ExpandedMounts) -> Assembly {
         Assembly {
-            desired: DesiredTree::new(Tree::new(DesiredNode::default()), Arc::default()),
+            desired: DesiredTree {
+                directories: Arc::clone(&expanded.directories),
+                ..DesiredTree::new(Tree::new(DesiredNode::default()), Arc::default())
+            },
             files: BTreeMap::new(),
-            mounts: MountGroup::all(mounts).into_iter().map(Arc::new).collect(),
+            mounts: MountGroup::all(&expanded.mounts)
+                .into_iter()
+                .map(Arc::new)
+                .collect(),
             tops: Arc::default(),
             sealed: BTreeMap::new(),
             secrets: Secrets::default(),
@@ -145,6 +151,7 @@ impl Assembly {
         sealed.retain(|path, _| tree.find(path).is_some());
 
         let mut desired = DesiredTree::new(tree, Arc::clone(&tops));
+        desired.directories = Arc::clone(&self.desired.directories);
         for group in &next.mounts {
             desired.add_mount(group.mounted());
         }

@@ -34,10 +34,11 @@ pub use encrypted_files::{Destination, EncryptedFiles};
 pub use ignored::ignored_znodes;
 pub use leaves::{Leaf, Leaves, leaves, print_leaves};
 pub use links::dangling_links;
-pub use mounts::strays::is_directory_file;
+pub use mounts::refusal::inside_submodule;
+pub use mounts::strays::{is_directory_file, is_stray};
 pub use mounts::{
-    DeclaredMount, ExportedFiles, Kind, MountEntry, MountedFile, export_files, mount, refused, select,
-    unmounted_warning,
+    DeclaredMount, ExpandedMounts, ExportedFiles, Kind, MountEntry, MountedFile, expand, export_files, mount,
+    refused, select, unmounted_warning,
 };
 pub use origin::{NodeOrigins, Origin, PropertyOrigins, origins};
 pub use vault::{Decrypt, Vault};
@@ -157,7 +158,7 @@ fn assemble(files: &[Arc<SourceFile>], rules: &Rules) -> Option<Assembly> {
         files: files.collect::<Option<_>>()?,
         ..Edits::default()
     };
-    Assembly::new(&[]).revised(edits, rules, Vault::default())
+    Assembly::new(&ExpandedMounts::default()).revised(edits, rules, Vault::default())
 }
 
 /// Parses all files and then joins them. This is the reference for `assembly`, and the only path that reports errors.

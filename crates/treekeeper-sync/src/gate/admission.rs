@@ -5,7 +5,7 @@ use std::ops::RangeInclusive;
 use treekeeper_model::backup::OriginalZnode;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{Intent, RecordFault, Revision, history};
+use treekeeper_model::{Intent, RecordFault, Revision, Zxid, history};
 
 use super::undone::{Recurrence, UndoneChange};
 use super::{Relation, Target};
@@ -24,7 +24,9 @@ pub struct Admission {
     /// The times of the syncs that the rollback undoes, in milliseconds by the server's clock: it removes the roots
     /// created then.
     pub undone_syncs: Vec<RangeInclusive<i64>>,
-    /// The znodes as they were before those syncs overwrote them, from their backups.
+    /// For a rollback, the syncs in the history, oldest first.
+    pub past_syncs: Vec<PastSync>,
+    /// The znodes as they were before the undone syncs overwrote them, from their backups.
     pub overwritten: Vec<OriginalZnode>,
     /// Commits that failed here, with the starts of their trees' digests: another commit with such a tree is refused.
     pub failed_trees: Vec<(Revision, String)>,
@@ -204,4 +206,35 @@ pub fn replaced_before_heal(reading: &ClusterReading, target: &Target) -> Option
         why: "it was replaced during this heal".to_owned(),
         lift: LiftBlocker::FailedCommit,
     })
+}
+
+/// The writes of a sync, as its history entry shows them.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PastSync {
+    pub commit: String,
+    /// Its last transaction.
+    pub zxid: Zxid,
+    /// From the lock to that transaction, in milliseconds by the server's clock.
+    pub times_ms: RangeInclusive<i64>,
+}
+
+impl PastSync {
+    /// Returns the sync of a history entry; `None` unless it is readable, and records a complete sync.
+    pub fn of(record: &history::HistoryRecord) -> Option<PastSync> {
+        let entry = record.entry.as_ref().ok()?;
+        if entry.interrupted || matches!(entry.kind, history::Kind::Edit | history::Kind::Restore) {
+            return None;
+        }
+        // Older releases did not record when they took the lock.
+        let locked_ms = if entry.locked_ms > 0 {
+            entry.locked_ms
+        } else {
+            record.created_ms
+        };
+        Some(PastSync {
+            commit: entry.commit.clone(),
+            zxid: record.zxid,
+            times_ms: locked_ms..=record.created_ms,
+        })
+    }
 }

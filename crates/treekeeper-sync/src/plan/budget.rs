@@ -25,12 +25,14 @@ pub struct Loss {
     pub root: Box<str>,
     /// Znodes that the plan deletes.
     pub znodes: usize,
-    /// The root's live znodes that the files define or that the plan deletes.
+    /// The root's live znodes that the files define or that the plan deletes; 0 if no percentage applies.
     pub znodes_of: usize,
     /// Properties that the plan removes from znodes that stay.
     pub properties: usize,
     /// All live properties of the znodes that stay; counted only where more than [`ROOT_LOSSES_FREE`] are removed.
     pub properties_of: usize,
+    /// Whether `root` is the znode of a `leaves` directory, and the znodes are those of its removed files.
+    pub is_of_removed_files: bool,
 }
 
 /// The limits on deletions that need no explicit allowance.
@@ -47,8 +49,10 @@ pub struct DeleteBudget {
 
 impl DeleteBudget {
     /// Returns whether a top-level znode may lose `lost` of `all` without an allowance.
-    fn covers(&self, lost: usize, all: usize) -> bool {
-        lost <= ROOT_LOSSES_FREE || lost.saturating_mul(100) <= all.saturating_mul(self.percent_max)
+    pub(super) fn covers(&self, lost: usize, all: usize) -> bool {
+        all == 0
+            || lost <= ROOT_LOSSES_FREE
+            || lost.saturating_mul(100) <= all.saturating_mul(self.percent_max)
     }
 }
 
@@ -98,11 +102,7 @@ pub fn discount<'a>(
 ) {
     for change in changes {
         let (znodes, properties) = change.losses(desired);
-        let holds = losses.iter_mut().filter(|loss| {
-            let is_above = change.path().prefixes().any(|prefix| prefix == &*loss.root);
-            is_above && loss.znodes >= znodes && loss.properties >= properties
-        });
-        if let Some(loss) = holds.max_by_key(|loss| loss.root.len()) {
+        if let Some(loss) = loss_of(losses, change.path(), znodes, properties) {
             loss.znodes -= znodes;
             loss.properties -= properties;
         }
@@ -110,43 +110,61 @@ pub fn discount<'a>(
     losses.retain(|loss| loss.znodes + loss.properties > 0);
 }
 
+/// Returns the loss of the innermost root that includes these removals at a path.
+pub(super) fn loss_of<'a>(
+    losses: &'a mut [Loss],
+    path: &ZnodePath,
+    znodes: usize,
+    properties: usize,
+) -> Option<&'a mut Loss> {
+    let holds = losses.iter_mut().filter(|loss| {
+        let is_above = path.prefixes().any(|prefix| prefix == &*loss.root);
+        is_above && loss.znodes >= znodes && loss.properties >= properties
+    });
+    holds.max_by_key(|loss| loss.root.len())
+}
+
 impl Plan {
     /// Returns the plan's violations of the budget; `granted` deletions, and as many property removals, are always
     /// allowed.
     pub fn over_budget(&self, budget: &DeleteBudget, granted: Option<usize>) -> Vec<OverBudget> {
-        let granted = granted.unwrap_or(0);
-        let mut over: Vec<OverBudget> = [LossKind::Znodes, LossKind::Properties]
-            .into_iter()
-            .filter_map(|lost| self.over(lost, budget))
-            .filter(|over| over.planned > granted)
-            .collect();
-        let allowance = over.iter().map(|over| over.planned).max().unwrap_or(0);
-        for violation in &mut over {
-            violation.allowance = allowance;
-        }
-        over
+        violations(&self.losses, budget, granted)
     }
+}
 
-    fn over(&self, lost: LossKind, budget: &DeleteBudget) -> Option<OverBudget> {
-        let of_root = |loss: &Loss| match lost {
-            LossKind::Znodes => (loss.root.clone(), loss.znodes, loss.znodes_of),
-            LossKind::Properties => (loss.root.clone(), loss.properties, loss.properties_of),
-        };
-        let mut roots: Vec<_> = self.losses.iter().map(of_root).collect();
-        roots.retain(|(_, lost, _)| *lost > 0);
-        let planned = roots.iter().map(|(_, lost, _)| lost).sum();
-        let is_over = (lost == LossKind::Znodes && planned > budget.znodes_max)
-            || roots.iter().any(|(_, lost, all)| !budget.covers(*lost, *all));
-        roots.sort_by(|left, right| right.1.cmp(&left.1).then_with(|| left.0.cmp(&right.0)));
-        is_over.then_some(OverBudget {
-            lost,
-            planned,
-            budget: *budget,
-            roots,
-            allowance: planned,
-            unused_allowances: Vec::new(),
-        })
+pub(super) fn violations(losses: &[Loss], budget: &DeleteBudget, granted: Option<usize>) -> Vec<OverBudget> {
+    let granted = granted.unwrap_or(0);
+    let mut over: Vec<OverBudget> = [LossKind::Znodes, LossKind::Properties]
+        .into_iter()
+        .filter_map(|lost| violation(losses, lost, budget))
+        .filter(|over| over.planned > granted)
+        .collect();
+    let allowance = over.iter().map(|over| over.planned).max().unwrap_or(0);
+    for violation in &mut over {
+        violation.allowance = allowance;
     }
+    over
+}
+
+fn violation(losses: &[Loss], lost: LossKind, budget: &DeleteBudget) -> Option<OverBudget> {
+    let of_root = |loss: &Loss| match lost {
+        LossKind::Znodes => (loss.root.clone(), loss.znodes, loss.znodes_of),
+        LossKind::Properties => (loss.root.clone(), loss.properties, loss.properties_of),
+    };
+    let mut roots: Vec<_> = losses.iter().map(of_root).collect();
+    roots.retain(|(_, lost, _)| *lost > 0);
+    let planned = roots.iter().map(|(_, lost, _)| lost).sum();
+    let is_over = (lost == LossKind::Znodes && planned > budget.znodes_max)
+        || roots.iter().any(|(_, lost, all)| !budget.covers(*lost, *all));
+    roots.sort_by(|left, right| right.1.cmp(&left.1).then_with(|| left.0.cmp(&right.0)));
+    is_over.then_some(OverBudget {
+        lost,
+        planned,
+        budget: *budget,
+        roots,
+        allowance: planned,
+        unused_allowances: Vec::new(),
+    })
 }
 
 impl fmt::Display for OverBudget {
@@ -196,13 +214,19 @@ impl OverBudget {
             0
         };
         let mut roots = Vec::new();
-        for (root, lost, all) in self.roots.iter().take(ROOTS_LISTED_MAX) {
+        for (root, lost, all) in &self.roots {
             if rest > self.budget.znodes_max || !self.budget.covers(*lost, *all) {
                 rest = rest.saturating_sub(*lost);
                 roots.push(ZnodePath::root().join(root));
             }
         }
         roots
+    }
+
+    /// Returns whether only the count limits the losses of a root.
+    pub fn has_no_percentage(&self, root: &ZnodePath) -> bool {
+        let mut roots = self.roots.iter();
+        roots.any(|(name, _, all)| **name == root.as_str()[1..] && *all == 0)
     }
 
     /// Returns a line for each top-level znode, the greatest loss first; safe to print.

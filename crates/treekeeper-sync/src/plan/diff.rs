@@ -8,7 +8,7 @@ mod losses;
 mod reach;
 mod recall;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use smart_default::SmartDefault;
@@ -52,6 +52,8 @@ pub struct DiffOptions {
     pub within: Option<ZnodePath>,
     /// Orphans to delete entirely; names that the files define, and reserved names, are skipped.
     pub prune: BTreeSet<Box<str>>,
+    /// For each orphan whose file was removed from a `leaves` directory, the znodes that are deleted with the file.
+    pub removed_files: BTreeMap<Box<str>, BTreeSet<ZnodePath>>,
     /// The inputs that determine the owner of a protected znode, if they are known.
     pub protections: Option<Protections>,
 }
@@ -125,7 +127,7 @@ fn diff_with(
     let Differ {
         mut plan, mut parts, ..
     } = differ;
-    if !options.prune.is_empty() {
+    if !options.prune.is_empty() || !options.removed_files.is_empty() {
         // Pruned roots were added after the walk.
         parts.deletes.sort_by(|left, right| left.path().cmp(right.path()));
         plan.spared.sort_by(|left, right| left.path.cmp(&right.path));

@@ -62,8 +62,7 @@ fn data<'a>(tree: &'a DesiredTree, path: &ZnodePath) -> Option<&'a SharedBytes> 
 
 /// Returns whether a znode that the tree lacks would be deleted.
 fn trims(tree: &DesiredTree, path: &ZnodePath) -> bool {
-    // Of nested mounts the inner one sorts last.
-    match tree.mounted.iter().rfind(|mounted| path.is_within(&mounted.at)) {
+    match tree.mount_of(path) {
         Some(mounted) => mounted.trims,
         None => scope(tree, path) == Some(RootScope::Trim),
     }

@@ -25,6 +25,7 @@ mod property;
 mod property_text;
 mod protect;
 mod reach;
+mod removals;
 pub mod saved;
 mod secrets;
 mod sides;
@@ -58,6 +59,7 @@ pub use nested::{NestedCluster, nested, nested_cluster_markers};
 pub use origin::{Origin, Origins};
 pub use property::{PropertyChange, PropertyChanges, property_changes};
 pub use protect::{Protected, protected};
+pub use removals::Removals;
 pub use secrets::Secrets;
 pub use sides::both_sides;
 pub use spared::spared_texts;
@@ -251,6 +253,8 @@ pub enum OrphanReason {
     Mounted,
     /// A rollback keeps a configset in the orphan, because Solr uses it.
     Collections,
+    /// The orphan's file was removed from a directory, and the remaining znodes are not known to come from that file.
+    Foreign,
 }
 
 impl OrphanReason {
@@ -263,6 +267,7 @@ impl OrphanReason {
             OrphanReason::Protected => Some("it is protected"),
             OrphanReason::Mounted => Some("there are mounts below it"),
             OrphanReason::Collections => Some("Solr uses it"),
+            OrphanReason::Foreign => Some("its remaining znodes may belong to another application"),
         }
     }
 
@@ -275,6 +280,7 @@ impl OrphanReason {
             OrphanReason::Protected => Some("protected"),
             OrphanReason::Mounted => Some("mounts"),
             OrphanReason::Collections => Some("collections"),
+            OrphanReason::Foreign => Some("foreign"),
         }
     }
 }

@@ -30,7 +30,10 @@ impl TakeoverLosses {
     /// Returns the losses of `plan` in the top-level znodes and mounts whose names are not in `known`; `None` if there
     /// are none.
     pub fn of(plan: &Plan, known: &BTreeSet<&str>) -> Option<TakeoverLosses> {
-        // A loss counts the znodes and properties that the plan removes below one root.
+        // A loss counts the znodes and properties that the plan removes below one root. Removed files were managed.
+        let directories = plan.losses.iter().filter(|loss| loss.is_of_removed_files);
+        let mut known = known.clone();
+        known.extend(directories.map(|loss| &*loss.root));
         let losses = plan.losses.iter().filter(|loss| !known.contains(&*loss.root));
         let mut found = TakeoverLosses {
             roots: Vec::new(),

@@ -1,5 +1,7 @@
 //! The guides for Spring and Dubbo, beside their examples and Apache ZooKeeper.
 
+use std::fs;
+use std::path::Path;
 use std::process::Command;
 
 use treekeeper_testkit::launcher::{ZooKeeper, free_ports};
@@ -18,8 +20,9 @@ struct Example {
 }
 
 impl Example {
-    fn after_guide(name: &str) -> Example {
-        let start = format!("{PROJECT}/examples/{name}/start");
+    /// Follows a guide with the example in `project`.
+    fn after_guide(name: &str, project: &str) -> Example {
+        let start = format!("{project}/examples/{name}/start");
         assert!(Command::new(&start).arg("--dry-run").status().unwrap().success());
 
         let server = ZooKeeper::start();
@@ -40,9 +43,9 @@ impl Example {
         shell.names = vec![
             (
                 "\"~/treekeeper",
-                format!("\"ZOOKEEPER={} {PROJECT}", server.address()),
+                format!("\"ZOOKEEPER={} {project}", server.address()),
             ),
-            ("~/treekeeper", PROJECT.to_owned()),
+            ("~/treekeeper", project.to_owned()),
             ("localhost:8080", format!("127.0.0.1:{port}")),
         ];
         play(&format!("{PROJECT}/docs/adopt/{name}.md"), &mut shell, 8);
@@ -59,6 +62,7 @@ impl Example {
             "{edit} && git add -A && git commit -qm Edit && git push -q && treekeeper sync --wait"
         ));
         assert!(code == exit && said.contains(words), "{edit}: {code}\n{said}");
+        assert!(exit != 9 || said.contains("healthy again"), "{said}");
         assert!(
             exit != 0 || said.contains("warning") == words.contains("warning"),
             "{said}"
@@ -74,14 +78,54 @@ impl Example {
     }
 }
 
+/// Returns a project whose Spring example uses Boot 4.
+fn project_with_boot_4() -> String {
+    let project = Path::new(env!("CARGO_TARGET_TMPDIR")).join("boot-4");
+    let _ = fs::remove_dir_all(&project);
+    let example = project.join("examples/spring");
+    fs::create_dir_all(&example).unwrap();
+    let parts =
+        ["repository", "src", "start", "trial"].map(|part| format!("{PROJECT}/examples/spring/{part}"));
+    assert!(
+        Command::new("cp")
+            .arg("-R")
+            .args(parts)
+            .arg(&example)
+            .status()
+            .unwrap()
+            .success()
+    );
+
+    let mut pom = fs::read_to_string(format!("{PROJECT}/examples/spring/pom.xml")).unwrap();
+    for (old, new) in [("3.5.16", "4.0.10"), ("2025.0.0", "2025.1.1")] {
+        assert!(pom.contains(old), "{pom}");
+        pom = pom.replace(old, new);
+    }
+    fs::write(example.join("pom.xml"), pom).unwrap();
+    project.display().to_string()
+}
+
 #[test]
-fn spring_takes_valid_changes_and_no_mistake_passes_in_silence() {
-    let mut example = Example::after_guide("spring");
+fn spring_boot_3_takes_valid_changes_and_reports_mistakes() {
+    check_spring(PROJECT);
+}
+
+#[test]
+fn spring_boot_4_takes_valid_changes_and_reports_mistakes() {
+    check_spring(&project_with_boot_4());
+}
+
+fn check_spring(project: &str) {
+    let mut example = Example::after_guide("spring", project);
     let edit = |change: &str| format!("perl -pi -e 's/{change}/' spring/shop.yaml");
     for (change, exit, words) in [
-        ("size: 30/size: many", 9, "healthy again"),
-        ("5s/soon", 9, "healthy again"),
-        ("retries: 0/retries: 10_000", 9, "healthy again"),
+        ("size: 30/size: many", 9, "the property pool.size is invalid"),
+        ("5s/soon", 9, "the property checkout.timeout is invalid"),
+        (
+            "retries: 0/retries: 10_000",
+            9,
+            "the field retries of the bean shop",
+        ),
         ("retries: 0/retries: {}", 9, "empty map"),
         (
             "retries: 0/spring.profiles.active: prod",
@@ -107,7 +151,7 @@ fn spring_takes_valid_changes_and_no_mistake_passes_in_silence() {
 fn dubbo_takes_valid_changes_and_no_mistake_passes_in_silence() {
     const RULE: &str = "dubbo/config/dubbo/web.condition-router";
 
-    let mut example = Example::after_guide("dubbo");
+    let mut example = Example::after_guide("dubbo", PROJECT);
     let edit = |change: &str| format!("perl -pi -e 's/{change}/' {RULE}");
     for (command, exit, words) in [
         (format!(": >{RULE}"), 1, "`enabled: false`"),

@@ -5,13 +5,13 @@ use std::sync::Arc;
 
 use treekeeper_model::{Layout, SecretPaths, SharedBytes, file_path};
 use treekeeper_sources::capture::WorkingCopy;
-use treekeeper_sources::layer::{self, DeclaredMount, EncryptedFiles, Rules};
+use treekeeper_sources::layer::{DeclaredMount, EncryptedFiles, Rules};
 use treekeeper_sources::treefile::{Diagnostic, FileValues, SourceFile};
 
 use crate::authoring::schemas;
 use crate::authoring::validate::settings_diagnostic;
 use crate::engine;
-use crate::git::{self, DirectoryFiles, FileSource, GitError, ReadLimits};
+use crate::git::{self, DirectoryFiles, Entry, FileSource, GitError, ReadLimits};
 use crate::problem::Problem;
 
 /// Returns the files of these layers, named relative to `base`, or the errors in their settings.
@@ -64,16 +64,15 @@ pub(super) fn working_copy(
         // There is nothing to capture into, so repeat the read to return the error that was ignored above.
         git::read_directory(&base.join(&layers[0]), limits)?;
     }
-    // No file may be read for a mount whose declaration is invalid.
-    let refused = layer::refused(&copy.mounts);
-    if !refused.is_empty() {
-        return Ok(Err(refused));
-    }
-
     let mut below = DirectoryFiles {
         directory: base,
         limits,
     };
+    let listed = match engine::list_mounts(&copy.mounts, &encrypted, &mut below)? {
+        Ok(listed) => listed,
+        Err(errors) => return Ok(Err(errors)),
+    };
+    copy.mounts = listed.mounts.mounts;
     // Add the files from which the tree files take property values.
     if let Some(FileValues::Read(values)) =
         engine::with_file_values(rules, tree_files.iter(), &mut below)?.map(|it| it.files)
@@ -89,7 +88,7 @@ pub(super) fn working_copy(
         copy.tree_files.push(name);
     }
 
-    add_mounted(&mut copy, &mut below)?;
+    add_mounted(&mut copy, listed.entries, &mut below)?;
     hide_encrypted(&mut copy, &encrypted);
     let checks = schemas::compile(validate, base, limits, &git::Committed::default());
     Ok(checks.map(|checks| WorkingCopy { checks, ..copy }))
@@ -133,11 +132,14 @@ fn hide_encrypted(copy: &mut WorkingCopy, encrypted: &[EncryptedFiles]) {
     }
 }
 
-fn add_mounted(copy: &mut WorkingCopy, below: &mut dyn FileSource) -> Result<(), GitError> {
-    let from: Vec<&str> = copy.mounts.iter().map(|it| it.mount.from.as_str()).collect();
+fn add_mounted(
+    copy: &mut WorkingCopy,
+    listed: Vec<Entry>,
+    below: &mut dyn FileSource,
+) -> Result<(), GitError> {
     let mut names = Vec::new();
     let mut entries = Vec::new();
-    for entry in below.list(&from)? {
+    for entry in listed {
         let name = String::from_utf8_lossy(&entry.name).into_owned();
         let is_read = |declared: &DeclaredMount| {
             let path = engine::within(name.as_bytes(), declared.mount.from.as_bytes());

@@ -132,9 +132,14 @@ async fn run(
 
     program.run().await.map_err(|error| {
         let why = match &error {
-            _ if is_secret => error.without_output(&hook.run[0]),
+            ProgramError::Failed { output, .. } if is_secret && !output.trim().is_empty() => {
+                error.without_output(&hook.run[0])
+            }
             ProgramError::Failed { last_line, .. } if !last_line.is_empty() => {
                 format!("{error}: {last_line}")
+            }
+            ProgramError::Failed { .. } => {
+                format!("{error} and gave no reason on standard error; its standard output is dropped")
             }
             _ => error.to_string(),
         };

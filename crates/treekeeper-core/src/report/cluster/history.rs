@@ -428,6 +428,7 @@ mod tests {
                 "created": 0, "changed": 0, "deleted": 0, "from_converged_ms": converged,
             });
             HistoryRecord {
+                zxid: treekeeper_model::Zxid(0),
                 number,
                 created_ms: number as i64 * 1_000,
                 entry: Entry::read(entry.to_string().as_bytes()),
@@ -454,6 +455,7 @@ mod tests {
     #[test]
     fn what_cannot_be_read_is_reported_below_the_table() {
         let strange = HistoryRecord {
+            zxid: treekeeper_model::Zxid(0),
             number: 7,
             created_ms: 0,
             entry: Err("its schema is 9, but this release reads 1".to_owned()),

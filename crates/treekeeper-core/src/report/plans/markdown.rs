@@ -193,12 +193,7 @@ fn allowances(receipt: &Receipt, out: &mut String) {
 
     out.push_str(&format!("\n{}\n\n", blockers::TO_ALLOW));
     let mut fence = BoundedText::default();
-    for line in receipt
-        .missing_allowances
-        .iter()
-        .take(REASONS_MAX)
-        .flat_map(Allowed::template)
-    {
+    for line in receipt.missing_allowances.iter().flat_map(Allowed::template) {
         fence.push(&line);
     }
     fence.end("toml", "`treekeeper plan`", out);

@@ -1,7 +1,7 @@
 //! The messages and the exit code that accompany a plan, whether a command or a daemon has made it.
 
 use treekeeper_model::subjects::named_commit;
-use treekeeper_model::{Revision, printable};
+use treekeeper_model::{AllowKind, Revision, printable};
 use treekeeper_sync::operation::Outcome;
 use treekeeper_sync::remedies::Command;
 
@@ -112,7 +112,12 @@ impl MaskedPlan {
             .filter_map(|found| found.refusal.as_ref());
         lines.extend(refusal.flat_map(|refusal| check::refused(refusal, command)));
         lines.extend(ending::would_be_refused(receipt, command));
-        if !is_markdown {
+        // An orphan blocks nothing, and its own line names the flag for a cluster that may refuse the entry.
+        let is_only_pruning = receipt
+            .missing_allowances
+            .iter()
+            .all(|entry| entry.kind() == AllowKind::Prune);
+        if !is_markdown && (!is_only_pruning || !receipt.acceptable_allowances().is_empty()) {
             lines.extend(ending::to_allow(&receipt.missing_allowances));
         }
         if matches!(receipt.outcome, Outcome::Planned) {

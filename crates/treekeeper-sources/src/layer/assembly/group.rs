@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use treekeeper_model::{
-    DesiredNode, DesiredTree, Layout, Mounted, NODE_DATA_FILE, NodeId, Part, Tree, ZnodePath,
+    DesiredNode, DesiredTree, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId, Part, Tree, ZnodePath,
 };
 
 use crate::layer::mounts::{DeclaredMount, MountedFile, mount, plan_warnings, strays};
@@ -24,8 +24,7 @@ pub struct MountEdit {
 #[derive(Clone)]
 pub(super) struct MountGroup {
     layers: Vec<Layer>,
-    warnings: Vec<String>,
-    change_warnings: Vec<String>,
+    warnings: MountWarnings,
 }
 
 #[derive(Clone)]
@@ -55,8 +54,7 @@ impl MountGroup {
         let groups = layers.chunk_by(|below, above| below.declared.is_layer_below(&above.declared));
         let group = |layers: &[Layer]| MountGroup {
             layers: layers.to_vec(),
-            warnings: Vec::new(),
-            change_warnings: Vec::new(),
+            warnings: MountWarnings::default(),
         };
         groups.map(group).collect()
     }
@@ -74,7 +72,6 @@ impl MountGroup {
             trims: mount.trim,
             has_content_warnings: mount.content_warnings,
             warnings: self.warnings.clone(),
-            change_warnings: self.change_warnings.clone(),
         }
     }
 
@@ -118,19 +115,13 @@ impl MountGroup {
         });
         let empty = DesiredTree::new(Tree::new(DesiredNode::default()), Arc::default());
         let (mut alone, _) = mount(empty, sealed.collect::<Option<_>>()?, limits).ok()?;
-        let Mounted {
-            at,
-            warnings,
-            change_warnings,
-            ..
-        } = alone.mounted.pop()?;
+        let Mounted { at, warnings, .. } = alone.mounted.pop()?;
         let mut tree = alone.tree.map(|node| Part::File(node.data));
         for above in std::iter::successors(at.parent(), ZnodePath::parent) {
             *tree.content_mut(tree.find(&above)?) = Part::AncestorOnly;
         }
         self.layers[0].tree = tree;
         self.warnings = warnings;
-        self.change_warnings = change_warnings;
         Some(())
     }
 }
@@ -160,8 +151,7 @@ impl Layer {
     /// evaluation, for example because its name is taken.
     fn add(&mut self, above: NodeId, top: &str, MountedFile { path, data }: MountedFile) -> Option<()> {
         // Only the full evaluation interprets files that describe their directory, such as `.gitkeep`.
-        let is_directory_file = strays::is_directory_file(&path);
-        if is_directory_file && self.declared.mount.directory_files {
+        if strays::is_directory_file(&path) && self.declared.mount.directory_files {
             return None;
         }
 
@@ -196,7 +186,7 @@ impl Layer {
         }
 
         // Remember git and desktop metadata files, which get a warning.
-        if is_directory_file || strays::pattern(&path).is_some() {
+        if strays::is_stray(&path) {
             self.strays.insert(path);
         }
         Some(())

@@ -108,7 +108,7 @@ proptest! {
         overlay in prop::sample::select(vec![Overlay::Merge, Overlay::Replace]),
     ) {
         let rules = Rules { overlay, layers: Layers::of_path("base:prod"), ..limited.unwrap_or_default() };
-        let (mut known, mut valid) = (Assembly::new(&[]), <[[String; 3]; NAMES.len()]>::default());
+        let (mut known, mut valid) = (Assembly::new(&ExpandedMounts::default()), <[[String; 3]; NAMES.len()]>::default());
         for edits in commits {
             let mut edited = valid.clone();
             for (file, third, text) in edits {
@@ -116,7 +116,7 @@ proptest! {
             }
             let [old, new] = [&valid, &edited].map(|all| files(&all.each_ref().map(|thirds| thirds.concat())));
             let revised = revise(&known, &old, &new, &rules);
-            let first = revise(&Assembly::new(&[]), &[], &new, &rules);
+            let first = revise(&Assembly::new(&ExpandedMounts::default()), &[], &new, &rules);
             let means = |assembly: &Option<Assembly>| assembly.as_ref().map(|it| meaning(it.desired()));
             prop_assert_eq!(means(&revised), means(&first));
             if let Some(next) = revised {
@@ -129,7 +129,7 @@ proptest! {
     #[test]
     fn every_valid_file_is_assembled(text in texts(), rules in rules()) {
         let files = files(&[text]);
-        let assembled = revise(&Assembly::new(&[]), &[], &files, &rules).map(|it| meaning(it.desired()));
+        let assembled = revise(&Assembly::new(&ExpandedMounts::default()), &[], &files, &rules).map(|it| meaning(it.desired()));
         prop_assert_eq!(assembled, evaluate(files, &rules).ok().as_ref().map(meaning));
     }
 }
@@ -171,7 +171,7 @@ fn only_an_overlay_that_waits_for_its_parent_beside_another_needs_the_plain_read
     ] {
         let files = files(&texts);
         assert_eq!(
-            revise(&Assembly::new(&[]), &[], &files, &rules).is_some(),
+            revise(&Assembly::new(&ExpandedMounts::default()), &[], &files, &rules).is_some(),
             is_assembled,
             "{texts:?}"
         );
@@ -189,7 +189,7 @@ fn a_changed_overlay_leaves_the_other_subtrees_of_its_root_alone() {
             &format!("/r\n  /a/x\n    y = {value}\n  /b/x\n    y = 1\n"),
         ])
     };
-    let old = revise(&Assembly::new(&[]), &[], &with(1), &rules).unwrap();
+    let old = revise(&Assembly::new(&ExpandedMounts::default()), &[], &with(1), &rules).unwrap();
     let new = revise(&old, &with(1), &with(2), &rules).unwrap();
     let (old, new) = (&old.desired.tree, &new.desired.tree);
     let is_kept = |path| {

@@ -161,7 +161,8 @@ fn applied(documents: Vec<Vec<Leaf>>, mount: &Mount, limits: &LayerLimits) -> Re
 
     let merged = merge::merge(active).map_err(|(_, fault)| vec![fault])?;
     let leaves: Vec<Leaf> = merged.into_iter().flatten().collect();
-    if leaves.is_empty() {
+    // In a directory, it is normal that some files are only for other profiles.
+    if leaves.is_empty() && !mount.is_of_directory {
         let fault = Fault::syntax("no key in the file applies to the mount's profiles", 0..0);
         return Err(vec![fault.with_help("correct `profiles`, or remove the mount")]);
     }

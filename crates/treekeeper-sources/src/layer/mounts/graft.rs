@@ -3,9 +3,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use treekeeper_model::code::Code;
 use treekeeper_model::{
-    DesiredNode, DesiredTree, KEEP_FILE, Layout, Mounted, NODE_DATA_FILE, NodeId, SOLR_DATA_FILE,
-    SharedBytes, ZnodePath, printable,
+    DesiredNode, DesiredTree, KEEP_FILE, Layout, MountWarnings, Mounted, NODE_DATA_FILE, NodeId,
+    SOLR_DATA_FILE, SharedBytes, ZnodePath, printable,
 };
 
 use super::{DIAGNOSTICS_MAX, DeclaredMount, MountedFile};
@@ -104,8 +105,19 @@ fn take_directory_files(files: &mut Vec<MountedFile>) -> Vec<MountedFile> {
 }
 
 /// Returns the warnings that plans and syncs print.
-pub fn plan_warnings(warnings: &[Diagnostic]) -> Vec<String> {
-    warnings.iter().take(PLAN_WARNINGS_MAX).map(one_line).collect()
+pub fn plan_warnings(warnings: &[Diagnostic]) -> MountWarnings {
+    let mut lines = MountWarnings::default();
+    for warning in warnings {
+        let kind = match warning.code {
+            Code::MISPLACED_CONFIG => &mut lines.left_out,
+            Code::STRAY_FILE => &mut lines.strays,
+            _ => &mut lines.keys,
+        };
+        if kind.len() < PLAN_WARNINGS_MAX {
+            kind.push(one_line(warning));
+        }
+    }
+    lines
 }
 
 /// Returns a warning as one line, without the excerpt that may hold a secret.
@@ -164,16 +176,11 @@ impl Grafter<'_> {
             node = self.child(node, name);
         }
 
-        let (of_spring, others): (Vec<_>, Vec<_>) = warnings
-            .iter()
-            .cloned()
-            .partition(|it| it.code == treekeeper_model::code::Code::SPRING_KEY);
         self.desired.add_mount(Mounted {
             at: at.clone(),
             trims: declared.mount.trim,
             has_content_warnings: declared.mount.content_warnings,
-            warnings: plan_warnings(&others),
-            change_warnings: plan_warnings(&of_spring),
+            warnings: plan_warnings(warnings),
         });
         Some(node)
     }

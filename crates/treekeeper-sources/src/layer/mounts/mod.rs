@@ -2,9 +2,10 @@
 //!
 //! The shell lists and reads the files; nothing is written before all files are checked.
 
+mod directory;
 mod export;
 mod graft;
-mod refusal;
+pub(super) mod refusal;
 pub(super) mod strays;
 #[cfg(test)]
 mod tests;
@@ -14,6 +15,7 @@ use std::borrow::Cow;
 use std::ops::Range;
 use std::sync::Arc;
 
+pub use directory::{ExpandedMounts, expand};
 pub use export::{ExportedFiles, export_files};
 pub use graft::mount;
 pub(super) use graft::plan_warnings;
@@ -182,13 +184,12 @@ pub fn select(
     listed: &[MountEntry<'_>],
     limits: &LayerLimits,
 ) -> Result<Vec<usize>, Vec<Diagnostic>> {
-    // A `leaves` mount reads exactly one file. Paths are relative to `from`, so that file's path is empty.
+    // After the expansion, a `leaves` mount reads exactly one file. Paths are relative to `from`, so that file's path is empty.
     if declared.mount.layout == Layout::Leaves {
         return match listed {
             [entry] if entry.path.is_empty() && entry.kind == Kind::File => Ok(vec![0]),
             [entry] if entry.path.is_empty() => Err(vec![refusal::not_a_file(declared, "", entry.kind)]),
-            [] => Err(vec![refusal::empty(declared, listed)]),
-            _ => Err(vec![refusal::directory_of_leaves(declared)]),
+            _ => Err(vec![refusal::empty(declared, &[])]),
         };
     }
 

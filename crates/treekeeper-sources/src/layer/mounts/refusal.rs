@@ -4,7 +4,7 @@
 
 use treekeeper_model::code::Code;
 use treekeeper_model::file_path::below;
-use treekeeper_model::{RESERVED_ROOTS, ZnodePath};
+use treekeeper_model::{Layout, RESERVED_ROOTS, ZnodePath};
 
 use super::{DeclaredMount, Kind, MountEntry};
 use crate::layer::refusal::Limit;
@@ -100,16 +100,60 @@ pub(super) fn empty(declared: &DeclaredMount, ignored: &[MountEntry<'_>]) -> Dia
     )
 }
 
-/// Returns the diagnostic for a `leaves` mount that names a directory.
-pub(super) fn directory_of_leaves(declared: &DeclaredMount) -> Diagnostic {
+/// Returns the diagnostic for a `leaves` directory in which no layer has a file to mount.
+pub(super) fn no_leaves_files(declared: &DeclaredMount, skipped: &[MountEntry<'_>]) -> Diagnostic {
+    if skipped.is_empty() {
+        return empty(declared, skipped);
+    }
     diagnostic(
-        Code::BAD_LEAVES,
+        Code::MOUNT_EMPTY,
         format!(
-            "{} is a directory, but layout `leaves` reads a single file",
+            "{} has no YAML, JSON or properties file to mount",
             declared.mount.from
         ),
+        declared.label("from", "nothing to mount"),
+        "layout `leaves` skips subdirectories, hidden and ignored files, and the files of other \
+         mounts; correct `from` or `ignore`"
+            .to_owned(),
+    )
+}
+
+/// Returns the diagnostic for `ignore` in a `leaves` mount of one file, where it would have no effect.
+pub(super) fn ignore_of_one_file(declared: &DeclaredMount, listed: &[MountEntry<'_>]) -> Option<Diagnostic> {
+    let mount = &declared.mount;
+    if mount.layout != Layout::Leaves || mount.ignore.is_empty() || listed.is_empty() {
+        return None;
+    }
+    Some(diagnostic(
+        Code::BAD_LEAVES,
+        format!("`ignore` applies to a directory, but {} is a file", mount.from),
+        declared.label("ignore", "has no effect"),
+        "to leave keys to an application, list their znodes in `ignore` of [ownership]".to_owned(),
+    ))
+}
+
+/// Returns the diagnostic for two files of one directory that would be mounted at the same znode.
+pub(super) fn same_stem(declared: &DeclaredMount, stem: &str, first: &str, second: &str) -> Diagnostic {
+    let at = declared.mount.at.join(stem);
+    diagnostic(
+        Code::MOUNTED_TWICE,
+        format!(
+            "{} and {} both define {at}",
+            path(declared, first),
+            path(declared, second)
+        ),
         declared.label("from", "mounted here"),
-        "add a [[mount]] for each file, or use layout `files`".to_owned(),
+        "merge the two files, rename one, or add one to `ignore`".to_owned(),
+    )
+}
+
+/// Returns the diagnostic for a mount whose files are in a submodule.
+pub fn inside_submodule(declared: &DeclaredMount, submodule: &str) -> Diagnostic {
+    diagnostic(
+        Code::SUBMODULE,
+        format!("{} is inside the submodule {submodule}", declared.mount.from),
+        declared.label("from", "mounted here"),
+        "its files are in another repository: commit them here".to_owned(),
     )
 }
 

@@ -45,6 +45,11 @@ pub fn pattern(path: &str) -> Option<&str> {
     })
 }
 
+/// Returns whether a file, or its znode, causes a warning about metadata files.
+pub fn is_stray(path: &str) -> bool {
+    is_directory_file(path) || pattern(path).is_some()
+}
+
 /// Returns whether a file describes its directory in a mount with `directory_files`.
 pub fn is_directory_file(path: &str) -> bool {
     matches!(path.rsplit('/').next(), Some(KEEP_FILE | SOLR_DATA_FILE))

@@ -1,30 +1,47 @@
 //! Finds files that look like mounted ones, but that no mount covers.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::path::Path;
 
-use treekeeper_model::{NAMED_DETAILED_MAX, listed, printable};
+use treekeeper_model::{Layout, Mount, NAMED_DETAILED_MAX, listed, printable};
 
-/// Returns one warning for those `files` that lie beside a mounted file of their kind, or beside a mounted configset.
-pub fn unmounted_warning<'a>(mounted: &[&str], files: impl Iterator<Item = &'a str>) -> Option<String> {
-    // A mount of the top directory covers every file.
-    if mounted.contains(&".") {
-        return None;
+use super::directory::apparent_stem;
+
+/// What the mounts at and above a file do with it.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+enum Coverage {
+    Outside,
+    /// A `files` mount ignores it, perhaps in favor of a mount that is missing.
+    Ignored,
+    /// It has the format of a `leaves` directory, which skips it.
+    Skipped,
+    /// It is deployed, or left out on purpose.
+    Covered,
+}
+
+/// Returns one warning for those `files` that lie beside a mounted file of their kind, beside a mounted configset, or
+/// in a `leaves` directory that skips them. `mounts` has each such directory, and the mounts of its files.
+pub fn unmounted_warning<'a>(mounts: &[Mount], files: impl Iterator<Item = &'a str>) -> Option<String> {
+    let mut by_source: BTreeMap<&Path, Vec<&Mount>> = BTreeMap::new();
+    for mount in mounts {
+        let from = if mount.from == "." { "" } else { &mount.from };
+        by_source.entry(Path::new(from)).or_default().push(mount);
     }
-    let mounted: BTreeSet<&Path> = mounted.iter().map(Path::new).collect();
     // The kind of a file is its directory together with its format.
-    let kinds: BTreeSet<_> = mounted.iter().filter_map(|file| kind(file)).collect();
+    let kinds: BTreeSet<_> = by_source.keys().filter_map(|file| kind(file)).collect();
 
     let mut found = Vec::new();
     for file in files.map(Path::new) {
-        if file.ancestors().any(|above| mounted.contains(above)) {
+        let coverage = coverage(file, &by_source);
+        if coverage == Coverage::Covered {
             continue;
         }
-        if kind(file).is_some_and(|kind| kinds.contains(&kind)) {
+        if coverage == Coverage::Skipped || kind(file).is_some_and(|kind| kinds.contains(&kind)) {
             found.push(file.to_string_lossy());
-        } else if file.ends_with("solrconfig.xml")
+        } else if coverage == Coverage::Outside
+            && file.ends_with("solrconfig.xml")
             && let Some(directory) = file.parent()
-            && mounted.iter().any(|other| differ_in_one_name(other, directory))
+            && by_source.keys().any(|other| differ_in_one_name(other, directory))
         {
             found.push(directory.to_string_lossy());
         }
@@ -35,6 +52,33 @@ pub fn unmounted_warning<'a>(mounted: &[&str], files: impl Iterator<Item = &'a s
             printable(&listed(&found, NAMED_DETAILED_MAX))
         )
     })
+}
+
+fn coverage(file: &Path, by_source: &BTreeMap<&Path, Vec<&Mount>>) -> Coverage {
+    let mut best = Coverage::Outside;
+    for above in file.ancestors() {
+        let rest = file.strip_prefix(above).unwrap_or(file).to_string_lossy();
+        for mount in by_source.get(above).into_iter().flatten() {
+            best = best.max(coverage_by(mount, &rest));
+        }
+    }
+    best
+}
+
+/// Returns what one mount does with a file, given by its path relative to `from`.
+fn coverage_by(mount: &Mount, file: &str) -> Coverage {
+    if file.is_empty() {
+        return Coverage::Covered;
+    }
+    let is_hidden = file.split('/').any(|name| name.starts_with('.'));
+    let name = file.rsplit('/').next().unwrap_or(file);
+    match mount.layout {
+        Layout::Files if mount.ignores(file) => Coverage::Ignored,
+        Layout::Files => Coverage::Covered,
+        Layout::Leaves if mount.ignores(file) => Coverage::Covered,
+        Layout::Leaves if is_hidden || apparent_stem(name).is_none() => Coverage::Outside,
+        Layout::Leaves => Coverage::Skipped,
+    }
 }
 
 /// Returns the directory and the format of a file that is not hidden, and not the repository file.

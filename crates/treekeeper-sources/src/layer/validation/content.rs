@@ -94,7 +94,7 @@ impl<'a> Inspector<'a> {
 
     /// Returns `None` for ordinary data, and otherwise the warning, unless the mount turns it off.
     fn suspect(&mut self, path: &ZnodePath, data: &SharedBytes) -> Option<Option<Finding>> {
-        let mount = self.desired.mounted.iter().rfind(|it| path.is_within(&it.at));
+        let mount = self.desired.mount_of(path);
         let (code, at, problem) = match (Ciphertext::find(data), unresolved_conflict(data)) {
             (Some((program, at)), _) => {
                 let is_value = program == Ciphertext::Sops && at == 0;

@@ -71,8 +71,14 @@ pub async fn read_files(
         .map_err(|diagnostics| End::with(Outcome::Invalid(diagnostics)))?;
 
     run.receipt.sources = Arc::clone(&files.names);
+    run.receipt.mounts = Arc::clone(&files.mounts);
     run.receipt.roots = Arc::clone(&files.desired.roots);
-    for warning in files.desired.mounted.iter().flat_map(|mounted| &mounted.warnings) {
+    for warning in files
+        .desired
+        .mounted
+        .iter()
+        .flat_map(|mounted| &mounted.warnings.left_out)
+    {
         run.receipt.warn_once(warning.clone());
     }
 

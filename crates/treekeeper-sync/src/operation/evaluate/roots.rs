@@ -37,12 +37,31 @@ impl Deployment<'_> {
         if state.orphans.is_empty() && state.roots.iter().map(String::as_str).eq(defined) {
             return BTreeSet::new();
         }
-        state
+        let former = state
             .roots
             .union(&state.orphans)
-            .filter(|root| !desired.defines(root))
-            .map(|root| root.as_str().into())
-            .collect()
+            .filter(|root| !desired.defines(root));
+        former.flat_map(|root| self.remains_of(root)).collect()
+    }
+
+    /// Returns a former root, or its undefined children if a `leaves` directory has taken its place: the other children
+    /// of a directory's znode are not ours.
+    fn remains_of(&self, root: &str) -> Vec<Box<str>> {
+        let path = ZnodePath::root().join(root);
+        if self.desired.is_directory(&path)
+            && let Some(deployed) = self.deployed_tree().filter(|it| it.roots.contains_key(root))
+            && let Some(top) = deployed.tree.find(&path)
+        {
+            let children = deployed
+                .tree
+                .children(top)
+                .map(|child| format!("{root}/{}", deployed.tree.name(child)));
+            return children
+                .filter(|child| !self.desired.defines(child))
+                .map(Box::from)
+                .collect();
+        }
+        vec![root.into()]
     }
 
     /// Returns a failure if the files define the configured hosts znode. The parser already rejects the default one.

@@ -6,7 +6,7 @@ use super::configsets::SolrCheck;
 use crate::gate::Relation;
 use crate::operation::Receipt;
 use crate::operation::evaluate::Deployment;
-use crate::plan::{self, Change, OrphanReason, OverBudget, Plan};
+use crate::plan::{Orphan, OrphanReason, OverBudget, Plan, Removals};
 use crate::solr::FindingKind;
 
 /// Why an entry does not count.
@@ -54,81 +54,57 @@ impl<'a> Deployment<'a> {
         }
     }
 
-    /// Returns the violations of the delete budget, without the deletions that entries cover.
+    /// Returns the violations of the delete budget, without the deletions that entries cover, and suggests the
+    /// entries that the commit lacks.
     pub fn over_budget(&self, plan: &Plan, receipt: &mut Receipt) -> Vec<OverBudget> {
-        let mut all = self.over_budget_with(plan, &self.covering(plan));
-        for over in &mut all {
-            for root in over.excessive_roots() {
-                let under = self.top_of_losses(plan, &root).unwrap_or(root);
-                let count = self.losses_under(plan, &under);
-                over.unused_allowances
-                    .extend(self.explain(Allowed::Delete { count, under }, receipt));
+        let is_suggested = |orphan: &&Orphan| {
+            receipt
+                .missing_allowances
+                .contains(&Allowed::Prune(orphan.path.clone()))
+        };
+        let to_prune: Vec<&Orphan> = plan.orphans.iter().filter(is_suggested).collect();
+        if plan.losses.is_empty() && to_prune.is_empty() {
+            return Vec::new();
+        }
+        let mut removals = Removals::of(plan, self.desired);
+        let mut all = self.violations(removals.clone());
+
+        // Suggest entries for the plan that the suggested `prune` entries would give, so that one round is enough.
+        for orphan in &to_prune {
+            removals.add(orphan);
+            removals.lift_percentage(&orphan.path);
+        }
+        for needed in self.violations(removals.clone()) {
+            let entries = needed_deletes(&needed, &removals).into_iter();
+            let unused: Vec<String> = entries.flat_map(|entry| self.explain(entry, receipt)).collect();
+            if let Some(over) = all.iter_mut().find(|over| over.lost == needed.lost) {
+                over.unused_allowances = unused;
             }
         }
         all
     }
 
-    fn over_budget_with(&self, plan: &Plan, covered: &[&ZnodePath]) -> Vec<OverBudget> {
-        let mut rest = Plan {
-            losses: plan.losses.clone(),
-            ..Plan::default()
-        };
-        let is_covered = |change: &&Change| covered.iter().any(|top| change.path().is_within(top));
-        plan::discount(
-            &mut rest.losses,
-            plan.changes.iter().filter(is_covered),
-            self.desired,
-        );
-        rest.over_budget(&self.context.delete_budget, self.policy.overrides.allow_delete)
-    }
-
-    /// Returns the subtrees whose losses are within the count of an entry.
-    fn covering(&self, plan: &Plan) -> Vec<&'a ZnodePath> {
-        self.allowances()
-            .filter_map(|entry| self.covered_by(entry, plan))
-            .collect()
-    }
-
-    fn covered_by(&self, entry: &'a Allowance, plan: &Plan) -> Option<&'a ZnodePath> {
-        let Allowed::Delete { under, .. } = &entry.allowed else {
-            return None;
-        };
-
-        // A later stage can get the entries of several commits in one sync.
-        let total = self
-            .allowances()
-            .fold(0_usize, |total, entry| match &entry.allowed {
-                Allowed::Delete { count, under: other } if other == under => total.saturating_add(*count),
-                _ => total,
-            });
-        (1..=total)
-            .contains(&self.losses_under(plan, under))
-            .then_some(under)
-    }
-
-    /// Returns the smallest subtree that has all losses of a root.
-    fn top_of_losses(&self, plan: &Plan, root: &ZnodePath) -> Option<ZnodePath> {
-        let losing = plan
-            .changes
-            .iter()
-            .filter(|change| change.path().is_within(root) && change.losses(self.desired) != (0, 0));
-        let mut paths = losing.map(Change::path);
-        let mut top = paths.next()?.clone();
-        for path in paths {
-            while !path.is_within(&top) {
-                top = top.parent()?;
+    /// Returns the violations of the delete budget that remain after the entries that count.
+    fn violations(&self, mut removals: Removals) -> Vec<OverBudget> {
+        let budget = &self.context.delete_budget;
+        let mut deletes = Vec::new();
+        for entry in self.allowances() {
+            match &entry.allowed {
+                // The percentage of a root that the files still define stays.
+                Allowed::Prune(root) if self.desired.root_of(root).is_none() => {
+                    removals.lift_percentage(root)
+                }
+                Allowed::Delete { under, count } => deletes.push((under, *count)),
+                Allowed::Prune(_) | Allowed::Reindex(_) => {}
             }
         }
-        Some(top)
-    }
 
-    /// Returns the number of znodes that a subtree loses, or that of its properties if it is greater.
-    fn losses_under(&self, plan: &Plan, top: &ZnodePath) -> usize {
-        let changes = plan.changes.iter().filter(|change| change.path().is_within(top));
-        let (znodes, properties) = changes
-            .map(|change| change.losses(self.desired))
-            .fold((0, 0), |sum, lost| (sum.0 + lost.0, sum.1 + lost.1));
-        znodes.max(properties)
+        // Inner subtrees come first, because the entry of an outer one can also cover other znodes.
+        deletes.sort();
+        for (under, count) in deletes.into_iter().rev() {
+            removals.cover(under, count, budget);
+        }
+        removals.over_budget(budget, self.policy.overrides.allow_delete)
     }
 
     /// Records the entries that take effect, and explains the others where the plan would need them.
@@ -155,7 +131,7 @@ impl<'a> Deployment<'a> {
         for orphan in plan
             .orphans
             .iter()
-            .filter(|orphan| orphan.stays == OrphanReason::NotRequested)
+            .filter(|orphan| matches!(orphan.stays, OrphanReason::NotRequested | OrphanReason::Foreign))
         {
             let needed = Allowed::Prune(orphan.path.clone());
             for entry in self
@@ -165,8 +141,7 @@ impl<'a> Deployment<'a> {
             {
                 receipt.warn_once(self.excuse(entry));
             }
-            // An orphan blocks nothing, so its entry is suggested only where it would count.
-            if self.options.allow_from_git.contains(&AllowKind::Prune) {
+            if orphan.stays == OrphanReason::NotRequested && self.suggests_pruning(orphan) {
                 self.explain(needed, receipt);
             }
         }
@@ -183,12 +158,24 @@ impl<'a> Deployment<'a> {
         receipt.note_once(plan.allowed_notes());
     }
 
+    /// Returns whether the `prune` entry of an orphan is suggested, although an orphan blocks nothing.
+    fn suggests_pruning(&self, orphan: &Orphan) -> bool {
+        let state = self.cluster.state.state();
+        let is_new = state.is_none_or(|state| !state.orphans.contains(&orphan.path.as_str()[1..]));
+        // A plan against a snapshot does not know which entries the cluster accepts.
+        self.options.allow_from_git.contains(&AllowKind::Prune) || (is_new && self.redaction.is_some())
+    }
+
     fn takes_effect(&self, entry: &'a Allowance, plan: &Plan, reindexed: &[String]) -> bool {
         let earlier = self
             .cluster
             .state
             .state()
             .and_then(|state| state.allowed.as_ref());
+        let loses_under = |top: &ZnodePath| {
+            let mut changes = plan.changes.iter();
+            changes.any(|change| change.path().is_within(top) && change.losses(self.desired) != (0, 0))
+        };
         match &entry.allowed {
             _ if self.cluster.state.is_applying()
                 && earlier.is_some_and(|used| used.entries.contains(&entry.to_string())) =>
@@ -197,10 +184,11 @@ impl<'a> Deployment<'a> {
             }
             Allowed::Reindex(name) => reindexed.contains(name),
             Allowed::Prune(root) => {
-                self.possible_orphans().contains(&root.as_str()[1..]) && self.losses_under(plan, root) > 0
+                self.possible_orphans().contains(&root.as_str()[1..]) && loses_under(root)
             }
-            Allowed::Delete { .. } => {
-                self.covered_by(entry, plan).is_some() && !self.over_budget_with(plan, &[]).is_empty()
+            Allowed::Delete { under, count } => {
+                let over = plan.over_budget(&self.context.delete_budget, self.policy.overrides.allow_delete);
+                *count > 0 && !over.is_empty() && loses_under(under)
             }
         }
     }
@@ -247,8 +235,29 @@ impl<'a> Deployment<'a> {
                 "does not count, because no deployed commit can be read".to_owned()
             }
             Some(Unused::NotAccepted) => format!("is not accepted here: `allow_from_git` lacks \"{kind}\""),
-            None => "does not cover these deletions".to_owned(),
+            None => "does not cover enough of these deletions".to_owned(),
         };
         format!("the [[allow]] with {entry} {why}")
     }
+}
+
+/// Returns the `delete` entries that would end a violation of the budget.
+fn needed_deletes(over: &OverBudget, removals: &Removals) -> Vec<Allowed> {
+    let mut subtrees = Vec::new();
+    for root in over.excessive_roots() {
+        // One entry covers the pruned roots of one parent, such as several retired services.
+        let parent = root
+            .parent()
+            .filter(|parent| !parent.is_root() && over.has_no_percentage(&root));
+        let top = parent.unwrap_or(root);
+        subtrees.push(removals.top_within(&top).unwrap_or(top));
+    }
+
+    subtrees.sort();
+    subtrees.dedup_by(|inner, outer| inner.is_within(outer));
+    let entry = |under: ZnodePath| Allowed::Delete {
+        count: removals.count_under(&under),
+        under,
+    };
+    subtrees.into_iter().map(entry).collect()
 }

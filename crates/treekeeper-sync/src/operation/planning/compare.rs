@@ -30,6 +30,10 @@ pub async fn scope(run: &mut Run<'_>, reading: &Reading<'_>, commit: &mut Evalua
         }
     }
 
+    while let Some(earlier) = commit.deployment(reading).unread_for_directories() {
+        commit.read_earlier(run, reading, earlier).await?;
+    }
+
     // Only the deployed commit itself shows which `[[allow]]` entries are used.
     if !commit.deployment(reading).declared_allowances().is_empty()
         && let Some(deployed) = commit.deployment(reading).first_unread(reading.cluster.current())
@@ -78,7 +82,7 @@ pub async fn changes(
         run.receipt.repository_on_drift = deployment.repository_on_drift();
         run.receipt.only_prunes = deployment.versions.only_prunes();
         run.receipt.removes_added_roots =
-            !deployment.policy.overrides.prune_roots && !deployment.undone_roots(live).is_empty();
+            !deployment.policy.overrides.prune_roots && deployment.removes_added_roots(live);
 
         // A commit that the sync skips may contain the live side of a conflict.
         if plan.refused_conflicts.is_empty() || deployment.earlier_trees().is_empty() {
@@ -163,6 +167,7 @@ impl Deployment<'_> {
         let diff_options = DiffOptions {
             deployed_roots,
             prune,
+            removed_files: self.removed_files(live),
             within: self.options.within.clone(),
             protections: self.protections(protections),
             ..DiffOptions::default()

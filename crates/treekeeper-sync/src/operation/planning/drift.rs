@@ -1,5 +1,7 @@
 //! Drift handling in a sync (`on_drift`).
 
+use std::collections::BTreeSet;
+
 use treekeeper_model::{Intent, LiveTree, NAMED_MAX, OnDrift, ZnodePath, listed, printable};
 
 use crate::gate::Blocker;
@@ -72,8 +74,16 @@ impl Deployment<'_> {
             self.spare_other_writes(plan, commits, live);
         } else if !earlier.is_empty() && (keeps || !options.held.paths.is_empty()) {
             let is_held = |path: &ZnodePath| keeps || options.held.contains(path);
+            // A rollback that manages a root again must not delete the znodes that no commit defined there.
+            let mut extra = BTreeSet::new();
+            if keeps && is_rollback {
+                let changes = plan.changes.iter().filter(|change| commits.is_extra(change));
+                extra.extend(changes.map(|change| change.path().clone()));
+            }
             plan.keep_drift(|path| {
-                is_held(path) && !commits.change(path) && !self.policy.overrides.overwrite.contains(path)
+                is_held(path)
+                    && (!commits.change(path) || extra.contains(path))
+                    && !self.policy.overrides.overwrite.contains(path)
             });
         }
 

@@ -8,14 +8,15 @@ mod checks;
 mod compare;
 mod configsets;
 mod conflicts;
+mod directories;
 mod drift;
 mod edit;
+mod mounts;
 mod owned;
 mod restore;
 mod restored_acls;
 mod saved;
 mod shared_json;
-mod spring;
 mod undone;
 
 use std::collections::BTreeMap;

@@ -56,6 +56,13 @@ impl Deployment<'_> {
         roots
     }
 
+    /// Returns whether this is a rollback that deletes in a root that the undone syncs have added.
+    pub fn removes_added_roots(&self, live: &LiveTree) -> bool {
+        self.policy.intent == Intent::Rollback
+            && (!self.undone_roots(live).is_empty()
+                || self.removed_files(live).values().any(|it| !it.is_empty()))
+    }
+
     /// Returns whether a znode is unchanged since the transaction in which an earlier undone sync created an orphan.
     fn is_of_earlier_transaction(&self, live: &LiveTree, top: NodeId, id: NodeId) -> bool {
         let node = live.content(id);

@@ -191,6 +191,7 @@ impl Shell for MailboxShell {
                 } => Ok(ValidFiles {
                     names,
                     desired: desired.into(),
+                    mounts: Arc::default(),
                     protect,
                     unread,
                     validated,
@@ -350,6 +351,7 @@ fn evaluate(files: Vec<SourceFile>, protect: Vec<Glob>, rules: &Rules) -> Evalua
         (Some(desired), diagnostics) if diagnostics.is_empty() => Ok(ValidFiles {
             names,
             desired: Arc::new(desired),
+            mounts: Arc::default(),
             protect,
             unread: Vec::new(),
             validated: ValidationSummary::default(),

@@ -8,7 +8,7 @@ use treekeeper_model::acl::Identity;
 use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::protect::Glob;
 use treekeeper_model::remedy::{Fix, Inspect, Remedy, Retry};
-use treekeeper_model::{DesiredTree, LiveTree, Revision, ZnodePath};
+use treekeeper_model::{DesiredTree, LiveTree, Mount, Revision, ZnodePath};
 use treekeeper_sources::layer::validation::ValidationSummary;
 use treekeeper_sources::treefile::Diagnostic;
 
@@ -33,6 +33,8 @@ pub type Evaluation = Result<ValidFiles, Vec<Diagnostic>>;
 pub struct ValidFiles {
     pub names: Arc<[String]>,
     pub desired: Arc<DesiredTree>,
+    /// The declared mounts, and those of the files of `leaves` directories.
+    pub mounts: Arc<[Mount]>,
     /// The globs that the repository file protects from deletion.
     pub protect: Vec<Glob>,
     /// Files whose names resemble those of tree files, and which were not read.

@@ -9,7 +9,9 @@ use std::sync::Arc;
 use treekeeper_model::cluster::ClusterState;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{AllowKind, Allowed, ClusterVersion, Revision, RootScope, ZnodePath, Zxid, printable};
+use treekeeper_model::{
+    AllowKind, Allowed, ClusterVersion, Mount, Revision, RootScope, ZnodePath, Zxid, printable,
+};
 use treekeeper_sources::treefile::Diagnostic;
 
 use crate::action::{Step, SyncBody};
@@ -148,6 +150,8 @@ pub struct Receipt {
     pub unfollowed: Option<String>,
     /// The commit's tree files, and its mounted files and directories.
     pub sources: Arc<[String]>,
+    /// See [`super::ValidFiles::mounts`].
+    pub mounts: Arc<[Mount]>,
     /// The deployed commit, if `/hosts` stays at it because the tree of the commit is the same.
     pub stays_at: Option<Revision>,
     /// The generation of the state that was read last, if there is one.

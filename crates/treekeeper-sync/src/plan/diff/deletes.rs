@@ -1,5 +1,7 @@
 //! Deletion of the znodes that the files do not define, and the lists of spared znodes and orphans.
 
+use std::collections::BTreeSet;
+
 use treekeeper_model::{NodeId, Subtrees, ZnodePath};
 
 use super::{Differ, spell};
@@ -11,14 +13,8 @@ impl Differ<'_> {
         let subtree = self.subtree(top);
         let kept = self.kept(&subtree);
         for (place, (id, parent)) in subtree.iter().enumerate() {
-            let node = self.live.content(*id);
             match kept[place] {
-                None if node.is_unread() => self.plan.denied.push(self.live.path(*id)),
-                None => self.parts.deletes.push(Change::Delete {
-                    path: spell(&ZnodePath::root(), self.live, *id),
-                    version: node.version,
-                    czxid: node.czxid,
-                }),
+                None => self.delete_one(*id),
                 // Report only the topmost ancestor, no requests for a role's lock, which are routine, and only
                 // protected znodes whose parent is not protected.
                 Some(
@@ -40,6 +36,40 @@ impl Differ<'_> {
                 }
             }
         }
+    }
+
+    fn delete_one(&mut self, id: NodeId) {
+        let node = self.live.content(id);
+        if node.is_unread() {
+            self.plan.denied.push(self.live.path(id));
+            return;
+        }
+        self.parts.deletes.push(Change::Delete {
+            path: spell(&ZnodePath::root(), self.live, id),
+            version: node.version,
+            czxid: node.czxid,
+        });
+    }
+
+    /// Deletes the `defined` znodes of a subtree that are not ancestors of any other znode; returns their number.
+    fn delete_defined(&mut self, top: NodeId, defined: &BTreeSet<ZnodePath>) -> usize {
+        let subtree = self.subtree(top);
+        let mut stays: Vec<bool> = self.kept(&subtree).iter().map(Option::is_some).collect();
+        for (place, (id, parent)) in subtree.iter().enumerate().rev() {
+            stays[place] |= !defined.contains(&self.live.path(*id));
+            stays[*parent] |= stays[place];
+        }
+
+        let deleted: Vec<NodeId> = subtree
+            .iter()
+            .zip(stays)
+            .filter(|(_, stays)| !stays)
+            .map(|((id, _), _)| *id)
+            .collect();
+        for id in &deleted {
+            self.delete_one(*id);
+        }
+        deleted.len()
     }
 
     /// Returns `top` and everything below it, parents first, each with the index of its parent.
@@ -78,7 +108,7 @@ impl Differ<'_> {
             }
 
             let is_ephemeral = |id| self.live.content(id).ephemeral_owner.is_some();
-            let stays = if self.desired.mounted.iter().any(|mount| mount.at.is_within(&path)) {
+            let mut stays = if self.desired.mounted.iter().any(|mount| mount.at.is_within(&path)) {
                 OrphanReason::Mounted
             } else if self.live.content(id).is_unread() {
                 OrphanReason::Unread
@@ -91,11 +121,20 @@ impl Differ<'_> {
                 pruned.insert(path);
                 continue;
             };
-            self.plan.orphans.push(Orphan {
-                path,
-                znodes: self.live.walk_from(id).count(),
-                stays,
-            });
+            let mut znodes = self.live.walk_from(id).count();
+            if let Some(defined) = options.removed_files.get(name)
+                && stays != OrphanReason::Unread
+            {
+                let deleted = self.delete_defined(id, defined);
+                self.record_removed_file(&path, deleted);
+                znodes -= deleted;
+                if stays == OrphanReason::NotRequested {
+                    stays = OrphanReason::Foreign;
+                }
+            }
+            if znodes > 0 {
+                self.plan.orphans.push(Orphan { path, znodes, stays });
+            }
         }
     }
 }

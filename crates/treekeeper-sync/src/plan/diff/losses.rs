@@ -1,6 +1,6 @@
 //! Counting of each managed root's losses during the diff.
 
-use treekeeper_model::{NodeId, decode};
+use treekeeper_model::{NodeId, ZnodePath, decode};
 
 use super::{DiffStep, Differ};
 use crate::plan::{Loss, ROOT_LOSSES_FREE};
@@ -54,22 +54,65 @@ impl Differ<'_> {
                 Some((desired, live)) if properties > ROOT_LOSSES_FREE => self.properties(desired, live),
                 _ => 0,
             },
+            is_of_removed_files: false,
         };
         self.plan.losses.push(loss);
     }
 
+    /// Records the deleted znodes of a removed file. All of them are one loss, measured against their whole directory.
+    pub(super) fn record_removed_file(&mut self, root: &ZnodePath, deleted: usize) {
+        if deleted == 0 {
+            return;
+        }
+        let directory = root.parent().unwrap_or_else(ZnodePath::root);
+        let name = &directory.as_str()[1..];
+        let mut losses = self.plan.losses.iter_mut();
+        if let Some(loss) = losses.find(|loss| loss.is_of_removed_files && &*loss.root == name) {
+            loss.znodes += deleted;
+            loss.znodes_of += deleted;
+            return;
+        }
+
+        let staying = self.live_znodes_of_files(&directory);
+        self.plan.losses.push(Loss {
+            root: name.into(),
+            znodes: deleted,
+            znodes_of: staying + deleted,
+            properties: 0,
+            properties_of: 0,
+            is_of_removed_files: true,
+        });
+    }
+
+    /// Returns how many of the znodes that the files of a directory define are live.
+    fn live_znodes_of_files(&self, directory: &ZnodePath) -> usize {
+        let tree = &self.desired.tree;
+        let files =
+            self.desired.mounted.iter().map(|mount| &mount.at).filter(|at| {
+                at.parent().as_ref() == Some(directory) && self.desired.is_file_of_directory(at)
+            });
+        let tops = files.filter_map(|at| tree.find(at).zip(self.live.find(at)));
+        tops.map(|(desired, live)| self.common(desired, live).len()).sum()
+    }
+
     /// Returns how many live properties the znodes of a subtree have that both trees hold.
     fn properties(&self, desired: NodeId, live: NodeId) -> usize {
-        let mut count = 0;
+        let count = |id| decode(&self.live.content(id).data).into_properties().len();
+        self.common(desired, live).into_iter().map(count).sum()
+    }
+
+    /// Returns the live znodes of a subtree that the desired tree has too.
+    fn common(&self, desired: NodeId, live: NodeId) -> Vec<NodeId> {
+        let mut common = Vec::new();
         let mut stack = vec![(desired, live)];
         while let Some((desired, live)) = stack.pop() {
-            count += decode(&self.live.content(live).data).into_properties().len();
+            common.push(live);
             let children = self.live.children(live);
             stack.extend(children.filter_map(|child| {
                 let wanted = self.desired.tree.child(desired, self.live.name(child))?;
                 Some((wanted, child))
             }));
         }
-        count
+        common
     }
 }

@@ -35,6 +35,7 @@ impl DiffCache {
             deployed_roots: _,
             within: _,
             prune: _,
+            removed_files: _,
             protections: _,
         } = options;
         if !base.is_root() || *trim != Trim::ByRoot || !live_parents.is_empty() {

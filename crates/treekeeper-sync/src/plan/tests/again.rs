@@ -114,8 +114,7 @@ fn happen(edit: Edit, desired: &mut DesiredTree, live: &mut LiveTree, number: i6
         Edit::Mount(mount) => {
             let mount = mount.map(|(names, trims)| Mounted {
                 has_content_warnings: true,
-                change_warnings: Vec::new(),
-                warnings: Vec::new(),
+                warnings: Default::default(),
                 at: path(&names),
                 trims,
             });

@@ -10,9 +10,8 @@ fn mounted(nodes: &[(&str, &str)], at: &[&str], defined: &[&str]) -> DesiredTree
     let root = |name: &str| (Box::from(name.trim_start_matches('/')), RootScope::Trim);
     tree.roots = Arc::new(at.iter().chain(defined).map(|name| root(name)).collect());
     let mount = |at: &&str| Mounted {
-        change_warnings: Vec::new(),
         has_content_warnings: true,
-        warnings: Vec::new(),
+        warnings: Default::default(),
         at: ZnodePath::parse(at).unwrap(),
         trims: true,
     };

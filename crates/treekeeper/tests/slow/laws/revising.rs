@@ -104,6 +104,35 @@ const FILES: [(&str, &[&str]); 31] = [
     ("README", &["1", "2", ABSENT]),
 ];
 
+const DIRECTORY_SETTINGS: &str = "mount = [
+  { at = '/config', from = 'spring', layout = 'leaves', profiles = [], ignore = ['c.json'] },
+  { at = '/other', from = 'spring/named.yml', layout = 'leaves' },
+]
+encrypted = [{ files = ['*.enc'], with = 'test', suffix = '.enc' }]";
+
+/// Like [`FILES`], for a `leaves` directory in two layers.
+const DIRECTORY_FILES: [(&str, &[&str]); 13] = [
+    ("base/treekeeper.toml", &[DIRECTORY_SETTINGS]),
+    (
+        "base/spring/a.yml",
+        &["k: 1", "k: 2", "spring.profiles: x\nk: 3", "k: [", ABSENT],
+    ),
+    ("base/spring/a.properties", &[ABSENT, ABSENT, "k=1"]),
+    ("base/spring/b.properties", &["k=1", "k=1\nk=2", LINK, ABSENT]),
+    ("base/spring/b.properties.bak", &[ABSENT, "1"]),
+    ("base/spring/c.json", &["{", "{}", ABSENT]),
+    ("base/spring/named.yml", &["k: 1", "k: 2", ABSENT]),
+    ("base/spring/s.yml.enc", &["k: 1", "#k: 1", "j: 2", ABSENT]),
+    ("base/spring/.hidden.yml", &[ABSENT, "["]),
+    ("base/spring/sub/d.yml", &[ABSENT, "["]),
+    (
+        "prod/treekeeper.toml",
+        &["mount = [{ at = '/config', from = 'spring', layout = 'leaves' }]"],
+    ),
+    ("prod/spring/a.yaml", &["j: 1", "k: 4", ABSENT]),
+    ("prod/spring/e.yml", &[ABSENT, "k: 1", "k: 2", "k: [", LINK]),
+];
+
 type Files = BTreeMap<&'static str, &'static str>;
 
 fn commit(repository: &Repository, files: &Files) -> Revision {
@@ -168,6 +197,7 @@ fn meaning(answer: Result<Evaluation, Failure>) -> Result<String, String> {
         Ok(Ok(ValidFiles {
             names,
             desired,
+            mounts,
             protect,
             unread,
             validated,
@@ -177,6 +207,7 @@ fn meaning(answer: Result<Evaluation, Failure>) -> Result<String, String> {
                 tree,
                 roots,
                 mounted,
+                directories,
                 ownership,
                 acl_rules,
                 encrypted,
@@ -185,31 +216,40 @@ fn meaning(answer: Result<Evaluation, Failure>) -> Result<String, String> {
             } = &*desired;
             let nodes: Vec<_> = tree.walk().map(|id| (tree.path(id), tree.content(id))).collect();
             Ok(format!(
-                "{names:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {acl_rules:?} {encrypted:?} {on_drift:?} {allowances:?} {nodes:?} {digest}"
+                "{names:?} {mounts:?} {directories:?} {protect:?} {unread:?} {validated:?} {roots:?} {mounted:?} {ownership:?} {acl_rules:?} {encrypted:?} {on_drift:?} {allowances:?} {nodes:?} {digest}"
             ))
         }
         other => Err(format!("{other:?}")),
     }
 }
 
-fn agree(path: &str, format: &str, seed: u64) {
+/// Returns the files that exist in a `leaves` directory.
+fn in_directories(files: &Files) -> Vec<&'static str> {
+    let present = files
+        .iter()
+        .filter(|(name, text)| name.contains("/spring/") && **text != ABSENT);
+    present.map(|(name, _)| *name).collect()
+}
+
+fn agree(choices: &[(&'static str, &'static [&'static str])], path: &str, format: &str, seed: u64) {
     let (repository, mut random) = (Repository::with_format(format), Random::new(seed));
     let lasting = source(&repository, path).with_cache();
-    let mut valid: Files = FILES.iter().map(|(name, texts)| (*name, texts[0])).collect();
+    let mut valid: Files = choices.iter().map(|(name, texts)| (*name, texts[0])).collect();
     let (mut files, mut invalid) = (valid.clone(), 0);
     let commits = std::env::var("TREEKEEPER_COMMITS").map_or(COMMITS, |count| count.parse().unwrap());
     for number in 0..commits {
         let revision = commit(&repository, &files);
         let (meaning, has_read_all) = read(&lasting, &revision);
         if meaning.is_ok() {
-            assert_eq!(has_read_all, number == 0, "from {valid:?} to {files:?}");
+            let has_other_mounts = number == 0 || in_directories(&valid) != in_directories(&files);
+            assert_eq!(has_read_all, has_other_mounts, "from {valid:?} to {files:?}");
             valid = files;
         } else {
             invalid += 1;
         }
         files = valid.clone();
         for _ in 0..=random.below(4) {
-            let (name, texts) = random.pick(&FILES);
+            let (name, texts) = random.pick(choices);
             files.insert(name, random.pick(texts));
         }
     }
@@ -221,12 +261,17 @@ fn agree(path: &str, format: &str, seed: u64) {
 
 #[test]
 fn a_revised_commit_of_one_directory_is_the_commit() {
-    agree("base", "sha256", 1);
+    agree(&FILES, "base", "sha256", 1);
 }
 
 #[test]
 fn a_revised_commit_of_layers_is_the_commit() {
-    agree("base:prod", "sha1", 2);
+    agree(&FILES, "base:prod", "sha1", 2);
+}
+
+#[test]
+fn incremental_read_of_a_leaves_directory_equals_the_full_read() {
+    agree(&DIRECTORY_FILES, "base:prod", "sha1", 3);
 }
 
 #[test]

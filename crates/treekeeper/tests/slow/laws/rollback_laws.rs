@@ -1,7 +1,7 @@
 //! After a random commit and its rollback, the tree is what it was, plus another client's edits, or the output names
 //! each difference.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use serde_json::{Value, json};
 use treekeeper_testkit::random::Random;
@@ -100,5 +100,79 @@ fn a_rollback_undoes_exactly_the_commit() {
             expected.insert("/config".to_owned(), json!([]));
         }
         assert_eq!(znodes(&fixture), expected, "seed {seed}: {}", output.stderr);
+    }
+}
+
+/// Returns the keys of some services, by the stem and the extension of their files.
+fn services(random: &mut Random) -> BTreeMap<String, (String, u64)> {
+    let mut files = BTreeMap::from([("steady.yml".to_owned(), ("key".to_owned(), 0))]);
+    for stem in ["a", "b", "c", "users"] {
+        if random.happens(50) {
+            let key = format!("key{}", random.below(2));
+            let name = format!("{stem}.{}", random.pick(&["yml", "yaml"]));
+            files.insert(name, (key, random.below(2) as u64));
+        }
+    }
+    files
+}
+
+fn commit_directory(fixture: &Fixture, services: &BTreeMap<String, (String, u64)>, workers: usize) {
+    let settings =
+        "on_drift = 'never-overwrite'\n[[mount]]\nat = '/config'\nfrom = 'spring'\nlayout = 'leaves'\n";
+    let mut files = vec![
+        ("treekeeper.toml".to_owned(), settings.to_owned()),
+        ("app.zk".to_owned(), format!("/app\n  workers = {workers}\n")),
+    ];
+    for (name, (key, value)) in services {
+        files.push((format!("spring/{name}"), format!("pool:\n  {key}: {value}\n")));
+    }
+    fixture.push_files(&Vec::from_iter(
+        files.iter().map(|(name, text)| (&**name, &**text)),
+    ));
+}
+
+#[test]
+fn directory_files_are_added_removed_and_rolled_back_beside_other_znodes() {
+    const FOREIGN: [&str; 4] = [
+        "/config",
+        "/config/topics",
+        "/config/users",
+        "/config/users/kafka",
+    ];
+
+    for seed in 0..SEEDS {
+        let mut random = Random::new(seed);
+        let is_automatic = seed % 2 == 0;
+        let fixture = Fixture::new();
+        if is_automatic {
+            fixture.configure(&fixture.health("0s", "rollback"));
+        }
+        FOREIGN
+            .iter()
+            .for_each(|path| fixture.session().create(path, b""));
+        commit_directory(&fixture, &services(&mut random), 1);
+        fixture.run("sync --wait").expect(0);
+        let before = znodes(&fixture);
+
+        // After the sync, the directory has exactly the znodes of its files, and those of the other client.
+        let next = services(&mut random);
+        commit_directory(&fixture, &next, 0);
+        fixture.run("sync").expect(0);
+        let mut expected = BTreeSet::from(FOREIGN.map(str::to_owned));
+        for (name, (key, _)) in &next {
+            let root = format!("/config/{}", name.split_once('.').unwrap().0);
+            expected.extend([format!("{root}/pool/{key}"), format!("{root}/pool"), root]);
+        }
+        let live = znodes(&fixture)
+            .into_keys()
+            .filter(|path| path.starts_with("/config"));
+        assert_eq!(live.collect::<BTreeSet<_>>(), expected, "seed {seed}");
+
+        let output = if is_automatic {
+            fixture.run("sync --wait").expect(9)
+        } else {
+            fixture.run("rollback 1").expect(0)
+        };
+        assert_eq!(znodes(&fixture), before, "seed {seed}: {}", output.stderr);
     }
 }

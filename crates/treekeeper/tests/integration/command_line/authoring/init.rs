@@ -145,8 +145,8 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
 
     # Spring refreshes once for each changed znode; beans outside its refresh scope need a restart.
     [[mount]]
-    at = "/config/shop,prod"
-    from = "spring/shop,prod.yaml"
+    at = "/config"
+    from = "spring"
     layout = "leaves"
 
     # Solr takes a change when its collections are reloaded, which [solr] in the machine configuration does.

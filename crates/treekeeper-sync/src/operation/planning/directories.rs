@@ -1,0 +1,124 @@
+//! The znodes that a sync deletes because their file was removed from a `leaves` directory.
+//!
+//! Such a file shares its parent with other applications, and may have joined a znode of theirs. So only the znodes
+//! that the file defined are deleted, and never the whole subtree.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use treekeeper_model::cluster::Phase;
+use treekeeper_model::{DesiredTree, Intent, LiveNode, LiveTree, Revision, ZnodePath, printable};
+
+use crate::operation::Receipt;
+use crate::operation::evaluate::Deployment;
+
+impl Deployment<'_> {
+    /// Returns a commit that must be read to know what a former root at or in a directory consisted of.
+    pub fn unread_for_directories(&self) -> Option<Revision> {
+        if self.desired.directories.is_empty() {
+            return None;
+        }
+        let state = self.cluster.state.state()?;
+
+        // The marker of an interrupted sync has already listed the former roots as orphans.
+        let orphans = self.cluster.state.is_applying().then_some(&state.orphans);
+        let is_near = |root: &String| {
+            let path = ZnodePath::root().join(root);
+            self.desired.is_directory(&path) || path.parent().is_some_and(|it| self.desired.is_directory(&it))
+        };
+        let mut former = state
+            .roots
+            .iter()
+            .chain(orphans.into_iter().flatten())
+            .filter(|root| !self.desired.defines(root));
+        if former.any(is_near) {
+            self.unread_origin()
+        } else {
+            None
+        }
+    }
+
+    /// Returns the live znodes to delete for each removed file, by its root.
+    pub fn removed_files(&self, live: &LiveTree) -> BTreeMap<Box<str>, BTreeSet<ZnodePath>> {
+        let mut removed: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
+        if self.desired.directories.is_empty() || self.options.within.is_some() {
+            return removed;
+        }
+        let orphans = self.possible_orphans();
+        if orphans.is_empty() {
+            return removed;
+        }
+
+        // What an earlier sync has left of a file stays for the same reason as then.
+        let left = self
+            .cluster
+            .state
+            .state()
+            .filter(|state| state.phase == Phase::Clean);
+        for root in left.iter().flat_map(|state| &state.orphans) {
+            if self.desired.lacks_file(&ZnodePath::root().join(root)) {
+                removed.insert(root.as_str().into(), BTreeSet::new());
+            }
+        }
+
+        for earlier in self.earlier_trees() {
+            for root in &orphans {
+                let path = ZnodePath::root().join(root);
+                if self.desired.has_removed_file(&earlier, &path) {
+                    let znodes = defined_by_file(&earlier, &path).filter(|path| self.may_delete(path, live));
+                    removed.entry(root.clone()).or_default().extend(znodes);
+                }
+            }
+        }
+        removed
+    }
+
+    /// Warns of each removed file whose znodes are unknown, because this machine cannot decrypt it.
+    pub fn warn_of_undecrypted_files(&self, receipt: &mut Receipt) {
+        let Some(deployed) = self.deployed_tree() else {
+            return;
+        };
+        for (root, encrypted) in deployed.encrypted.iter() {
+            if encrypted.plaintext.fault().is_some() && self.desired.has_removed_file(deployed, root) {
+                receipt.warn_once(format!(
+                    "the removed file {} cannot be decrypted here; a sync that can decrypt it deletes its \
+                     znodes at {}",
+                    printable(&encrypted.file),
+                    printable(root.as_str())
+                ));
+            }
+        }
+    }
+
+    fn may_delete(&self, path: &ZnodePath, live: &LiveTree) -> bool {
+        let Some(id) = live.find(path) else {
+            return false;
+        };
+        // The znode may still lead to another mount.
+        if self.desired.tree.find(path).is_some() {
+            return false;
+        }
+        self.policy.intent != Intent::Rollback || self.is_created_after_target(live.content(id))
+    }
+
+    /// Returns whether a sync that followed the rollback's target has created a znode.
+    fn is_created_after_target(&self, node: &LiveNode) -> bool {
+        let newest_first = self.options.admission.past_syncs.iter().rev();
+        let mut later = newest_first.take_while(|sync| sync.commit != self.target.revision.as_str());
+        // A sync creates a znode in the transaction of its history entry, or in an earlier batch.
+        later.any(|sync| {
+            node.czxid == sync.zxid || (node.czxid == node.mzxid && sync.times_ms.contains(&node.mtime_ms))
+        })
+    }
+}
+
+/// Returns the znodes that the file mounted at `root` defines, except those that it leaves to an application.
+fn defined_by_file<'a>(commit: &'a DesiredTree, root: &'a ZnodePath) -> impl Iterator<Item = ZnodePath> {
+    let nodes = commit
+        .tree
+        .find(root)
+        .into_iter()
+        .flat_map(|top| commit.tree.walk_from(top));
+    nodes.map(|id| commit.tree.path(id)).filter(move |path| {
+        commit.mount_of(path).is_some_and(|mount| mount.at == *root) && commit.ownership.share(path).is_none()
+    })
+}

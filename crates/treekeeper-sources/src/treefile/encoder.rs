@@ -12,7 +12,7 @@ use super::sink::{Key, Sink};
 use super::{FileValues, ParseLimits, SourceFile, parser};
 use crate::expression::{self, ExpressionError};
 
-/// Returns a file's definition of each znode; `None` if the file has any error.
+/// Returns a file's definition of each znode; `None` if the file has any error, or returns to a node that it has left.
 pub fn encode_file(file: &SourceFile, limits: &ParseLimits, values: &FileValues) -> Option<Tree<Part>> {
     // Only the presence of errors matters here, so the parser gets no source text to quote.
     let unreported = Arc::new(SourceFile {
@@ -121,6 +121,8 @@ impl Encoder<'_> {
             self.properties.truncate(open.properties);
             entries = Some(open.entries);
         }
+        // A line that is indented below a property belongs to the node before that property, which is closed already.
+        self.is_storable &= parent == 0 || !self.open.is_empty();
         entries
     }
 

@@ -80,11 +80,11 @@ pub(super) fn check_sync(
     super::shared_json::warn_of_removed_objects(&plan, &mut run.receipt);
     deployment.warn_of_leftovers(&plan, live, &mut run.receipt);
     deployment.warn_of_undecrypted_files(&mut run.receipt);
-    deployment.warn_of_content(&plan, run);
-    deployment.warn_of_final_newlines(&plan, &mut run.receipt);
     for warning in super::mounts::warnings(&plan, desired, live) {
         run.receipt.warn_once(warning);
     }
+    deployment.warn_of_content(&plan, run);
+    deployment.warn_of_final_newlines(&plan, &mut run.receipt);
     deployment.warn_of_owned_edits(&plan, live, run);
     deployment.log_files(run);
     Ok(Draft {

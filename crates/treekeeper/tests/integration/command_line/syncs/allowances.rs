@@ -61,8 +61,8 @@ fn an_entry_lifts_nothing_else() {
     let fixture = synced(&(root("jobs", 40) + &root("jobs2", 30)), ACCEPT);
     for (tree, settings, words) in [
         (
-            root("jobs", 9) + &root("jobs2", 30),
-            DELETE.to_owned(),
+            root("jobs", 0) + &root("jobs2", 30),
+            DELETE.replace("30", "10"),
             "does not cover",
         ),
         (

@@ -4,27 +4,31 @@ use std::fs::{self, DirBuilder, OpenOptions};
 use std::io::{self, ErrorKind, Write};
 use std::os::unix::fs::{DirBuilderExt, OpenOptionsExt};
 use std::path::{Component, Path, PathBuf};
-use std::sync::Arc;
 
+use treekeeper_core::adoption::{Additions, NEW_SETTINGS, mount_section};
 use treekeeper_model::code::Code;
 use treekeeper_model::{Layout, Mount, SharedBytes, ZnodePath, file_path, printable};
-use treekeeper_sources::layer::DeclaredMount;
-use treekeeper_sources::treefile::SourceFile;
 
-use crate::engine::{self, SettingsFault};
+use super::new_files::NewFiles;
+use super::repository_file::RepositoryFile;
 use crate::files::file_error::FileError;
-use crate::files::private_file::replace_with_mode;
 use crate::git::SETTINGS_FILE;
 use crate::problem::Problem;
-
-/// The permissions of the settings file: others work on the repository too, and it holds no secrets.
-const SETTINGS_MODE: u32 = 0o644;
 
 /// Writes the files into a new or empty directory. A subtree of one znode becomes one file.
 ///
 /// # Errors
 /// Fails if the directory is not empty or can't be written to. No exported files are left behind.
 pub fn write(files: &[(String, SharedBytes)], place: &Path) -> Result<(), Problem> {
+    write_then(files, place, || Ok(()))
+}
+
+/// Writes the files, and removes them again if that or `finish` fails.
+fn write_then(
+    files: &[(String, SharedBytes)],
+    place: &Path,
+    finish: impl FnOnce() -> Result<(), Problem>,
+) -> Result<(), Problem> {
     let failed = |error| Problem::from(FileError::writing(place, error)).with_code(Code::FILE_SYSTEM);
     let is_empty = match fs::read_dir(place) {
         Ok(mut entries) => entries.next().is_none(),
@@ -43,15 +47,21 @@ pub fn write(files: &[(String, SharedBytes)], place: &Path) -> Result<(), Proble
         );
     }
 
-    let is_new = !place.exists();
-    write_all(files, place).map_err(|error| {
-        // A partial export would be mounted as if it were complete.
-        let _ = fs::remove_dir_all(place).or_else(|_| fs::remove_file(place));
-        if !is_new {
+    // A subtree of one znode replaces the empty directory.
+    let was_directory = matches!(files, [(name, _)] if name.is_empty()) && fs::remove_dir(place).is_ok();
+    let mut new_files = NewFiles::default();
+    for (name, _) in files {
+        new_files.add(&place.join(name).components().collect::<PathBuf>());
+    }
+    if let Err(problem) = write_all(files, place).map_err(failed).and_then(|()| finish()) {
+        drop(new_files);
+        if was_directory {
             let _ = fs::create_dir(place);
         }
-        failed(error)
-    })
+        return Err(problem);
+    }
+    new_files.keep();
+    Ok(())
 }
 
 /// Creates the files with their directories. A file with an empty path replaces `place` itself.
@@ -63,10 +73,7 @@ fn write_all(files: &[(String, SharedBytes)], place: &Path) -> io::Result<()> {
     let mut last = PathBuf::new();
     for (path, data) in files {
         let file = match path.as_str() {
-            "" => {
-                let _ = fs::remove_dir(place);
-                place.to_owned()
-            }
+            "" => place.to_owned(),
             path => place.join(path),
         };
 
@@ -118,11 +125,17 @@ pub fn mount_of(at: &ZnodePath, files: &Path, layout: Layout) -> Result<Mount, P
     })?;
 
     // Parsing the declaration applies the same checks as reading it from the repository file.
-    let text = declaration(at, from, layout);
-    let mount: Mount =
-        toml::from_str(&text).map_err(|error| Problem::usage(printable(error.message()).into_owned()))?;
+    let text = mount_section(at, from, layout);
+    let mount: Mount = toml::from_str(text.trim_start_matches("[[mount]]"))
+        .map_err(|error| Problem::usage(printable(error.message()).into_owned()))?;
 
-    if let Some(root) = mount.run_time_root() {
+    check_mountable(at, mount.run_time_root())?;
+    Ok(mount)
+}
+
+/// Refuses a reserved znode, and one whose mount would cover `run_time_root`.
+pub(super) fn check_mountable(at: &ZnodePath, run_time_root: Option<&str>) -> Result<(), Problem> {
+    if let Some(root) = run_time_root {
         return Err(Problem::refused(format!(
             "{root} is the runtime state of a running system, and syncing it from git would \
              overwrite that system's changes"
@@ -133,26 +146,20 @@ pub fn mount_of(at: &ZnodePath, files: &Path, layout: Layout) -> Result<Mount, P
         let problem = Problem::refused(format!("{} is reserved", printable(at.as_str())));
         return Err(problem.with_code(Code::RESERVED));
     }
-    Ok(mount)
+    Ok(())
 }
 
-/// Adds a mount to the settings file in the working directory, unless it is there already.
+/// Writes the files of a mount, and adds the mount to the repository file in the working directory, unless it is
+/// there already.
 ///
 /// # Errors
-/// Fails if the settings file is unusable, or has a different mount at the same znode.
-pub fn declare(mount: &Mount) -> Result<(), Problem> {
-    let path = Path::new(SETTINGS_FILE);
-    let mut bytes = match fs::read(path) {
-        Err(error) if error.kind() == ErrorKind::NotFound => Vec::new(),
-        read => {
-            treekeeper_model::text_file::readable(&read.map_err(|error| FileError::reading(path, error))?)
-                .into_owned()
-        }
-    };
-
-    let declared = mounts(&bytes)?;
+/// Fails if the repository file is unusable or has a different mount at the same znode, or as [`write`] does. No
+/// file is left behind.
+pub fn write_mounted(files: &[(String, SharedBytes)], place: &Path, mount: &Mount) -> Result<(), Problem> {
+    let file = RepositoryFile::read(Path::new(""))?;
+    let declared = &file.settings.mounts;
     if declared.iter().any(|known| known.mount == *mount) {
-        return Ok(());
+        return write(files, place);
     }
     if declared.iter().any(|known| known.mount.at == mount.at) {
         let at = printable(mount.at.as_str());
@@ -163,38 +170,10 @@ pub fn declare(mount: &Mount) -> Result<(), Problem> {
         );
     }
 
-    if !bytes.is_empty() {
-        bytes.extend_from_slice(if bytes.ends_with(b"\n") { b"\n" } else { b"\n\n" });
-    }
-    bytes.extend_from_slice(b"[[mount]]\n");
-    bytes.extend_from_slice(declaration(&mount.at, &mount.from, mount.layout).as_bytes());
-
-    // Never write a file that cannot be parsed again.
-    mounts(&bytes)?;
-    replace_with_mode(path, &bytes, SETTINGS_MODE).map_err(|error| FileError::writing(path, error).into())
-}
-
-/// Returns the mounts of a settings file.
-fn mounts(bytes: &[u8]) -> Result<Vec<DeclaredMount>, Problem> {
-    let file = SourceFile {
-        name: SETTINGS_FILE.to_owned(),
-        bytes: bytes.to_vec(),
+    let additions = Additions {
+        mounts: format!("\n{}", mount_section(&mount.at, &mount.from, mount.layout)),
+        ..Additions::default()
     };
-    let settings = engine::repository_settings(&Arc::new(file)).map_err(|fault| {
-        Problem::error(format!("{SETTINGS_FILE}: {}", fault.message))
-            .with_code(SettingsFault::CODE)
-            .with_hint(fault.hint())
-    })?;
-    Ok(settings.mounts)
-}
-
-/// Returns the keys of a mount.
-fn declaration(at: &ZnodePath, from: &str, layout: Layout) -> String {
-    let quoted = |text: &str| toml::Value::String(text.to_owned());
-    format!(
-        "at = {}\nfrom = {}\nlayout = {}\n",
-        quoted(at.as_str()),
-        quoted(from),
-        quoted(layout.into_str())
-    )
+    let settings = file.extended(NEW_SETTINGS, &additions)?;
+    write_then(files, place, || Ok(file.write(&settings)?))
 }

@@ -1,23 +1,25 @@
-//! `init`: writes the repository that describes a cluster.
+//! `init`: writes the repository that describes a cluster, or adds a subtree to one.
 
+mod existing;
 mod scan;
 
-pub use scan::{ClusterScan, inspect};
+pub use existing::ExistingRepository;
+pub use scan::{ClusterScan, inspect, recognized_applications};
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::{self, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
 
 use treekeeper_core::adoption::{
-    ATTRIBUTES, AdoptedSubtree, DirectoryContents, FormatRule, Repository, System,
+    ATTRIBUTES, AdoptedSubtree, Destination, DirectoryContents, FormatRule, NEW_SETTINGS, Repository, System,
 };
 use treekeeper_model::code::Code;
 use treekeeper_model::{SharedBytes, ZnodePath, printable};
-use treekeeper_sources::treefile::SourceFile;
 use treekeeper_sync::solr::layout::CONFIG_FILE;
 
+use super::new_files::NewFiles;
+use super::repository_file::RepositoryFile;
 use crate::engine;
 use crate::files::file_error::FileError;
 use crate::git::{
@@ -35,12 +37,9 @@ To make a change:
 3. Run `treekeeper sync`, unless `treekeeper serve` follows the branch.
 ";
 
-/// Returns a small subtree to start with, under a name that is not among `tops`.
-pub fn example(tops: &[String]) -> AdoptedSubtree {
-    let mut name = "example".to_owned();
-    while tops.contains(&name) {
-        name.push('_');
-    }
+/// Returns a small subtree to start with.
+pub fn example() -> AdoptedSubtree {
+    let name = "example";
     AdoptedSubtree {
         validate: vec![FormatRule {
             kind: None,
@@ -50,7 +49,7 @@ pub fn example(tops: &[String]) -> AdoptedSubtree {
         }],
         znodes: 2,
         files: vec![("settings.yaml".to_owned(), bytes("greeting: Hello\nthreads: 2\n"))],
-        ..AdoptedSubtree::new(ZnodePath::root().join(&name), System::Other)
+        ..AdoptedSubtree::new(ZnodePath::root().join(name), System::Other)
     }
 }
 
@@ -75,7 +74,7 @@ pub fn check_is_new(directory: &Path) -> Result<(), Problem> {
                 "this is a treekeeper repository: {file} already exists; nothing was written"
             ))
             .with_code(Code::FILE_SYSTEM)
-            .with_hint("choose a new directory, or add a subtree with `treekeeper export`"))
+            .with_hint("add a subtree with `treekeeper init --add PATH`, or choose a new directory"))
         }
         None => Ok(()),
     }
@@ -87,14 +86,11 @@ fn exists(path: &Path) -> Problem {
         printable(&path.to_string_lossy())
     ))
     .with_code(Code::FILE_SYSTEM)
-    .with_hint(
-        "init never overwrites a file: choose a new directory, or add a subtree with \
-         `treekeeper export`",
-    )
+    .with_hint("init never overwrites a file: move this one, or choose a new directory")
 }
 
 /// Returns the files, links and submodules below a directory that git tracks or would add.
-pub fn entries(directory: &Path) -> BTreeSet<String> {
+fn entries(directory: &Path) -> BTreeSet<String> {
     if !directory.is_dir() {
         return BTreeSet::new();
     }
@@ -105,79 +101,145 @@ pub fn entries(directory: &Path) -> BTreeSet<String> {
         .collect()
 }
 
-/// Writes a repository into a directory, creates a git repository unless it is in one, and stages the files.
-///
-/// # Errors
-/// Fails if a file exists or cannot be written, in which case no new file is left behind, or if git fails.
-pub fn write(
-    repository: &Repository,
-    directory: &Path,
-    entries: &BTreeSet<String>,
-    progress: &Progress,
-) -> Result<(), Problem> {
-    // Parse the generated repository file first, so that `init` never writes one that a sync rejects.
-    let settings = SourceFile {
-        name: SETTINGS_FILE.to_owned(),
-        bytes: repository.settings.clone().into_bytes(),
-    };
-    engine::repository_settings(&Arc::new(settings)).map_err(|fault| {
-        Problem::error(format!(
-            "the cluster does not fit into one repository file: {}",
-            fault.message
-        ))
-        .with_hint("adopt its subtrees one by one with `export --layout`, or use a chroot")
-    })?;
-
-    // None of the new paths may exist yet, which also makes it safe to remove them after a failure.
-    let is_there = |name: &str| directory.join(name).symlink_metadata().is_ok();
-    let own = own_files(repository, directory);
-    let places = repository.created.iter();
-    let names: Vec<&str> = places
-        .chain(own.iter().map(|(name, _)| name))
-        .map(String::as_str)
-        .collect();
-    if let Some(name) = names.iter().find(|name| is_there(name)) {
-        return Err(exists(&directory.join(name)));
-    }
-
-    // Staging a file below a submodule would remove the submodule from the index.
-    let mut above = names.iter().flat_map(|name| Path::new(name).ancestors().skip(1));
-    if let Some(entry) = above.find(|path| entries.contains(&*path.to_string_lossy())) {
-        return Err(exists(&directory.join(entry)));
-    }
-
-    progress.begin("writing files", Amount::Known(repository.files.len()));
-    let counted = repository.files.iter().inspect(|_| progress.advance(1));
-    if let Err(error) = write_files(counted.chain(&own), directory) {
-        // A partial subtree would be synced as if it were complete.
-        for path in names.iter().map(|name| directory.join(name)) {
-            let _ = fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path));
-        }
-        return Err(Problem::from(error).with_code(Code::FILE_SYSTEM));
-    }
-
-    let mut files: Vec<_> = repository
-        .files
-        .iter()
-        .chain(&own)
-        .map(|(name, data)| (name.as_str(), &data[..]))
-        .collect();
-    files.sort_unstable_by_key(|(name, _)| *name);
-    progress.begin("staging files", Amount::Uncounted);
-    git::stage(directory, &files).map_err(|error| {
-        Problem::error(format!("the files were written, but not staged: {error}"))
-            .with_hint("run `git init` and `git add --force .` in the directory")
-    })
+/// The place that `init` writes to.
+pub struct Target {
+    pub directory: PathBuf,
+    pub destination: Destination,
+    pub existing: Option<ExistingRepository>,
 }
 
-/// Returns the repository file, the README and the git attributes, except for files that the directory already has.
-fn own_files(repository: &Repository, directory: &Path) -> Vec<(String, SharedBytes)> {
-    let is_there = |name: &str| directory.join(name).symlink_metadata().is_ok();
-    let mut own = vec![(SETTINGS_FILE.to_owned(), bytes(&repository.settings))];
-    if !is_there("README.md") {
-        let readme = format!("{}{NEXT_STEPS}", repository.readme);
-        own.push(("README.md".to_owned(), bytes(&readme)));
+impl Target {
+    /// Returns the last layer of an existing repository, or else `directory`.
+    pub fn new(directory: &Path, existing: Option<ExistingRepository>) -> Target {
+        let directory = existing.as_ref().map_or(directory, |it| &it.directory).to_owned();
+        let destination = Destination {
+            entries: entries(&directory),
+            is_repository: existing.is_some(),
+            mounts: existing.iter().flat_map(|it| it.mounts.clone()).collect(),
+        };
+        Target {
+            directory,
+            destination,
+            existing,
+        }
     }
+
+    /// Writes the files of the subtrees at `roots`, creates a git repository unless the directory is in one, and
+    /// stages the files. Returns warnings.
+    ///
+    /// # Errors
+    /// Fails if a file exists or cannot be written, in which case no new file is left behind, or if git fails.
+    pub fn write(
+        &self,
+        repository: &Repository,
+        roots: &[ZnodePath],
+        progress: &Progress,
+    ) -> Result<Vec<String>, Problem> {
+        let directory = &self.directory;
+        let file = RepositoryFile::read(directory)?;
+        let start = if self.existing.is_some() { "" } else { NEW_SETTINGS };
+        let settings = file.extended(start, &repository.settings)?;
+        let (own, warnings) = self.own_files(repository);
+
+        let mut new_files = NewFiles::default();
+        new_files.add(&file.path);
+        for name in repository.created.iter().chain(own.iter().map(|(name, _)| name)) {
+            self.check_is_free(name)?;
+            new_files.add(&directory.join(name));
+        }
+
+        progress.begin("writing files", Amount::Known(repository.files.len()));
+        let counted = repository.files.iter().inspect(|_| progress.advance(1));
+        write_files(counted.chain(&own), directory)
+            .and_then(|()| file.write(&settings))
+            .map_err(|error| Problem::from(error).with_code(Code::FILE_SYSTEM))?;
+        if let Some(Err(problem)) = self.existing.as_ref().map(|it| it.check_extended(roots)) {
+            file.restore()?;
+            return Err(problem);
+        }
+        new_files.keep();
+
+        progress.begin("staging files", Amount::Uncounted);
+        // Git may convert the line endings of the repository file.
+        let stored = settings
+            .contains(&b'\r')
+            .then(|| Committed::of(directory).stored(&file.path).ok());
+        let settings = stored.flatten().unwrap_or(settings);
+        let written = repository.files.iter().chain(&own);
+        let mut files: Vec<_> = written.map(|(name, data)| (name.as_str(), &data[..])).collect();
+        files.push((SETTINGS_FILE, &settings));
+        files.sort_unstable_by_key(|(name, _)| *name);
+        git::stage(directory, &files).map_err(|error| {
+            Problem::error(format!("the files were written, but not staged: {error}"))
+                .with_hint("run `git init` and `git add --force .` in the directory")
+        })?;
+        Ok(warnings)
+    }
+
+    /// Returns the configsets in the directory that no mount covers.
+    pub fn configsets(&self, limits: &ReadLimits) -> BTreeMap<String, DirectoryContents> {
+        let mut configsets = existing_configsets(&self.directory, limits);
+        let mounts = &self.destination.mounts;
+        configsets.retain(|directory, _| {
+            !mounts
+                .iter()
+                .any(|mount| Path::new(directory).starts_with(&mount.from))
+        });
+        configsets
+    }
+
+    fn has(&self, name: &str) -> bool {
+        self.directory.join(name).symlink_metadata().is_ok()
+    }
+
+    /// Refuses a new path that exists, or is below a file or a submodule.
+    fn check_is_free(&self, name: &str) -> Result<(), Problem> {
+        if self.has(name) {
+            return Err(exists(&self.directory.join(name)));
+        }
+        // Staging a file below a submodule would remove the submodule from the index.
+        let mut above = Path::new(name).ancestors().skip(1);
+        match above.find(|path| self.destination.entries.contains(&*path.to_string_lossy())) {
+            Some(entry) => Err(exists(&self.directory.join(entry))),
+            None => Ok(()),
+        }
+    }
+
+    /// Returns the README and the git attributes that the directory lacks, and warnings about the attributes that
+    /// cannot be added.
+    fn own_files(&self, repository: &Repository) -> (Vec<(String, SharedBytes)>, Vec<String>) {
+        let mut own = Vec::new();
+        if self.existing.is_none() && !self.has("README.md") {
+            let readme = format!("{}{NEXT_STEPS}", repository.readme);
+            own.push(("README.md".to_owned(), bytes(&readme)));
+        }
+
+        let mut warnings = Vec::new();
+        let first_file = repository.files.first().map_or(SETTINGS_FILE, |(name, _)| name);
+        if self.existing.is_some() && git::keeps_line_endings(&self.directory, first_file) {
+            return (own, warnings);
+        }
+        for (name, text) in attribute_files(repository, &self.directory) {
+            if self.existing.is_some() && (self.has(&name) || text.is_empty()) {
+                let file = self.directory.join(&name);
+                warnings.extend(text.lines().next().map(|_| {
+                    format!(
+                        "git may convert the line endings of the new files; to prevent that, add `{}` to {}",
+                        printable(&text.lines().collect::<Vec<_>>().join("` and `")),
+                        printable(&file.to_string_lossy())
+                    )
+                }));
+            } else {
+                own.push((name, bytes(&text)));
+            }
+        }
+        (own, warnings)
+    }
+}
+
+/// Returns the `.gitattributes` files that keep git from converting the new files.
+fn attribute_files(repository: &Repository, directory: &Path) -> Vec<(String, String)> {
+    let is_there = |name: &str| directory.join(name).symlink_metadata().is_ok();
 
     // The attributes must not affect files that the directory already has.
     let directories = repository.directories.iter();
@@ -195,22 +257,23 @@ fn own_files(repository: &Repository, directory: &Path) -> Vec<(String, SharedBy
             .collect()
     };
     if is_there(".gitattributes") {
-        own.extend(directories.map(|name| (format!("{name}/.gitattributes"), bytes(&lines(name, "", "*")))));
-    } else {
-        let text = format!(
-            "# Znodes get exactly the bytes of these files, so git must not convert them.\n* {ATTRIBUTES}\n"
-        );
-        let of_mounts: String = directories
-            .map(|name| lines(name, &format!("/{name}"), &format!("/{name}/**")))
+        return directories
+            .map(|name| (format!("{name}/.gitattributes"), lines(name, "", "*")))
             .collect();
-        let has_others = fs::read_dir(directory)
-            .is_ok_and(|mut all| all.any(|entry| entry.is_ok_and(|entry| entry.file_name() != ".git")));
-        own.push((
-            ".gitattributes".to_owned(),
-            bytes(if has_others { &of_mounts } else { &text }),
-        ));
     }
-    own
+
+    let has_others = fs::read_dir(directory)
+        .is_ok_and(|mut all| all.any(|entry| entry.is_ok_and(|entry| entry.file_name() != ".git")));
+    let text = if has_others {
+        directories
+            .map(|name| lines(name, &format!("/{name}"), &format!("/{name}/**")))
+            .collect()
+    } else {
+        format!(
+            "# Znodes get exactly the bytes of these files, so git must not convert them.\n* {ATTRIBUTES}\n"
+        )
+    };
+    vec![(".gitattributes".to_owned(), text)]
 }
 
 fn write_files<'a>(
@@ -234,7 +297,7 @@ fn write_files<'a>(
 }
 
 /// Reads each directory below `directory` that has a `solrconfig.xml`, as git would commit it.
-pub fn existing_configsets(directory: &Path, limits: &ReadLimits) -> BTreeMap<String, DirectoryContents> {
+fn existing_configsets(directory: &Path, limits: &ReadLimits) -> BTreeMap<String, DirectoryContents> {
     if !directory.is_dir() {
         return BTreeMap::new();
     }

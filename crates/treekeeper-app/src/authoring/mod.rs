@@ -6,6 +6,8 @@ pub mod export_files;
 pub mod export_secrets;
 pub mod format;
 pub mod init;
+mod new_files;
+mod repository_file;
 pub(super) mod schemas;
 pub mod validate;
 pub mod worktree;

@@ -32,15 +32,7 @@ impl Worktree {
         let absolute = absolute.map_err(|error| FileError::reading(directory, error))?;
         let top = git::top_of_clone(&absolute).unwrap_or(&absolute);
 
-        let configured = settings.meaning().path;
-        let layers: Vec<PathBuf> = configured
-            .split(':')
-            .map(|layer| top.join(layer).components().collect())
-            .collect();
-        // `own` is the nearest directory with tree files or a repository file, if it replaces `git.path`. The
-        // top of the clone never replaces a configured subdirectory.
-        let own = nearest_tree(&absolute)
-            .filter(|own| !layers.iter().any(|layer| layer == own) && (*own != top || configured == "."));
+        let (layers, own) = candidates(settings, &absolute);
 
         let shown = |path: &Path| printable(&path.to_string_lossy()).into_owned();
         if own.is_none() && !layers.iter().any(|layer| has_tree(layer)) {
@@ -65,6 +57,27 @@ impl Worktree {
             _snapshot: snapshot,
         })
     }
+}
+
+/// Returns the directories that a command in this absolute directory works on, the lowest layer first.
+pub fn layers_at(settings: &Settings, directory: &Path) -> Vec<PathBuf> {
+    let (layers, own) = candidates(settings, directory);
+    own.map_or(layers, |own| vec![own.to_owned()])
+}
+
+/// Returns the configured layers in the clone of an absolute directory, and the nearest directory with tree files or a
+/// repository file, if it replaces them.
+fn candidates<'a>(settings: &Settings, directory: &'a Path) -> (Vec<PathBuf>, Option<&'a Path>) {
+    let top = git::top_of_clone(directory).unwrap_or(directory);
+    let configured = settings.meaning().path;
+    let layers: Vec<PathBuf> = configured
+        .split(':')
+        .map(|layer| top.join(layer).components().collect())
+        .collect();
+    // The top of the clone never replaces a configured subdirectory.
+    let own = nearest_tree(directory)
+        .filter(|own| !layers.iter().any(|layer| layer == own) && (*own != top || configured == "."));
+    (layers, own)
 }
 
 /// Refuses a sparse checkout that lacks files of a layer or its mounts, since the plan would delete their znodes.
@@ -111,11 +124,15 @@ pub fn nearest_tree(directory: &Path) -> Option<&Path> {
 }
 
 /// Returns whether a directory has a repository file or tree files.
-fn has_tree(directory: &Path) -> bool {
+pub(super) fn has_tree(directory: &Path) -> bool {
+    directory.join(SETTINGS_FILE).symlink_metadata().is_ok() || has_tree_files(directory)
+}
+
+pub(super) fn has_tree_files(directory: &Path) -> bool {
     let mut names = fs::read_dir(directory)
         .into_iter()
         .flatten()
         .flatten()
         .map(|entry| entry.file_name());
-    names.any(|name| name == SETTINGS_FILE || git::is_tree_file(name.as_encoded_bytes()))
+    names.any(|name| git::is_tree_file(name.as_encoded_bytes()))
 }

@@ -59,7 +59,7 @@ pub use server_path::{commit_page, server_path};
 pub use text::escape;
 pub use url::GitUrl;
 pub use version::version;
-pub use worktree::{Snapshot, WorktreeError, has_remote, stage};
+pub use worktree::{Snapshot, WorktreeError, has_remote, keeps_line_endings, stage};
 
 /// Receives the bytes of files as git prints them.
 pub trait FileSink {

@@ -278,6 +278,12 @@ fn as_file(bytes: &[u8]) -> io::Result<File> {
     Ok(file)
 }
 
+/// Returns whether the attributes of a file in `directory` keep git from converting its line endings.
+pub fn keeps_line_endings(directory: &Path, file: &str) -> bool {
+    run(git(directory).args(["check-attr", "text", "--", file]))
+        .is_ok_and(|line| line.ends_with(": text: unset"))
+}
+
 /// Returns whether `url` is the remote `origin` of the clone at `top`.
 pub fn has_remote(top: &Path, url: &str) -> bool {
     run(git(top).args(["config", "remote.origin.url"])).is_ok_and(|origin| origin == url)

@@ -11,14 +11,16 @@ pub mod inventory;
 pub mod places;
 pub(super) mod znode_comparison;
 
+use treekeeper_core::adoption::{Adopter, SkipKind, Skipped, Survey};
 use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_core::report::exposure::Exposure;
 use treekeeper_model::backup::FORMAT_2;
 use treekeeper_model::code::Code;
 use treekeeper_model::links::{self, LinkError};
+use treekeeper_model::protect::Glob;
 use treekeeper_model::secrets::{SecretNames, has_secrets, mask_tree, without_hashes};
 use treekeeper_model::{LiveTree, NodeId, SecretPaths, SharedBytes, Value, ZnodePath, printable};
-use treekeeper_sources::layer::{ExportedFiles, LayerLimits, export_files, print_leaves};
+use treekeeper_sources::layer::{ExportedFiles, LayerLimits, Rules, export_files, print_leaves};
 use treekeeper_sources::treefile::{
     Exported, LeftOut, ParseLimits, PrintOptions, ReservedZnodes, export, live_to_json, print,
 };
@@ -93,7 +95,7 @@ impl Subtree {
         export_files(&self.tree, self.node(), limits)
     }
 
-    /// Returns the znode's descendants as one YAML file that can be mounted within `limits`.
+    /// Returns the subtree as one YAML file that can be mounted within `limits`.
     pub fn to_leaves(&self, limits: &LayerLimits) -> ExportedFiles {
         let printed = print_leaves(&self.tree, self.node(), limits);
         let text = Some(printed.text).filter(|text| !text.is_empty());
@@ -106,9 +108,9 @@ impl Subtree {
         }
     }
 
-    /// Returns whether any persistent descendant that is not in `left_out` holds a value that plans would mask.
+    /// Returns whether any persistent znode that is not in `left_out` holds a value that plans would mask.
     pub fn has_secrets_below(&self, left_out: &[LeftOut], secret_names: &SecretNames) -> bool {
-        self.tree.walk_from(self.node()).skip(1).any(|id| {
+        self.tree.walk_from(self.node()).any(|id| {
             let path = self.tree.path(id);
             let node = self.tree.content(id);
             let is_left_out = || {
@@ -171,18 +173,22 @@ impl Subtree {
         self.tree.unread_from(self.node()).count()
     }
 
-    /// Returns the znodes below which applications write, as ephemeral or numbered children show.
-    pub fn used(&self) -> Vec<ZnodePath> {
-        let is_written = |id: NodeId| {
-            let name = self.tree.name(id).as_bytes();
-            let is_numbered = name.len() > 10 && name[name.len() - 10..].iter().all(u8::is_ascii_digit);
-            is_numbered || self.tree.content(id).ephemeral_owner.is_some()
+    /// Returns the parts that `init` would take for an application's state, each with its evidence.
+    pub fn application_state(&self, mut survey: Survey, rules: &Rules) -> Vec<Skipped> {
+        let adopter = Adopter {
+            rules,
+            is_decrypted: &|_| false,
         };
-        let parents = self.tree.walk_from(self.node());
-        parents
-            .filter(|id| self.tree.children(*id).any(is_written))
-            .map(|id| self.tree.path(id))
-            .collect()
+        let within = Some(&self.path).filter(|path| !path.is_root());
+        let (roots, mut state) = adopter.adopt_all(&mut self.tree.clone(), &mut survey, within);
+        for root in roots {
+            state.extend(root.suspicion.into_iter().chain(root.ignored));
+        }
+        let exists = |glob: Glob| glob.matches_any(&self.tree, |_| true);
+        state.retain(|skipped| {
+            skipped.kind != SkipKind::Other && Glob::parse(&skipped.path).is_ok_and(exists)
+        });
+        state
     }
 
     /// Returns the subtree as JSON; with `all`, including reserved znodes.

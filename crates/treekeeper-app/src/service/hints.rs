@@ -2,6 +2,7 @@
 
 use treekeeper_core::admission::{SyncRequest, sync_request};
 use treekeeper_core::controller::{Service, foresight, rollback};
+use treekeeper_core::status::drift::first_subtrees;
 use treekeeper_core::status::{Attempt, Kind, next};
 use treekeeper_model::{Intent, ZnodePath};
 use treekeeper_sync::action::{StepAction, Subject, SyncBody};
@@ -133,7 +134,8 @@ impl ClusterService {
             let lead = blocking(move || Ok(source.ahead(&deployed)?)).await;
             is_branch_ahead = lead.ok().flatten().is_some_and(|lead| lead.commits > 0);
         }
-        let mut steps = next::for_drift(if is_sound { repair } else { None }, is_branch_ahead);
+        let subtrees = first_subtrees(receipt.plan.as_ref().map_or(&[], |plan| &plan.changes));
+        let mut steps = next::for_drift(&subtrees, if is_sound { repair } else { None }, is_branch_ahead);
         steps.retain(|step| step.action != Some(StepAction::Show(Subject::Drift)));
         receipt.next_steps = Some(steps);
     }

@@ -96,7 +96,7 @@ impl ClusterService {
             // The status itself tells of the restore.
             warnings.retain(|warning| !warning.starts_with(REWOUND_WARNING));
         }
-        known.drift_at = matches!(drift, Drift::Known(_)).then_some(at);
+        known.drift_at = matches!(drift, Drift::Known(..)).then_some(at);
         reading.drift = match drift {
             Drift::Unknown(UnknownDrift::Failed(_))
                 if cancel.is_cancelled() && !run.cancel.is_cancelled() =>
@@ -288,7 +288,7 @@ impl ClusterService {
         }
 
         // A failed comparison may already have waited for git.
-        if matches!(reading.drift, Drift::Known(_)) && self.resolve(None, run.cancel).await.is_ok() {
+        if matches!(reading.drift, Drift::Known(..)) && self.resolve(None, run.cancel).await.is_ok() {
             return noted().await;
         }
         // Without a fresh tip, report nothing rather than a tip that the cluster contradicts.

@@ -6,9 +6,11 @@
 
 use At::{Anywhere, Below, Named, Recognized, Root, Top, WithXml};
 use treekeeper_model::protect::name_matches;
-use treekeeper_model::{LiveTree, NodeId, OwnedKeys, dubbo};
+use treekeeper_model::{LiveTree, NodeId, OwnedKeys, ZnodePath, dubbo};
 use treekeeper_sources::document::{Document, Format};
 use treekeeper_sync::solr::layout;
+
+use super::Skipped;
 
 /// The system that reads a subtree.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, strum::IntoStaticStr)]
@@ -26,6 +28,24 @@ impl System {
     /// Returns the keys that the application itself writes into its JSON configuration.
     pub(super) fn owned_keys(self) -> Option<OwnedKeys<'static>> {
         (self == System::Patroni).then(|| OwnedKeys(vec!["pause"]))
+    }
+
+    /// Returns the globs of what the application writes among its configuration at `top`, narrowed to the subtree
+    /// at `path`. They also cover znodes that do not exist yet.
+    pub(super) fn writes_within(self, top: &ZnodePath, path: &ZnodePath) -> Vec<Skipped> {
+        let (globs, reason): (&[&str], _) = match self {
+            System::Solr => (layout::api_writes(top), "written by Solr's APIs"),
+            System::Dubbo => (&["mapping"], "written by Dubbo's providers"),
+            _ => return Vec::new(),
+        };
+        let narrowed = |glob: &&str| {
+            let mut parts = glob.split('/');
+            let mut pairs = path.names().skip(top.names().count()).zip(parts.by_ref());
+            pairs
+                .all(|(name, part)| is_listed(part, name))
+                .then(|| Skipped::state(&parts.fold(path.clone(), |path, part| path.join(part)), reason))
+        };
+        globs.iter().filter_map(narrowed).collect()
     }
 }
 

@@ -33,15 +33,16 @@ pub struct FormatRule {
 /// Returns a rule for each format in which some znodes parse, and the znodes that no rule checks because they do not.
 pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<FormatRule>, Vec<Skipped>) {
     let path = top.as_str();
-    let by_name = FORMATS.iter().map(|(ending, format, name)| {
-        let is_file = path.ends_with(&format!(".{ending}"));
-        let glob = if is_file {
+    let glob_of = |ending: &str| {
+        if path.ends_with(&format!(".{ending}")) {
             path.to_owned()
         } else {
             format!("{path}/**/*.{ending}")
-        };
-        (glob, *format, *name)
-    });
+        }
+    };
+    let by_name = FORMATS
+        .iter()
+        .map(|(ending, format, name)| (glob_of(ending), *format, *name));
     let candidates = match system {
         // An included fragment may be named *.xml without being a document, so the fragment rule replaces the
         // XML rule, which is the first in `FORMATS`.
@@ -54,7 +55,7 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
             .chain(
                 KINDS
                     .iter()
-                    .map(|kind| (format!("{path}/**/*.{}", kind.suffix), Format::Yaml, "yaml")),
+                    .map(|kind| (glob_of(kind.suffix), Format::Yaml, "yaml")),
             )
             .collect(),
         _ => Vec::from_iter(by_name),
@@ -80,7 +81,8 @@ pub(super) fn rules(tree: &LiveTree, top: &ZnodePath, system: System) -> (Vec<Fo
         let is_expressible =
             exclude.len() <= EXCLUDED_MAX && exclude.iter().all(|it| Glob::parse(it).is_ok());
         // The new repository must pass its own rules, so a rule has to exclude every znode that fails.
-        let has_rule = (kind.is_some() || failed.len() < found.len()) && is_expressible;
+        let is_for_later_rules = kind.is_some() && (top.name() == "config" || !found.is_empty());
+        let has_rule = (is_for_later_rules || failed.len() < found.len()) && is_expressible;
         let expected = kind.map_or_else(|| format.to_string(), |_| "a valid rule of Dubbo".to_owned());
 
         let consequence = if has_rule {

@@ -1,7 +1,7 @@
 //! Adoption: turns a live cluster into the files of a repository whose first sync changes no znode.
 //!
 //! `survey` finds the known `applications`, `root` turns each subtree that may be configuration into files, and
-//! `repository` writes the files that describe them.
+//! `repository` gives those their places, and `settings` describes them in the repository file.
 
 mod applications;
 mod existing;
@@ -10,17 +10,19 @@ mod formats;
 mod key_values;
 mod repository;
 mod root;
+mod settings;
 mod survey;
 mod unknown;
 
 pub use applications::System;
 pub use existing::{DirectoryContents, mount_existing};
 pub use formats::{EXCLUDED_MAX, FormatRule};
-pub use repository::{ATTRIBUTES, Repository, repository};
-pub use root::{AdoptedSubtree, Adopter, ExistingDirectory, Form, Secret};
+pub use repository::{ATTRIBUTES, Destination, Repository, repository};
+pub use root::{AdoptedSubtree, Adopter, ExistingDirectory, Form, Secret, unsearched_files};
+pub use settings::{Additions, NEW_SETTINGS, ignore_entry, mount_section};
 pub use survey::{Survey, SurveyResult};
 
-use treekeeper_model::ZnodePath;
+use treekeeper_model::{ZnodePath, printable};
 
 /// A subtree that stays out of the repository.
 #[derive(Clone, Debug, PartialEq, Eq, serde::Serialize, schemars::JsonSchema)]
@@ -28,9 +30,18 @@ pub struct Skipped {
     /// A path, or a glob for many subtrees.
     pub path: String,
     pub reason: String,
-    /// Whether the subtree is skipped only because it looks like runtime state.
     #[serde(skip)]
-    pub is_guess: bool,
+    pub kind: SkipKind,
+}
+
+/// Whether a skipped subtree is an application's state.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum SkipKind {
+    /// It is known to be runtime state.
+    State,
+    /// It only looks like runtime state, except for these parts, which look like configuration.
+    Suspected(Vec<ZnodePath>),
+    Other,
 }
 
 impl Skipped {
@@ -39,13 +50,32 @@ impl Skipped {
         Skipped {
             path: path.as_str().to_owned(),
             reason: reason.to_owned(),
-            is_guess: false,
+            kind: SkipKind::Other,
         }
     }
 
-    fn guess(path: &ZnodePath, evidence: &str) -> Skipped {
+    /// Returns the warning for files that hold the subtree nevertheless; safe to print.
+    pub fn warning(&self) -> String {
+        let Skipped { path, reason, kind } = self;
+        let text = match kind {
+            SkipKind::State => {
+                format!("the files include {path}, although an application writes there ({reason})")
+            }
+            _ => format!("the files include {path}, although {reason}"),
+        };
+        printable(&text).into_owned()
+    }
+
+    fn state(path: &ZnodePath, reason: &str) -> Skipped {
         Skipped {
-            is_guess: true,
+            kind: SkipKind::State,
+            ..Skipped::new(path, reason)
+        }
+    }
+
+    fn suspected(path: &ZnodePath, evidence: &str, parts: Vec<ZnodePath>) -> Skipped {
+        Skipped {
+            kind: SkipKind::Suspected(parts),
             ..Skipped::new(path, &format!("it looks like an application's state: {evidence}"))
         }
     }

@@ -3,10 +3,10 @@
 use std::collections::BTreeSet;
 
 use treekeeper_model::protect::Glob;
-use treekeeper_model::secrets::{Neighbors, first_secret, has_secrets};
+use treekeeper_model::secrets::{Neighbors, first_secret, has_secrets, is_unsearchable, secret_member};
 use treekeeper_model::{
     Layout, LiveTree, NODE_DATA_FILE, NodeData, NodeId, SharedBytes, ZnodePath, decode, dubbo, json_layout,
-    spring,
+    printable, spring,
 };
 use treekeeper_sources::document::Format;
 use treekeeper_sources::layer::{Rules, export_files, print_leaves};
@@ -14,7 +14,7 @@ use treekeeper_sources::treefile::{PrintOptions, export};
 use treekeeper_sync::solr::layout;
 
 use super::survey::Candidate;
-use super::{FormatRule, Skipped, System, formats, key_values, unknown};
+use super::{FormatRule, SkipKind, Skipped, Survey, System, formats, key_values, unknown};
 
 /// ZooKeeper appends this many digits to the name of a sequential znode.
 const SEQUENCE_DIGITS: usize = 10;
@@ -47,6 +47,10 @@ pub struct AdoptedSubtree {
     pub unvalidated: Vec<Skipped>,
     /// The directory that already holds the subtree; `files` are then only those that it lacks.
     pub existing: Option<ExistingDirectory>,
+    /// Why the subtree would have been skipped, had the operator not named it.
+    pub suspicion: Option<Skipped>,
+    /// Whether no child has children.
+    pub is_flat: bool,
 }
 
 /// A znode that contains a secret.
@@ -56,6 +60,8 @@ pub struct Secret {
     /// The number of the first line with a secret, and that line up to its mask; `None` if the znode's name marks it as
     /// secret.
     pub line: Option<(usize, String)>,
+    /// The first member with a secret, if the znode holds an archive.
+    pub member: Option<String>,
 }
 
 /// A directory of the repository that is mounted where it is.
@@ -76,17 +82,38 @@ pub struct Adopter<'a> {
 }
 
 impl Adopter<'_> {
+    /// Divides a tree, or its subtree at `within`, into subtrees as files and skipped ones.
+    pub fn adopt_all(
+        &self,
+        tree: &mut LiveTree,
+        survey: &mut Survey,
+        within: Option<&ZnodePath>,
+    ) -> (Vec<AdoptedSubtree>, Vec<Skipped>) {
+        let roles = survey.roles(tree);
+        let division = within.map_or_else(|| roles.divide(), |path| roles.divide_within(path));
+        let mut roots = Vec::new();
+        let mut skipped = division.skipped;
+        for candidate in division.candidates {
+            match self.adopt(tree, candidate) {
+                Ok(root) => roots.push(root),
+                Err(reason) => skipped.push(reason),
+            }
+        }
+        skipped.sort_by(|left, right| left.path.cmp(&right.path));
+        (roots, skipped)
+    }
     /// Returns a subtree as files, and removes the omitted znodes from `tree`.
     ///
     /// A subtree whose top znode contains a secret has no files.
     ///
     /// # Errors
     /// The reason why no part of the subtree belongs in a repository.
-    pub fn adopt(&self, tree: &mut LiveTree, candidate: Candidate) -> Result<AdoptedSubtree, Skipped> {
+    fn adopt(&self, tree: &mut LiveTree, candidate: Candidate) -> Result<AdoptedSubtree, Skipped> {
         let Candidate {
             path,
             system,
             foreign,
+            is_requested,
         } = candidate;
         let top = tree
             .find(&path)
@@ -94,19 +121,24 @@ impl Adopter<'_> {
 
         let mut adopted = AdoptedSubtree::new(path, system);
         adopted.ignored = foreign;
-        adopted.ignore_application_writes();
         adopted.detach_ignored(tree, top);
 
-        if let Some(reason) =
-            reason_to_skip(tree, top, system).or((self.is_decrypted)(&adopted.path).then_some(DECRYPTED))
-        {
-            return Err(Skipped::new(&adopted.path, reason));
+        check_has_values(tree, top, system)?;
+        if (self.is_decrypted)(&adopted.path) {
+            return Err(Skipped::new(&adopted.path, DECRYPTED));
         }
         // A subtree of an unknown application is skipped if it looks like runtime state.
         if system == System::Other
             && let Some(evidence) = unknown::evidence(tree, top)
         {
-            return Err(Skipped::guess(&adopted.path, &evidence));
+            if !is_requested {
+                return Err(Skipped::suspected(
+                    &adopted.path,
+                    &evidence,
+                    self.configuration_parts(tree, top),
+                ));
+            }
+            adopted.suspicion = Some(Skipped::suspected(&adopted.path, &evidence, Vec::new()));
         }
 
         // Remove secrets and runtime state. If that includes the top znode, no files are left to write.
@@ -130,33 +162,88 @@ impl Adopter<'_> {
         }
         adopted.write(tree, top, self.rules)?;
         adopted.znodes = tree.walk_from(top).count();
+        adopted.is_flat = adopted.znodes == 1 + tree.children(top).len();
         if adopted.form == Form::Mount(Layout::Files) {
             (adopted.validate, adopted.unvalidated) = formats::rules(tree, &adopted.path, system);
         }
         Ok(adopted)
     }
+
+    /// Returns the parts of a suspected subtree that are named like configuration, and would be adopted by themselves.
+    fn configuration_parts(&self, tree: &mut LiveTree, top: NodeId) -> Vec<ZnodePath> {
+        let mut parts = Vec::new();
+        let mut waiting: Vec<NodeId> = tree.children(top).rev().collect();
+        while let Some(id) = waiting.pop() {
+            if sequence_prefix(tree.name(id)).is_some() {
+                continue;
+            }
+            if !unknown::is_configuration_name(tree.name(id)) {
+                waiting.extend(tree.children(id).rev());
+                continue;
+            }
+            let candidate = Candidate {
+                path: tree.path(id),
+                system: System::Other,
+                foreign: Vec::new(),
+                is_requested: false,
+            };
+            match self.adopt(tree, candidate).map_err(|skipped| skipped.kind) {
+                Ok(part) if !part.files.is_empty() => parts.push(part.path),
+                Err(SkipKind::Suspected(inner)) => parts.extend(inner),
+                _ => {}
+            }
+        }
+        parts
+    }
 }
 
-fn reason_to_skip(tree: &LiveTree, top: NodeId, system: System) -> Option<&'static str> {
+/// Returns a warning for each compressed file of the subtree at `top` in which a secret would go unnoticed.
+pub fn unsearched_files(top: &ZnodePath, files: &[(String, SharedBytes)]) -> Vec<String> {
+    let warning = |(name, _): &(String, SharedBytes)| {
+        let path = format!("{top}/{name}");
+        let path = printable(path.trim_end_matches('/'));
+        format!("{path} cannot be unpacked: check it for passwords before you commit")
+    };
+    files
+        .iter()
+        .filter(|(_, data)| is_unsearchable(data))
+        .map(warning)
+        .collect()
+}
+
+/// Skips a subtree that has no value to adopt.
+fn check_has_values(tree: &LiveTree, top: NodeId, system: System) -> Result<(), Skipped> {
+    let path = tree.path(top);
     if tree.content(top).is_unread() {
-        return Some("its ACL does not allow reading it");
+        return Err(Skipped::new(&path, "its ACL does not allow reading it"));
     }
     let is_transient =
         |id: NodeId| tree.content(id).ephemeral_owner.is_some() || sequence_prefix(tree.name(id)).is_some();
     let has_data = |id: NodeId| !tree.content(id).data.is_empty() && !is_transient(id);
     if system == System::Solr && layout::is_placeholder(tree, top) {
-        Some("Solr's placeholder, which its Security API fills")
-    } else if tree.walk_from(top).any(has_data) {
-        None
-    } else if tree.walk_from(top).any(is_transient) {
-        Some("runtime state: ephemeral or sequential znodes")
-    } else if tree.name(top) == "services" {
-        Some("a service registry")
-    } else {
-        // Empty directories beside a known application are most likely its own.
-        let is_nested = system == System::Other && tree.parent(top) != tree.root();
-        (is_nested || tree.children(top).is_empty()).then_some("it is empty")
+        return Err(Skipped::new(
+            &path,
+            "Solr's placeholder, which its Security API fills",
+        ));
     }
+    if tree.walk_from(top).any(has_data) {
+        return Ok(());
+    }
+    if tree.walk_from(top).any(is_transient) {
+        return Err(Skipped::state(
+            &path,
+            "runtime state: ephemeral or sequential znodes",
+        ));
+    }
+    if tree.name(top) == "services" {
+        return Err(Skipped::state(&path, "a service registry"));
+    }
+    // Empty directories beside a known application are most likely its own.
+    let is_nested = system == System::Other && tree.parent(top) != tree.root();
+    if is_nested || tree.children(top).is_empty() {
+        return Err(Skipped::new(&path, "it is empty"));
+    }
+    Ok(())
 }
 
 /// Returns the name of a sequential znode without its counter.
@@ -164,6 +251,13 @@ fn sequence_prefix(name: &str) -> Option<&str> {
     let (prefix, counter) = name.split_at_checked(name.len().checked_sub(SEQUENCE_DIGITS)?)?;
     // A counter starts at zero, unlike a date or a phone number.
     (counter.starts_with('0') && counter.bytes().all(|byte| byte.is_ascii_digit())).then_some(prefix)
+}
+
+/// Returns the glob of a sequential znode and its siblings. ZooKeeper pads the numbers with zeros, so it also covers
+/// future ones.
+pub(super) fn sequence_glob(path: &ZnodePath) -> Option<ZnodePath> {
+    let prefix = sequence_prefix(path.name())?;
+    Some(path.parent()?.join(&format!("{prefix}0*")))
 }
 
 impl AdoptedSubtree {
@@ -180,20 +274,9 @@ impl AdoptedSubtree {
             validate: Vec::new(),
             unvalidated: Vec::new(),
             existing: None,
+            suspicion: None,
+            is_flat: false,
         }
-    }
-
-    /// Ignores the znodes that the application writes among its configuration, even if they do not exist yet.
-    fn ignore_application_writes(&mut self) {
-        let (globs, reason): (&[&str], _) = match self.system {
-            System::Solr => (layout::api_writes(&self.path), "written by Solr's APIs"),
-            System::Dubbo => (&["mapping"], "written by Dubbo's providers"),
-            _ => return,
-        };
-        let ignored = globs
-            .iter()
-            .map(|glob| Skipped::new(&self.path.join(glob), reason));
-        self.ignored.extend(ignored);
     }
 
     /// Ignores each list with a member that is left out, since that member would not move with its item.
@@ -210,7 +293,7 @@ impl AdoptedSubtree {
         self.ignored.extend(lists.into_iter().map(|path| Skipped {
             path,
             reason: "a member of this list is left out; adopt it only as a whole".to_owned(),
-            is_guess: false,
+            kind: SkipKind::Other,
         }));
     }
 
@@ -251,6 +334,7 @@ impl AdoptedSubtree {
         let mut sequences = BTreeSet::new();
         let mut waiting = vec![top];
         let names = &adopter.rules.secret_names;
+        let is_top_ignored = adopter.rules.ownership.ignores(&self.path);
         // Frequent rewrites suggest runtime state only in an unrecognized tree. A tree of the zc.zk library
         // is recognized by its properties, links and providers.
         let is_unknown = self.system == System::Other && !unknown::is_of_zc_zk(tree, top);
@@ -264,13 +348,12 @@ impl AdoptedSubtree {
                     || Neighbors::of(&path, data_at).make_secret(&[&node.data], names)
             };
 
-            if node.ephemeral_owner.is_some() {
+            if node.ephemeral_owner.is_some() || (adopter.rules.ownership.ignores(&path) && !is_top_ignored) {
                 // No sync deletes this znode, so it needs no rule.
             } else if id != top
-                && let Some(prefix) = sequence_prefix(tree.name(id))
+                && let Some(glob) = sequence_glob(&path)
             {
-                // ZooKeeper pads sequence numbers with zeros, so this glob also covers future siblings.
-                sequences.insert(tree.path(tree.parent(id)).join(&format!("{prefix}0*")));
+                sequences.insert(glob);
             } else if node.is_unread() {
                 self.ignored
                     .push(Skipped::new(&path, "its ACL does not allow reading it"));
@@ -281,10 +364,15 @@ impl AdoptedSubtree {
                 && !names.not_secret.iter().any(|listed| listed == path.as_str())
             {
                 let line = first_secret(&path, &node.data, names);
-                self.secrets.push(Secret { path, line });
-            } else if is_unknown && let Some(count) = unknown::rewrites(tree, id) {
+                let member = secret_member(&path, &node.data, names);
+                self.secrets.push(Secret { path, line, member });
+            } else if is_unknown
+                && id != top
+                && let Some(count) = unknown::rewrites(tree, id)
+            {
+                let evidence = format!("it was rewritten {count} times");
                 self.ignored
-                    .push(Skipped::guess(&path, &format!("it was rewritten {count} times")));
+                    .push(Skipped::suspected(&path, &evidence, Vec::new()));
             } else {
                 waiting.extend(tree.children(id).rev());
                 continue;
@@ -295,7 +383,7 @@ impl AdoptedSubtree {
         self.ignored.extend(
             sequences
                 .iter()
-                .map(|glob| Skipped::new(glob, "sequential znodes")),
+                .map(|glob| Skipped::state(glob, "sequential znodes")),
         );
         left_out
     }
@@ -304,7 +392,8 @@ impl AdoptedSubtree {
     fn write(&mut self, tree: &mut LiveTree, top: NodeId, rules: &Rules) -> Result<(), Skipped> {
         let one_file = |text: String| vec![(String::new(), text.into_bytes().into())];
         // Spring keeps one value in each leaf znode, so its subtree fits into one YAML file.
-        if self.system == System::Spring {
+        let has_keys = !tree.children(top).is_empty();
+        if self.system == System::Spring && has_keys {
             let printed = print_leaves(tree, top, &rules.layer_limits);
             if printed.left_out.is_empty() && !printed.text.is_empty() {
                 self.form = Form::Mount(Layout::Leaves);
@@ -328,6 +417,7 @@ impl AdoptedSubtree {
         }
 
         if self.system == System::Other
+            && has_keys
             && let Some(text) = key_values::as_leaves(tree, top, rules)
         {
             self.form = Form::Mount(Layout::Leaves);
@@ -348,7 +438,7 @@ impl AdoptedSubtree {
             self.ignored.push(skipped);
         }
         self.files = exported.files;
-        if self.system == System::Dubbo {
+        if self.system == System::Dubbo && self.path.name() == "config" {
             self.keep_groups();
         }
         Ok(())

@@ -9,14 +9,12 @@ use treekeeper_model::{LiveTree, NodeId, ZnodePath, run_time_root};
 use super::Skipped;
 use super::applications::{Application, System, TREEKEEPER, at_home, find, is_fragment, is_listed};
 use super::file_names::is_plain_name;
+use super::unknown::is_configuration_name;
 
 /// A znode with more children is not divided into a mount for each: a repository file takes 1,000 mounts.
 const MOUNTS_MAX: usize = 300;
 /// More skipped subtrees of one znode than this are reported as one glob.
 const ROWS_MAX: usize = 20;
-/// The directories in ClickHouse's home that are adopted with values that are not XML, too.
-const FRAGMENT_DIRECTORIES: &str =
-    "conf config configs configuration *.d fragments includes settings substitutions";
 
 /// The homes of the applications that were recognized so far.
 #[derive(Default)]
@@ -29,8 +27,10 @@ pub struct Survey {
 pub struct Candidate {
     pub path: ZnodePath,
     pub system: System,
-    /// The znodes of other applications in it.
+    /// The znodes in it that applications write.
     pub foreign: Vec<Skipped>,
+    /// Whether the operator has named it, so that it is adopted even if it looks like runtime state.
+    pub is_requested: bool,
 }
 
 /// A cluster's subtrees, divided into candidates for adoption and skipped subtrees.
@@ -149,6 +149,36 @@ impl Roles<'_> {
         division
     }
 
+    /// Divides only the subtree at `path`, which the operator has named. The result is empty if it does not exist.
+    pub fn divide_within(&self, path: &ZnodePath) -> SurveyResult {
+        let mut division = SurveyResult::default();
+        let mut id = self.tree.root();
+        let mut configuration = None;
+        for name in path.names() {
+            match self.roles.get(&id) {
+                Some(Role::State(reason)) => {
+                    division.skipped.push(Skipped::state(path, reason));
+                    return division;
+                }
+                Some(Role::Configuration(system)) => configuration = Some((id, *system)),
+                _ => {}
+            }
+            let Some(child) = self.tree.child(id, name) else {
+                return division;
+            };
+            id = child;
+        }
+
+        match configuration {
+            Some((top, system)) => self.add_candidate(id, system, top, &mut division),
+            None => self.divide_at(id, &mut division),
+        }
+        for candidate in &mut division.candidates {
+            candidate.is_requested = candidate.path == *path;
+        }
+        division
+    }
+
     /// Gives a znode a role unless it has one, and marks its ancestors as mixed.
     fn set(&mut self, mut id: NodeId, role: Role) {
         if !self.is_settled(id) {
@@ -217,7 +247,7 @@ impl Roles<'_> {
         // A fragment is XML that ClickHouse's configuration can include with `from_zk`.
         let has_fragment = || tree.walk_from(id).any(|id| is_fragment(tree, id));
 
-        if is_listed(FRAGMENT_DIRECTORIES, tree.name(id)) {
+        if is_configuration_name(tree.name(id)) {
             // The directory is adopted whole if it has fragments and no runtime state. Otherwise it stays
             // `Mixed`, and its children are classified individually. Their data may not have been read yet.
             let is_directory = has_fragment() && tree.walk_from(id).all(is_plain);
@@ -248,7 +278,7 @@ impl Roles<'_> {
         let tree = self.tree;
         let path = self.tree.path(id);
         let system = match self.roles.get(&id) {
-            Some(Role::State(reason)) => return division.skipped.push(Skipped::new(&path, reason)),
+            Some(Role::State(reason)) => return division.skipped.push(Skipped::state(&path, reason)),
             // A znode whose descendants have different roles is divided, unless it belongs to no application
             // and has too many children for a mount each.
             Some(Role::Mixed(reason))
@@ -259,23 +289,36 @@ impl Roles<'_> {
             _ if run_time_root(&path).is_some() => {
                 return division
                     .skipped
-                    .push(Skipped::new(&path, "runtime state of a known system"));
+                    .push(Skipped::state(&path, "runtime state of a known system"));
             }
             Some(Role::Configuration(system)) => *system,
             _ => System::Other,
         };
 
+        self.add_candidate(id, system, id, division);
+    }
+
+    /// Adds a candidate, which is at or below `top`, the configuration of `system`.
+    fn add_candidate(&self, id: NodeId, system: System, top: NodeId, division: &mut SurveyResult) {
+        let tree = self.tree;
+        let path = tree.path(id);
+        let mut written = system.writes_within(&tree.path(top), &path);
+        if let Some(whole) = written.iter().position(|it| it.path == path.as_str()) {
+            return division.skipped.push(written.swap_remove(whole));
+        }
+
         // The candidate must ignore the runtime state and the other applications within it.
         let foreign = |below: NodeId| match self.roles.get(&below)? {
-            Role::State(reason) => Some(Skipped::new(&tree.path(below), reason)),
+            Role::State(reason) => Some(Skipped::state(&tree.path(below), reason)),
             _ => (self.homes.contains(&below) && below != id)
                 .then(|| Skipped::new(&tree.path(below), "it belongs to a known application")),
         };
-        let foreign = tree.walk_from(id).filter_map(foreign).collect();
+        let foreign = tree.walk_from(id).filter_map(foreign).chain(written).collect();
         division.candidates.push(Candidate {
             path,
             system,
             foreign,
+            is_requested: false,
         });
     }
 
@@ -301,10 +344,10 @@ impl Roles<'_> {
         // If no child became a candidate, the report lists the parent alone as skipped.
         if division.candidates.len() == candidates {
             division.skipped.truncate(skipped);
-            division.skipped.push(Skipped::new(&path, &reason));
+            division.skipped.push(Skipped::state(&path, &reason));
         } else if rows.len() > ROWS_MAX {
             division.skipped.truncate(skipped);
-            division.skipped.push(Skipped::new(
+            division.skipped.push(Skipped::state(
                 &path.join("*"),
                 &format!("{reason}, except what is managed"),
             ));

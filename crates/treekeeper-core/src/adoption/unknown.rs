@@ -3,10 +3,21 @@
 use treekeeper_model::text_file::is_utf16;
 use treekeeper_model::{LiveTree, NodeData, NodeId, decode};
 
+use super::applications::is_listed;
+
 /// People rarely change one znode this often; a counter or a cursor does within minutes.
 const REWRITES_MIN: i32 = 50;
 /// A subtree is state if at least one in so many of its values is binary or often rewritten.
 const SHARE: usize = 4;
+
+/// The names that applications give to their configuration, in lowercase.
+const CONFIGURATION_NAMES: &str = "conf config configs configuration configurations *.d fragments includes settings \
+    substitutions props properties rules *-config *_config *.conf *.config *.properties";
+
+/// Returns whether a znode's name suggests that it holds configuration.
+pub(super) fn is_configuration_name(name: &str) -> bool {
+    is_listed(CONFIGURATION_NAMES, &name.to_ascii_lowercase())
+}
 
 /// Returns the evidence that a subtree is the state of an application.
 pub(super) fn evidence(tree: &LiveTree, top: NodeId) -> Option<String> {
@@ -18,6 +29,11 @@ pub(super) fn evidence(tree: &LiveTree, top: NodeId) -> Option<String> {
     if let Some(id) = ephemeral.find(|id| !is_provider(tree, *id)) {
         return Some(format!("{} is ephemeral", tree.path(id).as_str()));
     }
+    // Other rewritten znodes can be left out one by one, but not the top.
+    if let Some(count) = rewrites(tree, top) {
+        return Some(format!("{} was rewritten {count} times", tree.path(top).as_str()));
+    }
+
     let has_value = |id: &NodeId| !is_ephemeral(id) && !tree.content(*id).data.is_empty();
     let values: Vec<NodeId> = tree.walk_from(top).filter(has_value).collect();
     let is_state = |id: &&NodeId| rewrites(tree, **id).is_some() || is_binary(tree, **id);

@@ -337,7 +337,7 @@ impl NotifiedState {
 /// Returns the events of ongoing states, each with whether the state holds (`None` if unknown) and its message.
 fn lasting(report: &ClusterStatus, now: Timestamp) -> [(Event, Option<bool>, String); 5] {
     let drift = match report.drift() {
-        Drift::Known(_) => Some(report.drift().is_found()),
+        Drift::Known(..) => Some(report.drift().is_found()),
         Drift::Unknown(_) => None,
     };
     let drifted = match drift {

@@ -7,7 +7,7 @@ use treekeeper_model::cluster::{Pin, StopNote};
 use treekeeper_model::follow_up::StepFailure;
 use treekeeper_model::pauses::Pause;
 use treekeeper_model::rewind::REWOUND;
-use treekeeper_model::{NAMED_MAX, Revision, listed};
+use treekeeper_model::{NAMED_MAX, Revision, ZnodePath, listed};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostFailure};
 use treekeeper_sync::plan::Counts;
 
@@ -66,6 +66,8 @@ pub enum Condition {
     /// Other clients have changed the tree. `repairable` is the deployed commit, unless its repair may be refused.
     Drifted {
         counts: Counts,
+        /// The first subtrees that differ.
+        subtrees: Vec<ZnodePath>,
         repairable: Option<Revision>,
     },
     /// The cluster is pinned at this commit, but has another one, as after a restore of ZooKeeper.
@@ -245,7 +247,10 @@ impl Condition {
             Self::StopDue => "a stop is stored for it, which is applied before its next sync".to_owned(),
             Self::Applying { .. } | Self::BetweenBatches => "a sync is incomplete".to_owned(),
             Self::Drifted { counts, .. } => {
-                format!("the tree has drifted: {}", Drift::Known(*counts).counted())
+                format!(
+                    "the tree has drifted: {}",
+                    Drift::Known(*counts, Vec::new()).counted()
+                )
             }
             Self::Pinned(pin) => format!("the cluster is pinned {}", pin.reported()),
             Self::OffPin(commit) => format!("the pinned commit {commit:.12} is not deployed"),

@@ -6,16 +6,16 @@ use schemars::JsonSchema;
 use serde::{Serialize, Serializer};
 use treekeeper_model::cluster::{ClusterReading, Meaning};
 use treekeeper_model::code::Code;
-use treekeeper_model::{Revision, counted};
+use treekeeper_model::{NAMED_MAX, Revision, ZnodePath, counted};
 use treekeeper_sync::operation::{Outcome, Receipt};
-use treekeeper_sync::plan::Counts;
+use treekeeper_sync::plan::{Change, Counts};
 
 /// The measured drift of the live tree from the deployed commit.
 #[derive(Clone, Debug, PartialEq, Eq, JsonSchema)]
 #[schemars(with = "Option<DriftCounts>")]
 pub enum Drift {
-    /// The number of znodes that differ.
-    Known(Counts),
+    /// The number of znodes that differ, and the first of those for a hint.
+    Known(Counts, Vec<ZnodePath>),
     Unknown(UnknownDrift),
 }
 
@@ -51,6 +51,14 @@ impl fmt::Display for UnknownDrift {
     }
 }
 
+/// Returns the first few subtrees that hold these changes.
+pub fn first_subtrees(changes: &[Change]) -> Vec<ZnodePath> {
+    let mut paths: Vec<&ZnodePath> = changes.iter().map(Change::path).collect();
+    paths.sort_unstable_by(|one, other| one.names().cmp(other.names()));
+    paths.dedup_by(|inner, outer| inner.is_within(outer));
+    paths.into_iter().take(NAMED_MAX).cloned().collect()
+}
+
 /// The drift counts in the JSON output.
 #[derive(Serialize, JsonSchema)]
 struct DriftCounts {
@@ -70,7 +78,7 @@ impl Serialize for Drift {
     fn serialize<S: Serializer>(&self, serializer: S) -> Result<S::Ok, S::Error> {
         let counts = match self {
             Drift::Unknown(_) => None,
-            Drift::Known(counts) => Some(DriftCounts {
+            Drift::Known(counts, _) => Some(DriftCounts {
                 changed: counts.set,
                 missing: counts.create,
                 extra: counts.delete,
@@ -87,10 +95,7 @@ impl Drift {
     /// Returns the drift that a plan of the deployed commit shows.
     pub fn measured(receipt: &Receipt) -> Drift {
         match (&receipt.outcome, &receipt.plan) {
-            (Outcome::Planned, Some(plan)) => Drift::Known(Counts {
-                acl: plan.acls.differing(),
-                ..plan.counts()
-            }),
+            (Outcome::Planned, Some(plan)) => Drift::of(&plan.changes, plan.acls.differing()),
             (Outcome::Failed(failure), _) if failure.code == Some(Code::NO_REVISION) => {
                 Drift::Unknown(UnknownDrift::Removed(failure.message.clone()))
             }
@@ -99,16 +104,27 @@ impl Drift {
         }
     }
 
+    /// Returns the drift that these changes and so many changes of ACLs would revert.
+    pub fn of(changes: &[Change], acl: usize) -> Drift {
+        Drift::Known(
+            Counts {
+                acl,
+                ..Counts::of(changes)
+            },
+            first_subtrees(changes),
+        )
+    }
+
     /// Returns whether the live tree differs.
     pub fn is_found(&self) -> bool {
-        matches!(self, Drift::Known(counts) if *counts != Counts::default())
+        matches!(self, Drift::Known(counts, _) if *counts != Counts::default())
     }
 
     /// Returns how many znodes differ, in words.
     pub fn counted(&self) -> String {
         match self {
             Drift::Unknown(reason) => format!("unknown: {reason}"),
-            Drift::Known(counts) => format!(
+            Drift::Known(counts, _) => format!(
                 "{} changed, {} missing, {} extra{}",
                 counts.set,
                 counts.create,
@@ -121,7 +137,7 @@ impl Drift {
     /// Returns the counts, or that there is no drift.
     pub fn reported(&self) -> String {
         match self {
-            Drift::Known(_) if !self.is_found() => "none".to_owned(),
+            Drift::Known(..) if !self.is_found() => "none".to_owned(),
             _ => self.counted(),
         }
     }

@@ -411,7 +411,7 @@ fn next_commit(known: &StatusInputs, reading: &ReadingWithDrift) -> Option<Condi
 fn tree(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
     let mut all = Vec::new();
     match &reading.drift {
-        Drift::Known(counts) if reading.drift.is_found() => {
+        Drift::Known(counts, subtrees) if reading.drift.is_found() => {
             // Deletions have gates of their own, and whether a sync changes ACLs depends on the machine that runs it.
             let is_plain = counts.delete == 0
                 && counts.create + counts.set > 0
@@ -419,6 +419,7 @@ fn tree(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
                 && reading.files.is_none();
             all.push(Condition::Drifted {
                 counts: *counts,
+                subtrees: subtrees.clone(),
                 repairable: if is_plain {
                     reading.cluster().current()
                 } else {
@@ -430,7 +431,7 @@ fn tree(known: &StatusInputs, reading: &ReadingWithDrift) -> Vec<Condition> {
         Drift::Unknown(
             why @ (UnknownDrift::Failed(_) | UnknownDrift::Removed(_) | UnknownDrift::Unplannable),
         ) => all.push(Condition::Incomparable(why.clone())),
-        Drift::Known(_) | Drift::Unknown(_) => {}
+        Drift::Known(..) | Drift::Unknown(_) => {}
     }
 
     // Only a daemon compares later. If git has been unreachable since its start, the desired tree is unknown.

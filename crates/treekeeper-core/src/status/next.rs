@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{NAMED_BRIEF_MAX, Revision, printable, shell_word};
+use treekeeper_model::{NAMED_BRIEF_MAX, Revision, ZnodePath, printable, shell_word};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{
     Action, AfterInterruption, Deployer, Override, Overrides, PauseBody, ResumeBody, RollbackBody, Step,
@@ -19,6 +19,7 @@ use super::attempt::Attempt;
 use super::condition::{Cause, Condition, FailedTree, Kind, NextCommit, NoDaemon};
 use super::inputs::HeldBack;
 use super::{GitFailure, daemon_steps, host_steps};
+use crate::adoption::ignore_entry;
 use crate::promotion::{Rejection, Verdict, Wait};
 use crate::status::drift::UnknownDrift;
 
@@ -147,12 +148,21 @@ pub fn after_preview(rollback: &Attempt) -> Option<Step> {
     Some(rollback.accepted()?.step(Decide, "roll back to"))
 }
 
-/// Returns the steps for drift: to look, to keep it, and to revert it if `repair` would be accepted.
-pub fn for_drift(repair: Option<SyncCommand>, is_branch_ahead: bool) -> Vec<Step> {
+/// Returns the steps for drift: to look, to keep it, to revert it if `repair` would be accepted, and to leave
+/// `subtrees` to an application.
+pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>, is_branch_ahead: bool) -> Vec<Step> {
     let mut steps = safe_steps::drift(&[], is_branch_ahead);
     // Drift is no reason to lift a stop, or to write failed files again.
     let repair = repair.filter(|repair| !repair.overrides.force);
     steps.extend(repair.map(|repair| repair.step(Decide, "or revert the tree to")));
+    if !subtrees.is_empty() {
+        let globs: Vec<String> = subtrees.iter().map(ignore_entry).collect();
+        let text = format!(
+            "if the drift is an application's state, add it to [ownership] in treekeeper.toml instead, as in `ignore = [{}]`",
+            printable(&globs.join(", "))
+        );
+        steps.push(Step::new(Decide, text));
+    }
     steps
 }
 
@@ -244,7 +254,9 @@ impl Situation<'_> {
             Is::Drifted { .. } if self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Conflict(_))) => {
                 Vec::new()
             }
-            Is::Drifted { repairable, .. } => self.for_drifted(repairable.as_ref()),
+            Is::Drifted {
+                repairable, subtrees, ..
+            } => self.for_drifted(repairable.as_ref(), subtrees),
 
             Is::Refused(attempt) => self.past_blockers(attempt),
             Is::Withheld(next)
@@ -606,12 +618,13 @@ impl Situation<'_> {
         ]
     }
 
-    fn for_drifted(&self, repairable: Option<&Revision>) -> Vec<Step> {
+    fn for_drifted(&self, repairable: Option<&Revision>, subtrees: &[ZnodePath]) -> Vec<Step> {
         // Over a failed tree, drift may be the hotfix.
         let repair = repairable
             .filter(|_| self.failed.is_none())
             .map(SyncCommand::repair);
         for_drift(
+            subtrees,
             repair,
             self.next_commit().is_some() || self.refused().is_some() || self.has(Kind::HeldBack),
         )

@@ -1,10 +1,8 @@
 //! Masks the secrets in znode data. The result is for display only, and must never be written.
 
-use super::binary;
-use super::packed;
 use super::{
-    MASK, Neighbors, SecretNames, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
-    is_secret_if_named, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
+    MASK, Neighbors, SecretNames, binary, bytes_without_secrets, is_one_of, is_secret, is_secret_data,
+    is_secret_if_named, packed, secret_argument_indexes, secret_sibling_keys, secrets_in, without_secrets,
 };
 use crate::acl::Acl;
 use crate::backup::{DataPart, FORMAT_2, is_backup};
@@ -71,23 +69,26 @@ pub fn masked_data(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Vec<u8
 
 /// Returns whether a znode must be kept out of git. For text, that is whether a plan would mask anything.
 pub fn has_secrets(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> bool {
-    let members = packed::Unpacked::of(data).members;
-    members
-        .iter()
-        .any(|member| member_has_secrets(path, member, extra))
-        || file_has_secrets(path, data, extra)
+    secret_member(path, data, extra).is_some() || file_has_secrets(path, data, extra)
 }
 
-fn member_has_secrets(archive: &ZnodePath, member: &packed::Member, extra: &SecretNames) -> bool {
+/// Returns the path of an archive's first member that has a secret.
+pub fn secret_member(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> Option<String> {
+    packed::Unpacked::of(data).members.into_iter().find_map(|member| {
+        let name = member
+            .path
+            .unwrap_or_else(|| path.name().trim_end_matches(".gz").to_owned());
+        member_has_secrets(path, &name, &member.data, extra).then_some(name)
+    })
+}
+
+fn member_has_secrets(archive: &ZnodePath, member: &str, data: &[u8], extra: &SecretNames) -> bool {
     // The name matters, since it can mark a word list or a key.
-    let name = member
-        .name
-        .as_deref()
-        .unwrap_or(archive.name().trim_end_matches(".gz"));
-    if binary::is_text(&member.data) {
-        return file_has_secrets(&archive.join(name), &member.data, extra);
+    let name = member.rsplit('/').next().unwrap_or(member);
+    if binary::is_text(data) {
+        return file_has_secrets(&archive.join(name), data, extra);
     }
-    binary::is_keystore(name, &member.data) || binary::has_strong_pattern(&member.data)
+    binary::is_keystore(name, data) || binary::has_strong_pattern(data)
 }
 
 fn file_has_secrets(path: &ZnodePath, data: &[u8], extra: &SecretNames) -> bool {

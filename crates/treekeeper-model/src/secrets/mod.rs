@@ -27,7 +27,7 @@ mod tests;
 use std::borrow::Cow;
 use std::ops::Range;
 
-pub use masked::{first_secret, has_secrets, mask_tree, masked_data, without_hashes};
+pub use masked::{first_secret, has_secrets, mask_tree, masked_data, secret_member, without_hashes};
 pub use names::{holds_secrets, looks_secret};
 pub use neighbors::Neighbors;
 pub use packed::is_unsearchable;

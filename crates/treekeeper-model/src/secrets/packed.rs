@@ -21,8 +21,8 @@ pub(super) struct Unpacked {
 
 /// A file in an archive.
 pub(super) struct Member {
-    /// The name without its directories; `None` for the content of a gzip file.
-    pub name: Option<String>,
+    /// The path in the archive; `None` for the content of a gzip file.
+    pub path: Option<String>,
     pub data: Vec<u8>,
 }
 
@@ -95,7 +95,7 @@ impl Unpacked {
             rest = after;
         }
         self.members.push(Member {
-            name: None,
+            path: None,
             data: rest.to_vec(),
         });
     }
@@ -135,11 +135,11 @@ impl Unpacked {
 impl Member {
     fn named(path: &[u8], data: Vec<u8>) -> Member {
         let path = String::from_utf8_lossy(path);
-        let name = path
-            .split(['/', '\0'])
-            .rfind(|name| !name.is_empty())
-            .map(str::to_owned);
-        Member { name, data }
+        let path = path.trim_end_matches(['/', '\0']);
+        Member {
+            path: (!path.is_empty()).then(|| path.to_owned()),
+            data,
+        }
     }
 }
 

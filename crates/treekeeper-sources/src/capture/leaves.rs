@@ -44,7 +44,7 @@ impl<'a> Keys<'a> {
 
     /// Returns the text after each way to make an edit, the least intrusive first.
     fn edited(&self, mount: &Mount, path: &ZnodePath, edit: Edit<'_>) -> Vec<String> {
-        let Some(key) = mount.path_of(path).filter(|it| !it.is_empty()) else {
+        let Some(key) = mount.path_of(path) else {
             return Vec::new();
         };
         let dotted = key.replace('/', ".");

@@ -162,12 +162,7 @@ impl EncryptedFiles {
         }
 
         // Every key must become a znode that is allowed to hold this decryption program's plaintext.
-        let is_allowed = |leaf: &Leaf| {
-            destination
-                .paths
-                .iter()
-                .any(|glob| glob.matches(&at.join(&leaf.path)))
-        };
+        let is_allowed = |leaf: &Leaf| destination.paths.iter().any(|glob| glob.matches(&leaf.znode(at)));
         if found.leaves.iter().all(is_allowed) {
             Ok(found.leaves)
         } else {

@@ -251,7 +251,7 @@ impl Vault {
             };
             // Two mounts of one file may have other profiles, and so other values for a key.
             let text = self.seal(
-                placeholder(&[&sealed, at.join(&leaf.path).as_str().as_bytes()]),
+                placeholder(&[&sealed, leaf.znode(at).as_str().as_bytes()]),
                 secret,
             );
             leaf.text = String::from_utf8_lossy(&text).into_owned();

@@ -163,15 +163,15 @@ impl DaemonLog {
 
     fn compared(&self, drift: &Drift) {
         match drift {
-            Drift::Known(_) if drift.is_found() => {
+            Drift::Known(..) if drift.is_found() => {
                 say::warning(&format!("the tree has drifted: {}", drift.counted()));
                 say::hint("`treekeeper diff` shows the drift, and how to repair it");
             }
-            Drift::Known(_) if !self.quiet => say::say("The tree is in sync."),
+            Drift::Known(..) if !self.quiet => say::say("The tree is in sync."),
             Drift::Unknown(UnknownDrift::Failed(why) | UnknownDrift::Removed(why)) => {
                 say::warning(&format!("the tree cannot be compared: {why}"))
             }
-            Drift::Known(_) | Drift::Unknown(_) => {}
+            Drift::Known(..) | Drift::Unknown(_) => {}
         }
     }
 }

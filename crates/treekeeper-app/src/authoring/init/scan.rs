@@ -3,17 +3,19 @@
 use std::collections::BTreeMap;
 
 use futures_util::stream::{self, StreamExt};
-use treekeeper_core::adoption::{AdoptedSubtree, Adopter, Skipped, Survey};
+use treekeeper_core::adoption::{AdoptedSubtree, Adopter, SkipKind, Skipped, Survey};
 use treekeeper_core::report::acl_rules::ExportedRules;
 use treekeeper_model::acl::Identity;
+use treekeeper_model::code::Code;
 use treekeeper_model::{
-    LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, RuleSource, SecretPaths, Share, Subtrees, Tree,
-    ZnodePath,
+    LiveNode, LiveTree, NodeId, Ownership, OwnershipRule, RUN_TIME_ROOTS, RuleSource, SecretPaths, Share,
+    Subtrees, Tree, ZnodePath, phrase, printable, shell_word,
 };
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::operation::Scope;
 use treekeeper_sync::plan::acls::FoundAcl;
 
+use crate::authoring::export_files::check_mountable;
 use crate::engine::Updates;
 use crate::problem::Problem;
 use crate::zk::{self, ExpectedChildren, ReadMethod, Session, SessionOptions, ZkError};
@@ -49,22 +51,30 @@ impl ClusterScan {
     }
 }
 
-/// Reads everything but known runtime state, and turns it into files.
+/// Reads everything but known runtime state, or only the subtree at `within`, and turns it into files.
 ///
 /// # Errors
-/// Fails if the root may not be listed, the state cannot be read, or the session is lost.
+/// Fails if the root may not be listed, the state cannot be read, or the session is lost; or if `within` has nothing
+/// to adopt.
 pub async fn inspect(
     session: &Session,
     connection: &SessionOptions,
     rules: &Rules,
+    within: Option<&ZnodePath>,
     updates: &Updates,
 ) -> Result<ClusterScan, Problem> {
+    if let Some(path) = within {
+        let above = RUN_TIME_ROOTS.iter().find(|root| path.is_within(root));
+        check_mountable(path, above.map(ZnodePath::as_str))?;
+    }
     let tops = zk::top_level(session).await?;
     let mut survey = Survey::default();
     let state = known_state(session, &tops, &mut survey).await?;
 
     let paths = tops.iter().map(|name| ZnodePath::root().join(name));
-    let (unread, read): (Vec<_>, Vec<_>) = paths.partition(|path| path.is_reserved() || state.contains(path));
+    let (unread, read): (Vec<_>, Vec<_>) = paths.partition(|top| {
+        top.is_reserved() || state.contains(top) || within.is_some_and(|path| !path.is_within(top))
+    });
     // Ignore rules keep the read out of nested runtime state. They are globs, so a path with a star gets no
     // rule: it would match its siblings too.
     let literal = state
@@ -96,18 +106,12 @@ pub async fn inspect(
         rules,
         is_decrypted: &is_decrypted,
     };
-
-    // Split the tree into subtrees that can become files, and subtrees that are skipped with a reason.
-    let division = survey.roles(&tree).divide();
-    let mut roots = Vec::new();
-    let mut skipped = division.skipped;
-    for candidate in division.candidates {
-        match adopter.adopt(&mut tree, candidate) {
-            Ok(root) => roots.push(root),
-            Err(reason) => skipped.push(reason),
-        }
+    let (roots, skipped) = adopter.adopt_all(&mut tree, &mut survey, within);
+    if let Some(path) = within
+        && roots.is_empty()
+    {
+        return Err(nothing_to_adopt(path, &skipped));
     }
-    skipped.sort_by(|left, right| left.path.cmp(&right.path));
     let mut managed = Vec::new();
     for root in roots.iter().filter(|root| !root.files.is_empty()) {
         managed.extend(root.path.parent());
@@ -130,6 +134,32 @@ pub async fn inspect(
         acls: managed.into_iter().zip(found).collect(),
         identities,
     })
+}
+
+/// Returns why the subtree that the operator has named is not adopted.
+fn nothing_to_adopt(path: &ZnodePath, skipped: &[Skipped]) -> Problem {
+    let Some(first) = skipped.first() else {
+        return ZkError::NoNode(path.as_str().to_owned()).into();
+    };
+    let message = printable(&format!("cannot adopt {}: {}", first.path, first.reason)).into_owned();
+    match &first.kind {
+        SkipKind::State => Problem::refused(message).with_code(Code::RUN_TIME_ROOT),
+        SkipKind::Suspected(parts) => Problem::refused(message).with_hint(phrase!(
+            "if it is configuration, name it: `treekeeper init --add {}`",
+            shell_word(parts.first().map_or(first.path.as_str(), ZnodePath::as_str))
+        )),
+        SkipKind::Other => Problem::error(message),
+    }
+}
+
+/// Returns the applications that the names of the upper znodes show.
+///
+/// # Errors
+/// Fails if the root may not be listed, or the session is lost.
+pub async fn recognized_applications(session: &Session) -> Result<Survey, ZkError> {
+    let mut survey = Survey::default();
+    known_state(session, &zk::top_level(session).await?, &mut survey).await?;
+    Ok(survey)
 }
 
 /// Lists the upper levels of the tree, and returns the subtrees that their names show to be runtime state.

@@ -10,7 +10,7 @@ use treekeeper_sync::exchange::Client;
 use treekeeper_sync::gate::{Automatic, AutomaticWork};
 use treekeeper_sync::operation::{Depth, Outcome, Receipt};
 use treekeeper_sync::plan::acls::AclChange;
-use treekeeper_sync::plan::{Change, Counts, Plan, SpareReason};
+use treekeeper_sync::plan::{Change, Plan, SpareReason};
 use treekeeper_sync::reconciler::{self, Ending, Event, HealScope};
 
 use super::process::{CancelOf, ConnectionOf, Process, WatchesOf};
@@ -186,7 +186,7 @@ impl<P: Process> Daemon<P> {
         let measured = Drift::measured(&receipt);
         // Nothing had drifted before, so this is all of the drift. Drift that is healed at once is never published.
         let is_news = measured.is_found()
-            && matches!(self.drift(), Drift::Known(_))
+            && matches!(self.drift(), Drift::Known(..))
             && self.schedule.drift == reconciler::Drift::Report;
         if is_news && remembered(connection.session()).await == Some(deployed) {
             self.name_drifted(&receipt);
@@ -218,10 +218,7 @@ impl<P: Process> Daemon<P> {
         self.drifted = paths(&plan.kept_drift, [&plan.acls.reported]);
         self.spared_parents.extend(spared_parents(plan));
         if let Some((cluster, _)) = &mut self.known.cluster {
-            cluster.drift = Drift::Known(Counts {
-                acl: plan.acls.reported.len(),
-                ..Counts::of(&plan.kept_drift)
-            });
+            cluster.drift = Drift::of(&plan.kept_drift, plan.acls.reported.len());
         }
     }
 

@@ -223,7 +223,7 @@ impl<P: Process> Observer<P> {
                 slow,
             )
             .await;
-            let Some(drift) = drift.filter(|drift| matches!(drift, Drift::Known(_))) else {
+            let Some(drift) = drift.filter(|drift| matches!(drift, Drift::Known(..))) else {
                 mark_unverified();
                 break;
             };

@@ -70,7 +70,7 @@ impl ReadingWithDrift {
             }
         }
 
-        let has_no_drift = matches!(self.drift, Drift::Known(_)) && !self.drift.is_found();
+        let has_no_drift = matches!(self.drift, Drift::Known(..)) && !self.drift.is_found();
         if cluster.deployed().is_some() && (rows == Rows::All || !has_no_drift) {
             lines.push(format!("drift     {}", self.drift.reported()));
         }

@@ -50,10 +50,13 @@ fn said(known: &StatusInputs) -> String {
 }
 
 fn drift(set: usize) -> Drift {
-    Drift::Known(Counts {
-        set,
-        ..Counts::default()
-    })
+    Drift::Known(
+        Counts {
+            set,
+            ..Counts::default()
+        },
+        Vec::new(),
+    )
 }
 
 #[test]

@@ -238,7 +238,7 @@ impl ClusterStatus {
     /// Returns how far the branch is ahead of the cluster, and when it was fetched.
     fn branch_lead(&self, subjects: &Subjects, now: Timestamp) -> Option<String> {
         let Some(fetched) = self.known.git_at() else {
-            let is_compared = matches!(self.drift(), Drift::Known(_));
+            let is_compared = matches!(self.drift(), Drift::Known(..));
             return is_compared.then(|| "not fetched yet; --fetch looks for newer commits".to_owned());
         };
 

@@ -22,7 +22,7 @@ use std::sync::Arc;
 pub use print::print_leaves;
 
 use treekeeper_model::code::Code;
-use treekeeper_model::{Mount, check_name};
+use treekeeper_model::{Mount, ZnodePath, check_name};
 
 use self::fault::Fault;
 use super::LayerLimits;
@@ -43,13 +43,24 @@ pub struct Leaves {
 /// A key and its text.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Leaf {
-    /// The path of its znode below the mount.
+    /// The path of its znode below the mount; empty for the mount point.
     pub path: String,
     pub text: String,
     /// Whether the empty text stands for `{}`.
     pub is_empty_map: bool,
     /// The bytes of the key in the file.
     pub at: Range<usize>,
+}
+
+impl Leaf {
+    /// Returns the leaf's znode in a mount at `at`.
+    pub fn znode(&self, at: &ZnodePath) -> ZnodePath {
+        if self.path.is_empty() {
+            at.clone()
+        } else {
+            at.join(&self.path)
+        }
+    }
 }
 
 /// The output of the reader of one format.
@@ -93,7 +104,7 @@ pub fn leaves(
 /// If Spring reads them at `spring_at`, they come with the warnings about that.
 pub(super) fn overlaid(
     layers: Vec<Leaves>,
-    spring_at: Option<&treekeeper_model::ZnodePath>,
+    spring_at: Option<&ZnodePath>,
 ) -> Result<(Vec<Leaf>, Vec<Diagnostic>), Vec<Diagnostic>> {
     let (sources, leaves): (Vec<_>, Vec<_>) = layers.into_iter().map(|it| (it.source, it.leaves)).unzip();
     let placed = |(layer, fault): (usize, Fault)| fault.in_file(&sources[layer]);
@@ -187,7 +198,8 @@ fn repeated(document: &[Leaf]) -> Vec<Fault> {
 
 /// Returns why a leaf can't be a znode.
 fn unfit(leaf: &Leaf, limits: &LayerLimits) -> Option<Fault> {
-    if let Some(name) = leaf.path.split('/').find(|name| check_name(name).is_err()) {
+    let mut names = leaf.path.split('/').filter(|_| !leaf.path.is_empty());
+    if let Some(name) = names.find(|name| check_name(name).is_err()) {
         return Some(Fault {
             code: Code::BAD_FILE_NAME,
             message: match name {

@@ -99,8 +99,8 @@ impl Flattener<'_> {
                 return Err(slash_in_key(name, at.clone()));
             }
             let path = match (parent, name) {
-                // The empty key holds the value of a key that also has children.
-                (_, "") if nodes[*value].spelling().is_some() && !parent.is_empty() => parent.to_owned(),
+                // The empty key holds the value of a key that also has children, or that of the mount point.
+                (_, "") if nodes[*value].spelling().is_some() => parent.to_owned(),
                 (_, "") => return Err(Fault::syntax("a key is empty", at.clone())),
                 ("", name) => name.to_owned(),
                 (parent, name) => format!("{parent}{}{name}", self.separator.sign()),

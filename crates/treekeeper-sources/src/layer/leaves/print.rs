@@ -17,15 +17,19 @@ pub struct PrintedLeaves {
     pub left_out: Vec<LeftOut>,
 }
 
-/// Returns the znodes below `start` as YAML.
+/// Returns the subtree at `start` as YAML.
 pub fn print_leaves(tree: &LiveTree, start: NodeId, limits: &LayerLimits) -> PrintedLeaves {
     let mut printed = PrintedLeaves::default();
-    if !tree.content(start).data.is_empty() {
-        printed.left_out.push(LeftOut {
-            path: tree.path(start),
-            below: 0,
-            reason: "it has data of its own, and the file can hold only its descendants".to_owned(),
-        });
+    let own = &tree.content(start).data;
+    if !own.is_empty() {
+        match reason(tree, start, start, limits) {
+            Some(reason) => printed.left_out.push(LeftOut {
+                path: tree.path(start),
+                below: 0,
+                reason,
+            }),
+            None => printed.text = format!("\"\": {}\n", scalar(&String::from_utf8_lossy(own))),
+        }
     }
 
     let is_printed =
@@ -122,7 +126,7 @@ fn entries<'a>(
     entries
 }
 
-/// Returns why a znode below `start` can't be a key.
+/// Returns why a znode at or below `start` can't be a key.
 fn reason(tree: &LiveTree, start: NodeId, id: NodeId, limits: &LayerLimits) -> Option<String> {
     let node = tree.content(id);
     let path = tree.path(id);

@@ -35,7 +35,7 @@ pub(super) fn warnings(at: &ZnodePath, layers: &[Vec<Leaf>]) -> Vec<(usize, Faul
     let mut keys = Vec::new();
     for (layer, leaves) in layers.iter().enumerate() {
         for leaf in leaves {
-            let path = at.join(&leaf.path);
+            let path = leaf.znode(at);
             if let Some((context, key)) = path
                 .as_str()
                 .strip_prefix("/config/")

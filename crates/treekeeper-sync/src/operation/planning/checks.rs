@@ -6,7 +6,6 @@ use treekeeper_model::cluster::Rollout;
 use treekeeper_model::code::Code;
 use treekeeper_model::protect::Protection;
 use treekeeper_model::{DesiredTree, LiveTree, NAMED_MAX, Redaction, RootScope, listed, printable};
-use treekeeper_sources::document::Format;
 
 use super::{Draft, saved};
 use crate::gate::{self, Blocker, Withheld};
@@ -84,7 +83,7 @@ pub(super) fn check_sync(
         run.receipt.warn_once(warning);
     }
     deployment.warn_of_content(&plan, run);
-    deployment.warn_of_final_newlines(&plan, &mut run.receipt);
+    deployment.warn_of_final_newlines(&plan, live, &mut run.receipt);
     deployment.warn_of_owned_edits(&plan, live, run);
     deployment.log_files(run);
     Ok(Draft {
@@ -212,13 +211,13 @@ impl Deployment<'_> {
     }
 
     /// Warns of one-line values that an editor has probably ended with a newline.
-    fn warn_of_final_newlines(&self, plan: &Plan, receipt: &mut Receipt) {
+    fn warn_of_final_newlines(&self, plan: &Plan, live: &LiveTree, receipt: &mut Receipt) {
         // A snapshot does not show how a redacted value ends.
         if self.redaction.is_some() {
             return;
         }
-        let changes = plan.changes.iter().filter(|change| gains_final_newline(change));
-        let paths: Vec<_> = changes.map(|change| printable(change.path().as_str())).collect();
+        let unexpected = super::newlines::unexpected(plan, live);
+        let paths: Vec<_> = unexpected.iter().map(|path| printable(path.as_str())).collect();
         if !paths.is_empty() {
             receipt.warn_once(format!(
                 "the one-line value of {} gains a final newline, which the application may take literally; \
@@ -290,18 +289,6 @@ impl Deployment<'_> {
             receipt.warn_once(warning.to_owned());
         }
     }
-}
-
-fn gains_final_newline(change: &Change) -> bool {
-    let Change::Set { path, data, old, .. } = change else {
-        return false;
-    };
-    let is_one_line =
-        |data: &[u8]| !data.is_empty() && !data.contains(&b'\n') && std::str::from_utf8(data).is_ok();
-
-    // The parser of a document skips the newline.
-    let is_document = Format::of_name(path.name()).is_some() || matches!(data[..], [b'{' | b'<', ..]);
-    !is_document && data.ends_with(b"\n") && is_one_line(data.trim_ascii_end()) && is_one_line(old)
 }
 
 /// Replaces the redacted data in a plan by the data that would be sent. Of the live data, only the parts that differ

@@ -12,6 +12,7 @@ mod directories;
 mod drift;
 mod edit;
 mod mounts;
+mod newlines;
 mod owned;
 mod restore;
 mod restored_acls;

@@ -10,19 +10,21 @@ use schemars::JsonSchema;
 use serde::Serialize;
 use treekeeper_app::Problem;
 use treekeeper_app::actor::actor;
+use treekeeper_app::authoring::init::recognized_applications;
 use treekeeper_app::authoring::{export_files as files, export_secrets};
 use treekeeper_app::deploy::snapshot::{self, SnapshotOptions};
 use treekeeper_app::git::SETTINGS_FILE;
 use treekeeper_app::inspect::Subtree;
 use treekeeper_app::session::on_session;
 use treekeeper_app::zk::SessionOptions;
+use treekeeper_core::adoption::{Skipped, unsearched_files};
 use treekeeper_core::outcome::OutcomeWord;
 use treekeeper_core::outcome::exit::Exit;
 use treekeeper_core::report::capture::secret_warning;
 use treekeeper_core::report::reply::Reply;
 use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::code::Code;
-use treekeeper_model::{Layout, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable};
+use treekeeper_model::{Layout, NAMED_MAX, RESERVED_ROOTS, ZnodePath, counted, listed, phrase, printable};
 use treekeeper_sources::layer::{ExportedFiles, Rules};
 use treekeeper_sources::treefile::{Exported, LeftOut, PrintOptions, statements};
 use treekeeper_sync::operation::Timestamp;
@@ -35,8 +37,6 @@ use crate::cli::{reply, say};
 
 /// The maximum number of omitted znodes that are listed; more would scroll the first out of view.
 const LEFT_OUT_SHOWN_MAX: usize = 100;
-/// The maximum number of listed znodes below which applications write.
-const USED_SHOWN_MAX: usize = 5;
 
 const EXAMPLES: &str = "Examples:
   # Export properties as a tree file
@@ -128,7 +128,7 @@ fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> 
     }
     if !is_complete {
         let named: Vec<_> = rules.left_out.iter().map(|path| printable(path)).collect();
-        let named = listed(&named, USED_SHOWN_MAX);
+        let named = listed(&named, NAMED_MAX);
         say::warning(&format!(
             "no rule describes {named}: the ACL cannot be read, or the name has a *"
         ));
@@ -145,20 +145,39 @@ fn export_rules(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> 
     Ok(if is_complete { Exit::Done } else { Exit::Error })
 }
 
-/// Reads the subtree whose data are exported, and warns of decrypted data in it.
-fn read(connection: &SessionOptions, path: &ZnodePath) -> Result<Subtree, Problem> {
-    let subtree = block_on(on_session(connection, async |session| {
-        Subtree::read(session, path).await
+/// Reads the subtree whose data are exported, and warns of decrypted data and of applications' state in it.
+fn read(connection: &SessionOptions, path: &ZnodePath, rules: &Rules) -> Result<Subtree, Problem> {
+    let (subtree, survey) = block_on(on_session(connection, async |session| {
+        let subtree = Subtree::read(session, path).await?;
+        // A client that may not list the root still gets the evidence of the subtree itself.
+        Ok((
+            subtree,
+            recognized_applications(session).await.unwrap_or_default(),
+        ))
     }))?;
+    warn_of_state(&subtree.application_state(survey, rules));
     let decrypted = subtree.decrypted();
     let named: Vec<_> = decrypted.iter().map(|path| printable(path.as_str())).collect();
     if !named.is_empty() {
-        let named = listed(&named, USED_SHOWN_MAX);
+        let named = listed(&named, NAMED_MAX);
         say::warning(&format!(
             "the export contains the decrypted data of {named}: do not commit it"
         ));
     }
     Ok(subtree)
+}
+
+/// Warns of the exported znodes that `init` would leave to applications.
+fn warn_of_state(state: &[Skipped]) {
+    for skipped in state.iter().take(LEFT_OUT_SHOWN_MAX) {
+        say::warning(&skipped.warning());
+    }
+    if !state.is_empty() {
+        say::hint(
+            "a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of \
+             [ownership], or adopt only the configuration with `treekeeper init --add PATH`",
+        );
+    }
 }
 
 /// Writes the subtree as files, and adds a mount for them if requested.
@@ -190,15 +209,19 @@ fn export_files(
         None
     };
 
-    let subtree = read(&connection, &path)?;
-    let (exported, mut secret_files) = in_layout(&subtree, &path, layout, directory, &settings.rules());
+    let rules = settings.rules();
+    let subtree = read(&connection, &path, &rules)?;
+    let (exported, mut secret_files) = in_layout(&subtree, &path, layout, directory, &rules);
     let is_complete = exported.left_out.is_empty();
     let is_written = !exported.files.is_empty() && (is_complete || !options.strict);
     if is_written {
-        files::write(&exported.files, directory)?;
-        if let Some(mount) = &mount {
-            files::declare(mount)?;
+        match &mount {
+            Some(mount) => files::write_mounted(&exported.files, directory, mount)?,
+            None => files::write(&exported.files, directory)?,
         }
+        unsearched_files(&path, &exported.files)
+            .iter()
+            .for_each(|warning| say::warning(warning));
     } else {
         secret_files.clear();
     }
@@ -251,7 +274,8 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let connection = settings.connection()?;
     let path = znode_path(&options.path)?;
-    let subtree = read(&connection, &path)?;
+    let rules = settings.rules();
+    let subtree = read(&connection, &path, &rules)?;
     let print_options = PrintOptions {
         ephemeral: options.ephemeral,
         name: options.name.clone(),
@@ -259,7 +283,6 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
         all: options.all,
         values: values_directory(options)?,
     };
-    let rules = settings.rules();
     let exported = subtree.export(&print_options, &rules.parse_limits);
     let Exported {
         text,
@@ -296,18 +319,6 @@ fn export(global: &Global, options: &ExportArgs) -> Result<Exit, Problem> {
         ));
     }
 
-    let used: Vec<_> = subtree
-        .used()
-        .iter()
-        .map(|path| printable(path.as_str()).into_owned())
-        .collect();
-    if !used.is_empty() {
-        say::warning(&format!(
-            "applications write below {}, and a sync from this file would revert their changes; \
-             remove those znodes from the files, and list them in `protect` of [delete]",
-            listed(&used, USED_SHOWN_MAX)
-        ));
-    }
     end(options.strict, left_out)
 }
 

@@ -51,12 +51,15 @@ fn a_program_reads_the_counts_of_a_drift_or_nothing() {
             Timestamp::UNIX_EPOCH,
         )
     };
-    let known = report(Drift::Known(Counts {
-        acl: 0,
-        create: 1,
-        set: 2,
-        delete: 3,
-    }));
+    let known = report(Drift::Known(
+        Counts {
+            acl: 0,
+            create: 1,
+            set: 2,
+            delete: 3,
+        },
+        Vec::new(),
+    ));
     insta::assert_snapshot!(serde_json::to_value(&known.drift).unwrap(), @r#"{"changed":2,"created":3,"deleted":1,"extra":3,"missing":1}"#);
     let unknown = report(Drift::Unknown(UnknownDrift::NoRepository));
     assert_eq!(
@@ -75,7 +78,7 @@ fn many_hosts_are_summarized_and_those_behind_are_named() {
         .collect();
     let report = ReadingWithDrift::of(
         ReadingWithRecords::without_records(cluster("\"v1\"", &hosts)),
-        Drift::Known(Counts::default()),
+        Drift::Known(Counts::default(), Vec::new()),
         Timestamp::UNIX_EPOCH,
     );
     assert_eq!(

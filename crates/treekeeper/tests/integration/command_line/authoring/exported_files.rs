@@ -60,6 +60,8 @@ fn files(directory: &Path) -> Vec<String> {
 fn a_cluster_becomes_a_repository_in_one_command_and_the_plan_is_empty() {
     let fixture = solr();
     assert_snapshot!(export(&fixture, &["--layout", "files", "--mount", "/configs", "solr"]), @"
+    warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
+    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
     Exported 5 files to solr; mounted at /configs in treekeeper.toml.
     hint: some files have CRLF line endings, which git may convert: prevent that with `echo 'solr/** -text' >> .gitattributes`
     ");
@@ -72,6 +74,12 @@ fn a_cluster_becomes_a_repository_in_one_command_and_the_plan_is_empty() {
     ");
     let settings = std::fs::read_to_string(fixture.repository.path().join("treekeeper.toml"));
     assert_snapshot!(settings.expect("it was written"), @r#"
+    # The repository file: which files become which znodes, and the rules for them.
+    # Servers and credentials belong in the machine configuration.
+
+    # A sync keeps the changes of other clients, and is refused if a commit conflicts with them.
+    on_drift = "never-overwrite"
+
     [[mount]]
     at = "/configs"
     from = "solr"
@@ -123,19 +131,27 @@ fn what_can_not_be_exported_so_is_refused_or_named() {
     error: --mount writes treekeeper.toml in the working directory, so the files must be below it
     hint: run the command in the directory of the tree files, and export into a subdirectory
 
+    warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
+    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
     warning: /configs/shop/.git is omitted: git cannot store a file with this name
     error[TK1138]: nothing was exported: 1 znode cannot be written as a tree file
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
 
+    warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
+    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
     Exported 5 files to x; mounted at /configs in treekeeper.toml.
     hint: some files have CRLF line endings, which git may convert: prevent that with `echo 'x/** -text' >> .gitattributes`
     warning: /configs/shop/.git is omitted: git cannot store a file with this name
     error[TK1138]: the export is incomplete: 1 znode omitted
     hint: syncing this file would delete the omitted znodes, unless they are listed in `protect` of [delete]
 
+    warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
+    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
     error[TK1209]: x is not empty: its files would become znodes too
     hint: choose a new directory, or empty this one: rm -r x
 
+    warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
+    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
     error[TK1304]: treekeeper.toml already mounts something else at /configs
     hint: remove that mount, or correct its `from`
     ");

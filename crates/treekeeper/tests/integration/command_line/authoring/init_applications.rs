@@ -167,27 +167,33 @@ fn unknown_state_is_named_with_a_command_that_adopts_it() {
       /mixed/runs  it looks like an application's state: it was rewritten 60 times
 
     To adopt a subtree that only looks like an application's state:
-      treekeeper export --layout files --mount /cursors adopted/cursors
-      treekeeper export --layout files --mount /elected adopted/elected
-      treekeeper export --layout files --mount /packed adopted/packed
-      treekeeper export --layout files --mount /mixed/runs adopted/mixed-runs  # and delete its line from [ownership] in treekeeper.toml
+      treekeeper init --add /cursors
+      treekeeper init --add /elected
+      treekeeper init --add /packed
+      treekeeper init --add /mixed/runs  # and delete its line from [ownership] in treekeeper.toml
     ");
-    let command = said
-        .lines()
-        .find(|line| line.contains("--mount /cursors"))
-        .unwrap();
-    let words: Vec<&str> = command
-        .split_whitespace()
-        .skip_while(|word| *word != "--layout")
-        .collect();
-    fixture
-        .treekeeper
-        .run_in(&fixture.repository.path(), &[&["export"], &words[..]].concat())
-        .expect(0);
+    let add = |path| {
+        fixture
+            .treekeeper
+            .run_in(&fixture.repository.path(), &["init", "--add", path])
+            .expect(0)
+    };
+    assert!(add("/elected").stderr.contains("/elected/leader is ephemeral"));
+    assert!(
+        add("/mixed/runs")
+            .stderr
+            .contains("never synced, because it matches /mixed/runs")
+    );
+    let file = fixture.repository.path().join("treekeeper.toml");
+    let settings = fs::read_to_string(&file).unwrap();
+    let kept = settings
+        .split_inclusive('\n')
+        .filter(|line| !line.starts_with("  \"/mixed/runs\""));
+    fs::write(file, kept.collect::<String>()).unwrap();
     fixture.repository.git(&["add", "--all"]);
     expect_idle_sync(&fixture);
-    fixture.session().set("/cursors/a", b"2");
-    assert!(fixture.treekeeper.run(&["diff"]).stdout.contains("/cursors/a"));
+    fixture.session().set("/mixed/runs", b"2");
+    assert!(fixture.treekeeper.run(&["diff"]).stdout.contains("/mixed/runs"));
 }
 
 /// Removes the option that differs from run to run.
@@ -292,7 +298,7 @@ fn short_values_share_a_yaml_file_if_it_reproduces_them() {
                 "http://192.0.2.1:8080",
             ),
             ("/traefik/banner", "two\nlines\n"),
-            ("/top", "the file has no place for this value"),
+            ("/top", "{ is no short value"),
             ("/top/url", "http://192.0.2.1"),
         ],
     );

@@ -7,6 +7,7 @@ pub(super) mod exported_files;
 pub(super) mod exports;
 pub(super) mod fmt;
 pub(super) mod init;
+mod init_add;
 pub(super) mod init_applications;
 mod real_repositories;
 pub(super) mod sarif;

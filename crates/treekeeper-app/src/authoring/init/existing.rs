@@ -1,0 +1,194 @@
+//! The repository that `init --add` extends.
+
+use std::path::{Path, PathBuf};
+
+use treekeeper_core::adoption::AdoptedSubtree;
+use treekeeper_model::code::Code;
+use treekeeper_model::{DesiredTree, Mount, OnDrift, Ownership, ZnodePath, phrase, printable, shell_word};
+use treekeeper_sources::layer::Rules;
+
+use crate::authoring::repository_file::RepositoryFile;
+use crate::authoring::validate::TreeFiles;
+use crate::authoring::worktree::{has_tree, has_tree_files, layers_at};
+use crate::engine::Decrypters;
+use crate::git::{ReadLimits, SETTINGS_FILE};
+use crate::problem::Problem;
+use crate::settings::Settings;
+
+/// A repository in a working tree, as it was before the command.
+pub struct ExistingRepository {
+    /// The directories of its layers, the lowest first.
+    pub layers: Vec<PathBuf>,
+    /// The last layer, which gets the new files.
+    pub directory: PathBuf,
+    /// The mounts of the last layer.
+    pub mounts: Vec<Mount>,
+    pub ownership: Ownership,
+    on_drift: OnDrift,
+    /// `None` if the files define no znode.
+    desired: Option<DesiredTree>,
+    rules: Rules,
+    limits: ReadLimits,
+}
+
+impl ExistingRepository {
+    /// Reads the repository that `directory` belongs to; `None` if there is none.
+    ///
+    /// # Errors
+    /// Fails if the files cannot be read, or are invalid.
+    pub fn find(settings: &Settings, directory: &Path) -> Result<Option<ExistingRepository>, Problem> {
+        let Ok(absolute) = directory.canonicalize() else {
+            return Ok(None);
+        };
+        let layers = layers_at(settings, &absolute);
+        let Some(last) = layers
+            .last()
+            .filter(|_| layers.iter().any(|layer| has_tree(layer)))
+        else {
+            return Ok(None);
+        };
+
+        let rules = settings.rules();
+        let mut repository = ExistingRepository {
+            directory: last.clone(),
+            layers: layers.clone(),
+            mounts: Vec::new(),
+            ownership: rules.ownership.clone(),
+            on_drift: OnDrift::default(),
+            desired: None,
+            rules,
+            limits: settings.read_limits(),
+        };
+        for layer in &layers {
+            let settings = RepositoryFile::read(layer)?.settings;
+            repository.ownership = repository.ownership.with(&settings.ownership);
+            repository.on_drift = repository.on_drift.max(settings.on_drift);
+            repository.mounts = settings
+                .mounts
+                .into_iter()
+                .map(|declared| declared.mount)
+                .collect();
+        }
+        repository.desired = repository.evaluate()?.map_err(|(code, error)| {
+            Problem::error(format!("the repository is invalid: {error}; nothing was written"))
+                .with_code(code)
+                .with_hint("list the errors with `treekeeper validate`")
+        })?;
+        Ok(Some(repository))
+    }
+
+    /// Refuses a subtree that overlaps a managed root, unless `[ownership]` leaves it out.
+    ///
+    /// # Errors
+    /// Fails if the files already manage the subtree or a part of it.
+    pub fn check_unmanaged(&self, path: &ZnodePath) -> Result<(), Problem> {
+        let Some(desired) = &self.desired else {
+            return Ok(());
+        };
+        let refused = |message: String| {
+            Problem::refused(format!("{}; nothing was written", printable(&message)))
+                .with_code(Code::MOUNTED_TWICE)
+        };
+        let is_defined = desired.tree.find(path).is_some();
+        match desired.root_of(path) {
+            Some(root) if is_defined || !self.ownership.ignores(path) => {
+                let within = if root == &path.as_str()[1..] {
+                    String::new()
+                } else {
+                    format!(" as a part of /{root}")
+                };
+                Err(
+                    refused(format!("{} is already managed{within}", path.as_str())).with_hint(phrase!(
+                        "to bring its live values into the files, run `treekeeper capture {}`",
+                        shell_word(path.as_str())
+                    )),
+                )
+            }
+            _ => {
+                let mut roots = desired
+                    .roots_near(path)
+                    .map(|(root, _)| ZnodePath::root().join(root));
+                let Some(inner) = roots.find(|root| root.is_within(path)) else {
+                    return Ok(());
+                };
+                Err(refused(format!(
+                    "{} contains {}, which is already managed",
+                    path.as_str(),
+                    inner.as_str()
+                ))
+                .with_hint("add its other parts one by one with `treekeeper init --add PATH`"))
+            }
+        }
+    }
+
+    /// Warns of the settings that do not suit these new subtrees, and that the command leaves as they are.
+    pub fn warnings(&self, roots: &[AdoptedSubtree]) -> Vec<String> {
+        let mut warnings = Vec::new();
+        if self.on_drift != OnDrift::NeverOverwrite {
+            warnings.push(format!(
+                "{SETTINGS_FILE} lacks `on_drift = \"never-overwrite\"`, so a sync can overwrite what an \
+                 application changes in the adopted znodes"
+            ));
+        }
+        for root in roots {
+            let cursor = self.ownership.at(&root.path);
+            let rule = cursor.rule().filter(|_| cursor.is_ignored());
+            warnings.extend(rule.map(|rule| rule.overriding(&root.path)));
+        }
+        warnings
+    }
+
+    /// Checks that the files on disk are valid, and have gained no znodes but those of `roots`.
+    pub(super) fn check_extended(&self, roots: &[ZnodePath]) -> Result<(), Problem> {
+        let hint = "adjust the mount or rule that covers the new files, or write them elsewhere with \
+            `treekeeper export --mount`";
+        let extended = self.evaluate()?.map_err(|(code, error)| {
+            Problem::error(format!(
+                "the new files would be invalid: {error}; nothing was written"
+            ))
+            .with_code(code)
+            .with_hint(hint)
+        })?;
+        let Some(extended) = extended else {
+            return Ok(());
+        };
+
+        let is_expected = |path: &ZnodePath| {
+            roots
+                .iter()
+                .any(|root| path.is_within(root) || root.is_within(path))
+                || self
+                    .desired
+                    .as_ref()
+                    .is_some_and(|old| old.tree.find(path).is_some())
+        };
+        let mut paths = extended.tree.walk().map(|id| extended.tree.path(id));
+        match paths.find(|path| !is_expected(path)) {
+            None => Ok(()),
+            Some(path) => Err(Problem::error(format!(
+                "an existing mount would also deploy the new files, as {}; nothing was written",
+                printable(path.as_str())
+            ))
+            .with_code(Code::MOUNTED_TWICE)
+            .with_hint(hint)),
+        }
+    }
+
+    /// Returns the tree that the files on disk define, or their first error.
+    fn evaluate(&self) -> Result<Result<Option<DesiredTree>, (Code, String)>, Problem> {
+        let mut layers = Vec::new();
+        for layer in &self.layers {
+            if has_tree_files(layer) || !RepositoryFile::read(layer)?.settings.mounts.is_empty() {
+                layers.push(layer.clone());
+            }
+        }
+        if layers.is_empty() {
+            return Ok(Ok(None));
+        }
+        let result = TreeFiles::read(&layers, &self.limits)?.judge(&self.rules, &Decrypters::default())?;
+        Ok(match result.diagnostics.first() {
+            Some(error) => Err((error.code, printable(&error.message).into_owned())),
+            None => Ok(result.desired),
+        })
+    }
+}

@@ -1,0 +1,163 @@
+//! The lines of the repository file that describe adopted subtrees.
+
+use std::fmt::Write;
+
+use treekeeper_model::{Layout, ZnodePath, json_object, printable};
+
+use super::System;
+use super::existing::allows_directory_files;
+use super::repository::schema_file;
+use super::root::{AdoptedSubtree, sequence_glob};
+
+/// The start of a new repository file.
+pub const NEW_SETTINGS: &str = "\
+# The repository file: which files become which znodes, and the rules for them.
+# Servers and credentials belong in the machine configuration.
+
+# A sync keeps the changes of other clients, and is refused if a commit conflicts with them.
+on_drift = \"never-overwrite\"
+";
+
+/// Additions to a repository file, as TOML.
+#[derive(Clone, Debug, Default)]
+pub struct Additions {
+    /// `[[mount]]` sections, each after an empty line.
+    pub mounts: String,
+    /// The items of `ignore` in `[ownership]`, each with a comment.
+    pub ignore: Vec<(String, String)>,
+    /// The lines of `[ownership.json]`.
+    pub json: String,
+    /// `[[validate]]` sections, each after an empty line.
+    pub validate: String,
+}
+
+impl Additions {
+    /// Adds the mount of a subtree, or of the directory at `at` that has its file.
+    pub(super) fn add_mount(&mut self, root: &AdoptedSubtree, at: &ZnodePath, from: &str, layout: Layout) {
+        self.mounts += &format!("\n# {}\n{}", uptake(root), mount_section(at, from, layout));
+        if layout == Layout::Files {
+            self.mounts += &mount_options(root);
+        }
+    }
+
+    /// Adds the ownership and validation rules of a subtree.
+    pub(super) fn add_rules(&mut self, root: &AdoptedSubtree) {
+        for ignored in &root.ignored {
+            self.ignore
+                .push((quoted(&ignored.path), printable(&ignored.reason).into_owned()));
+        }
+        for secret in &root.secrets {
+            self.ignore
+                .push((quoted(secret.path.as_str()), "contains a secret".to_owned()));
+        }
+
+        if let (Some(keys), [(_, data)]) = (root.system.owned_keys(), &root.files[..])
+            && json_object(data).is_some()
+        {
+            self.json += &format!(
+                "{} = {}\n",
+                quoted(root.path.as_str()),
+                serde_json::Value::from(keys.0)
+            );
+        }
+
+        // Writing to a String cannot fail.
+        let text = &mut self.validate;
+        for rule in &root.validate {
+            let glob = quoted(&rule.glob);
+            let format = rule.format;
+            let _ = write!(text, "\n[[validate]]\npaths = [{glob}]\nformat = \"{format}\"\n");
+            if let Some(kind) = rule.kind {
+                let _ = writeln!(text, "schema = {}", quoted(&schema_file(kind)));
+            }
+            if !rule.exclude.is_empty() {
+                let lines = rule.exclude.iter().map(|path| format!("  {},\n", quoted(path)));
+                let _ = write!(
+                    text,
+                    "# These are invalid, and not checked.\nexclude = [\n{}]\n",
+                    lines.collect::<String>()
+                );
+            }
+        }
+    }
+}
+
+/// Returns the section that declares a mount.
+pub fn mount_section(at: &ZnodePath, from: &str, layout: Layout) -> String {
+    let at = quoted(at.as_str());
+    let from = quoted(from);
+    let layout = quoted(layout.into_str());
+    format!("[[mount]]\nat = {at}\nfrom = {from}\nlayout = {layout}\n")
+}
+
+/// Returns the item of `ignore` that leaves a znode to an application, with its successors if it is sequential.
+pub fn ignore_entry(path: &ZnodePath) -> String {
+    quoted(sequence_glob(path).as_ref().unwrap_or(path).as_str())
+}
+
+/// Returns a TOML string. JSON's escapes are valid TOML, and no path has a control character.
+fn quoted(text: &str) -> String {
+    serde_json::Value::from(text).to_string()
+}
+
+/// Says how the application takes a change, since a sync only writes the znodes.
+fn uptake(root: &AdoptedSubtree) -> &'static str {
+    let is_route = |name: &str| {
+        ["http", "tcp", "udp"]
+            .iter()
+            .any(|protocol| name.starts_with(&format!("{protocol}/routers/")))
+    };
+    let is_traefik =
+        root.path.names().any(|name| name == "traefik") || root.files.iter().any(|(name, _)| is_route(name));
+    match root.system {
+        System::Solr if root.path.name() == "security.json" => "Solr applies a change at once.",
+        System::Solr if root.path.name() == "solr.xml" => {
+            "Solr reads this only at startup: restart it after a change."
+        }
+        System::Solr => {
+            "Solr takes a change when its collections are reloaded, which [solr] in the machine \
+             configuration does."
+        }
+        System::Patroni => {
+            "Patroni applies a change in its next loop, and only logs a value that it refuses: add a \
+             [health] check."
+        }
+        System::ClickHouse => {
+            "ClickHouse reloads a change at once, and only logs a configuration that it refuses: add a \
+             [health] check."
+        }
+        System::Dubbo => {
+            "Dubbo applies rules at once, but reads dubbo.properties only at startup: restart after a change."
+        }
+        System::Spring => {
+            "Spring refreshes once for each changed znode; beans outside its refresh scope need a restart."
+        }
+        System::Other if is_traefik => {
+            "Traefik notices only changes of its root's children: restart it with [[after_sync]].\n\
+             # Its lists need numbered keys, such as servers/0/url."
+        }
+        System::Other => {
+            "A sync only writes these znodes: check whether their application watches them, or needs a \
+             restart."
+        }
+    }
+}
+
+/// Returns the optional keys of a subtree's mount.
+fn mount_options(root: &AdoptedSubtree) -> String {
+    let mut text = String::new();
+    let directory_files = match &root.existing {
+        Some(existing) => existing.directory_files,
+        None => allows_directory_files(root.files.iter().map(|(name, _)| name)),
+    };
+    if directory_files {
+        text += "directory_files = true\n";
+    }
+    if let Some(existing) = &root.existing
+        && !existing.ignore.is_empty()
+    {
+        let patterns: Vec<String> = existing.ignore.iter().map(|pattern| quoted(pattern)).collect();
+        text += &format!("ignore = [{}]\n", patterns.join(", "));
+    }
+    text
+}

@@ -1,0 +1,386 @@
+//! `init --add`: adopts one subtree into a new or an existing repository.
+
+use std::fs;
+
+use insta::assert_snapshot;
+
+use super::init::{expect_idle_sync, fill, init};
+use super::init_applications::without_servers;
+use crate::support::fixture::Fixture;
+use crate::support::treekeeper::Output;
+
+const CAREFUL: &str = "on_drift = \"never-overwrite\"\n";
+const SHOP: &str = "[[mount]]\nat = '/shop'\nfrom = 'shop.yml'\nlayout = 'leaves'\n";
+
+fn run(fixture: &Fixture, command: &str) -> Output {
+    let words: Vec<&str> = command.split(' ').collect();
+    fixture.treekeeper.run_in(&fixture.repository.path(), &words)
+}
+
+fn add(fixture: &Fixture, path: &str) -> Output {
+    run(fixture, &format!("init --add {path}"))
+}
+
+fn read(fixture: &Fixture, file: &str) -> String {
+    fs::read_to_string(fixture.repository.path().join(file)).unwrap()
+}
+
+fn changed_files(fixture: &Fixture) -> String {
+    fixture
+        .repository
+        .git(&["status", "--short", "--ignored", "--untracked-files=all"])
+}
+
+/// Creates the znodes of a job scheduler, a transaction coordinator's client and a service with a leader election.
+fn applications(fixture: &Fixture) {
+    fill(
+        fixture,
+        &[
+            ("/jobs/report", "org.example.Report"),
+            ("/jobs/report/config", "cron: 0/5 * * * * ?\njobName: report\n"),
+            ("/jobs/report/servers/192.0.2.7", "ENABLED"),
+            ("/jobs/report/sharding/0/instance", "192.0.2.7@-@41"),
+            ("/jobs/report/instances", ""),
+            ("/seata/seata.properties", "service.vgroupMapping.shop=default\n"),
+            ("/till/config", "192.0.2.7"),
+            ("/till/config/timeout", "500"),
+            ("/till/config/password", "SECRET"),
+            ("/till/counters/receipt", "0"),
+            ("/till/leader", ""),
+            ("/till/rules/lock", "x"),
+        ],
+    );
+    for path in ["/jobs/report/instances/a", "/till/leader/a", "/till/rules/lock/a"] {
+        fixture.session().create_ephemeral(path, b"a");
+    }
+    for _ in 0..60 {
+        fixture.session().set("/till/counters/receipt", b"1");
+    }
+}
+
+#[test]
+fn printed_commands_adopt_only_the_configuration_of_applications() {
+    let fixture = Fixture::new();
+    applications(&fixture);
+    let said = without_servers(&init(&fixture));
+    assert_snapshot!(said, @"
+    Managed:
+      /seata  znodes/seata (files, 2 znodes)
+
+    Not managed:
+      /jobs  it looks like an application's state: /jobs/report/instances/a is ephemeral
+      /till  it looks like an application's state: /till/leader/a is ephemeral
+
+    These parts of an application's state look like configuration. To adopt one:
+      treekeeper init --add /jobs/report/config
+      treekeeper init --add /till/config
+    ");
+    expect_idle_sync(&fixture);
+
+    for command in said
+        .lines()
+        .filter_map(|line| line.trim().strip_prefix("treekeeper "))
+    {
+        assert_eq!(run(&fixture, command).expect(0).stderr, "");
+        expect_idle_sync(&fixture);
+    }
+    assert_eq!(changed_files(&fixture), "");
+    assert_eq!(
+        read(&fixture, "znodes/till-config.yaml"),
+        "\"\": 192.0.2.7\ntimeout: 500\n"
+    );
+
+    fixture
+        .session()
+        .set("/jobs/report/sharding/0/instance", b"192.0.2.7@-@42");
+    fixture.session().set("/till/counters/receipt", b"2");
+    fixture.run("status").expect(0);
+}
+
+#[test]
+fn named_subtree_is_adopted_with_its_evidence_and_without_rewritten_znodes() {
+    let fixture = Fixture::new();
+    applications(&fixture);
+    assert_snapshot!(add(&fixture, "/till").expect(0).stderr, @"warning: the files include /till, although it looks like an application's state: /till/leader/a is ephemeral");
+    let settings = read(&fixture, "treekeeper.toml");
+    assert!(
+        settings.contains(CAREFUL) && settings.contains("\"/till/counters/receipt\","),
+        "{settings}"
+    );
+    assert!(!settings.contains("seata"), "{settings}");
+    expect_idle_sync(&fixture);
+}
+
+#[test]
+fn server_without_configuration_gets_no_example() {
+    let fixture = Fixture::new();
+    fill(&fixture, &[("/brokers/ids", "")]);
+    assert!(init(&fixture).contains("/brokers"));
+    assert_eq!(changed_files(&fixture), "");
+}
+
+#[test]
+fn state_secrets_and_managed_subtrees_are_refused() {
+    let mount = SHOP.replace("/shop", "/apps/shop");
+    let fixture = Fixture::synced(&[("treekeeper.toml", &mount), ("shop.yml", "port: 1")]);
+    fill(
+        &fixture,
+        &[
+            ("/collections/shop", "{}"),
+            ("/kafka/brokers/ids/1", "{}"),
+            ("/kafka/brokers/topics/a", "{}"),
+            ("/dubbo/config/mapping/org.Shop", "shop"),
+            ("/db/password", "SECRET"),
+        ],
+    );
+    for (path, status, words) in [
+        ("/collections/shop", 3, "TK1303"),
+        ("/kafka", 3, "TK1303"),
+        ("/kafka/brokers/topics", 3, "TK1303"),
+        ("/dubbo/config/mapping/org.Shop", 3, "TK1303"),
+        ("/hosts", 3, "is reserved"),
+        ("/db/password", 3, "contains a secret"),
+        ("/apps/shop", 3, "is already managed"),
+        ("/apps/shop/port", 3, "is already managed as a part of /apps/shop"),
+        ("/apps", 3, "contains /apps/shop"),
+        ("/nowhere", 1, "does not exist"),
+        ("/", 64, "below the root"),
+    ] {
+        let said = add(&fixture, path).expect(status).stderr;
+        assert!(said.contains(words), "{path}: {said}");
+        assert_eq!(changed_files(&fixture), "", "{path}");
+    }
+}
+
+#[test]
+fn repository_file_keeps_its_text() {
+    let fixture = Fixture::new();
+    fill(
+        &fixture,
+        &[("/shop/port", "1"), ("/db/host", "a"), ("/db/password", "SECRET")],
+    );
+    for text in [
+        format!("{CAREFUL}{}", SHOP.trim_end()),
+        format!("\u{feff}# ours\n{CAREFUL}[ownership]\nignore = [\n  '/a' # why\n]\n{SHOP}")
+            .replace('\n', "\r\n"),
+        format!("{CAREFUL}[ownership]\nignore = ['/a', ] # why\n{SHOP}"),
+        format!("{CAREFUL}ownership.ignore = []\n{SHOP}"),
+        format!("{CAREFUL}{SHOP}[ownership] # why\ncreate_only = ['/a']"),
+        format!("{CAREFUL}[ownership.json]\n'/a' = ['b']\n{SHOP}"),
+    ] {
+        fixture.commit("before", &[("treekeeper.toml", &text), ("shop.yml", "port: 1")]);
+        add(&fixture, "/db").expect(0);
+        let extended = read(&fixture, "treekeeper.toml");
+        let mut rest = extended.chars();
+        assert!(text.chars().all(|old| rest.any(|new| new == old)), "{extended}");
+        if text.contains('\r') {
+            assert!(!extended.replace("\r\n", "").contains('\n'), "{extended:?}");
+        }
+        expect_idle_sync(&fixture);
+        assert!(fixture.session().exists("/db/password"));
+    }
+}
+
+#[test]
+fn existing_policy_stays_and_gets_a_warning() {
+    let fixture = Fixture::synced(&[("shop.zk", "/shop\n")]);
+    fill(&fixture, &[("/db/host", "a")]);
+    assert!(
+        add(&fixture, "/db")
+            .expect(0)
+            .stderr
+            .contains("lacks `on_drift = \"never-overwrite\"`")
+    );
+    assert!(!read(&fixture, "treekeeper.toml").contains("on_drift"));
+    expect_idle_sync(&fixture);
+}
+
+#[test]
+fn last_layer_gets_the_new_files() {
+    let fixture = Fixture::new();
+    fill(&fixture, &[("/shop/port", "2"), ("/db/host", "a")]);
+    let base = format!("{CAREFUL}{SHOP}");
+    fixture.commit(
+        "layers",
+        &[
+            ("base/treekeeper.toml", &base),
+            ("base/shop.yml", "port: 1"),
+            ("prod/treekeeper.toml", SHOP),
+            ("prod/shop.yml", "port: 2"),
+        ],
+    );
+    let output = run(&fixture, "init --path base --path prod --add /db").expect(0);
+    assert!(
+        output.stdout.contains("--path base --path prod\n"),
+        "{}",
+        output.stdout
+    );
+    assert_snapshot!(changed_files(&fixture), @"
+    A  prod/.gitattributes
+    M  prod/treekeeper.toml
+    A  prod/znodes/db.yaml
+    ");
+    fixture.repository.commit_index("adopted");
+    assert!(
+        fixture
+            .said(&["sync", "--path", "base", "--path", "prod"])
+            .contains("0 created, 0 changed")
+    );
+}
+
+#[test]
+fn mounted_directory_gets_a_file_if_that_defines_the_same_znodes() {
+    for (options, is_member) in [
+        ("", true),
+        ("separator = '.'\n", false),
+        ("ignore = ['fax*']\n", false),
+    ] {
+        let settings =
+            format!("{CAREFUL}[[mount]]\nat = '/config'\nfrom = 'apps'\nlayout = 'leaves'\n{options}");
+        let fixture = Fixture::synced(&[("treekeeper.toml", &settings), ("apps/shop.yml", "port: 1")]);
+        fill(&fixture, &[("/config/fax/db/host", "a")]);
+        add(&fixture, "/config/fax").expect(0);
+        assert_eq!(
+            changed_files(&fixture).contains("A  apps/fax.yaml"),
+            is_member,
+            "{options}"
+        );
+        assert_eq!(
+            read(&fixture, "treekeeper.toml") == settings,
+            is_member,
+            "{options}"
+        );
+        expect_idle_sync(&fixture);
+    }
+}
+
+#[test]
+fn rules_for_one_configset_cover_no_other() {
+    let fixture = Fixture::new();
+    for name in ["shop", "blog"] {
+        let files = ["solrconfig.xml", "params.json"].map(|file| format!("/configs/{name}/{file}"));
+        fill(&fixture, &[(&files[0], "<config/>"), (&files[1], "{}")]);
+    }
+    fill(&fixture, &[("/live_nodes", ""), ("/collections", "")]);
+    add(&fixture, "/configs/shop").expect(0);
+    let settings = read(&fixture, "treekeeper.toml");
+    assert!(
+        settings.contains("\"/configs/shop/params.json\"") && !settings.contains("/configs/*"),
+        "{settings}"
+    );
+    expect_idle_sync(&fixture);
+    assert_eq!(add(&fixture, "/configs/blog").expect(0).stderr, "");
+    expect_idle_sync(&fixture);
+}
+
+#[test]
+fn files_that_an_existing_rule_refuses_are_removed_again() {
+    let settings = format!("{SHOP}[[validate]]\npaths = ['/db/*']\nformat = 'xml'\n");
+    let fixture = Fixture::synced(&[("treekeeper.toml", &settings), ("shop.yml", "port: 1")]);
+    fill(&fixture, &[("/db/host", "a")]);
+    assert!(
+        add(&fixture, "/db")
+            .expect(1)
+            .stderr
+            .contains("the new files would be invalid")
+    );
+    assert_eq!(changed_files(&fixture), "");
+    assert!(!fixture.repository.path().join("znodes").exists());
+}
+
+#[test]
+fn export_warns_of_state_and_starts_a_careful_repository_file() {
+    let fixture = Fixture::new();
+    applications(&fixture);
+    assert_snapshot!(run(&fixture, "export --layout files --mount /till till").expect(0).stderr, @"
+    warning: the files include /till, although it looks like an application's state: /till/leader/a is ephemeral
+    warning: the files include /till/counters/receipt, although it looks like an application's state: it was rewritten 60 times
+    hint: a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of [ownership], or adopt only the configuration with `treekeeper init --add PATH`
+    warning: till/config/password contains something that looks like a secret; check it before you commit it
+    Exported 6 files to till; mounted at /till in treekeeper.toml.
+    ");
+    assert_eq!(read(&fixture, "till/counters/receipt"), "1");
+    assert!(read(&fixture, "treekeeper.toml").contains(CAREFUL));
+
+    run(&fixture, "export --layout files --mount /till other/till").expect(1);
+    assert!(!fixture.repository.path().join("other").exists());
+}
+
+#[test]
+fn drift_steps_offer_the_ownership_line_that_ends_the_drift() {
+    let fixture = Fixture::synced(&[("treekeeper.toml", SHOP), ("shop.yml", "port: 1")]);
+    fill(
+        &fixture,
+        &[("/shop/servers/a", "up"), ("/shop/task-0000000007", "x")],
+    );
+    let line = r#"ignore = ["/shop/servers", "/shop/task-0*"]"#;
+    for command in ["status", "diff"] {
+        let output = run(&fixture, command);
+        assert!(fixture.both(&output).contains(line), "{}", fixture.both(&output));
+    }
+    fixture.commit(
+        "ours",
+        &[
+            ("treekeeper.toml", &format!("{SHOP}[ownership]\n{line}\n")),
+            ("shop.yml", "port: 1"),
+        ],
+    );
+    fixture.run("sync").expect(0);
+    fixture.run("status").expect(0);
+    assert!(fixture.session().exists("/shop/servers/a"));
+}
+
+#[test]
+fn value_of_the_mount_point_is_synced_and_captured() {
+    for text in ["port: 1\n", "\"\": old\nport: 1\n"] {
+        let fixture = Fixture::synced(&[("treekeeper.toml", SHOP), ("shop.yml", text)]);
+        assert_eq!(fixture.session().get("/shop") == b"old", text.contains("old"));
+        fixture.session().set("/shop", b"192.0.2.7");
+        run(&fixture, "capture").expect(0);
+        assert!(
+            read(&fixture, "shop.yml").contains("\"\": 192.0.2.7"),
+            "{}",
+            read(&fixture, "shop.yml")
+        );
+        fixture.repository.git(&["add", "--all"]);
+        expect_idle_sync(&fixture);
+    }
+}
+
+#[test]
+fn plan_warns_of_a_final_newline_that_the_siblings_of_a_new_value_lack() {
+    let mount = "[[mount]]\nat = '/shop'\nfrom = 'shop'\nlayout = 'files'\n";
+    for (sibling, is_warned) in [("1", true), ("1\n", false)] {
+        let files = [
+            ("treekeeper.toml", mount),
+            ("shop/port", sibling),
+            ("shop/mode", "fast\n"),
+        ];
+        let fixture = Fixture::synced(&files[..2]);
+        fixture.commit("new", &files);
+        assert_eq!(
+            fixture
+                .said(&["plan"])
+                .contains("/shop/mode gains a final newline"),
+            is_warned
+        );
+    }
+}
+
+#[test]
+fn secret_in_an_archive_is_reported_with_its_member() {
+    let fixture = Fixture::new();
+    let content = b"password=canary-4711\n";
+    let mut tar = vec![0; 1024];
+    tar[..18].copy_from_slice(b"conf/db.properties");
+    tar[124..135].copy_from_slice(format!("{:011o}", content.len()).as_bytes());
+    tar[257..262].copy_from_slice(b"ustar");
+    tar[512..][..content.len()].copy_from_slice(content);
+    fill(&fixture, &[("/app/motd", "hello")]);
+    fixture.session().create("/app/bundle.tar", &tar);
+    let said = init(&fixture);
+    assert!(
+        said.contains("its member conf/db.properties contains a secret"),
+        "{said}"
+    );
+}

@@ -56,6 +56,8 @@ pub enum LiftBlocker {
     Behind,
     /// Another repository, or another style of the lock.
     Takeover,
+    /// As `Takeover`, for a tree that another repository manages.
+    OtherRepository,
     /// A rollback has pinned the cluster.
     Pin,
     /// A commit that defines nothing, and the directory to which its files have moved.

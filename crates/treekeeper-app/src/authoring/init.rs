@@ -216,7 +216,10 @@ impl Target {
 
         let mut warnings = Vec::new();
         let first_file = repository.files.first().map_or(SETTINGS_FILE, |(name, _)| name);
-        if self.existing.is_some() && git::keeps_line_endings(&self.directory, first_file) {
+        // Only the `files` layout depends on line endings, but a new directory gets its attributes for later files.
+        let has_new_directory = repository.directories.iter().any(|name| !self.has(name));
+        let is_needed = repository.has_raw_files || has_new_directory;
+        if self.existing.is_some() && (!is_needed || git::keeps_line_endings(&self.directory, first_file)) {
             return (own, warnings);
         }
         for (name, text) in attribute_files(repository, &self.directory) {

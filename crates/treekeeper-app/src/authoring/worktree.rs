@@ -32,7 +32,7 @@ impl Worktree {
         let absolute = absolute.map_err(|error| FileError::reading(directory, error))?;
         let top = git::top_of_clone(&absolute).unwrap_or(&absolute);
 
-        let (layers, own) = candidates(settings, &absolute);
+        let (layers, own) = candidates(&settings.meaning().path, &absolute);
 
         let shown = |path: &Path| printable(&path.to_string_lossy()).into_owned();
         if own.is_none() && !layers.iter().any(|layer| has_tree(layer)) {
@@ -60,16 +60,17 @@ impl Worktree {
 }
 
 /// Returns the directories that a command in this absolute directory works on, the lowest layer first.
-pub fn layers_at(settings: &Settings, directory: &Path) -> Vec<PathBuf> {
-    let (layers, own) = candidates(settings, directory);
+///
+/// `configured` is the value of `git.path`.
+pub(super) fn layers_at(configured: &str, directory: &Path) -> Vec<PathBuf> {
+    let (layers, own) = candidates(configured, directory);
     own.map_or(layers, |own| vec![own.to_owned()])
 }
 
 /// Returns the configured layers in the clone of an absolute directory, and the nearest directory with tree files or a
 /// repository file, if it replaces them.
-fn candidates<'a>(settings: &Settings, directory: &'a Path) -> (Vec<PathBuf>, Option<&'a Path>) {
+fn candidates<'a>(configured: &str, directory: &'a Path) -> (Vec<PathBuf>, Option<&'a Path>) {
     let top = git::top_of_clone(directory).unwrap_or(directory);
-    let configured = settings.meaning().path;
     let layers: Vec<PathBuf> = configured
         .split(':')
         .map(|layer| top.join(layer).components().collect())

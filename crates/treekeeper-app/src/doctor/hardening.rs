@@ -1,5 +1,6 @@
 //! Checks the ACLs of treekeeper's own znodes, the hosts' znode and the locks.
 
+use treekeeper_core::report::enforcement::Enforcement;
 use treekeeper_core::report::findings::Finding;
 use treekeeper_model::acl::{CREATE, DELETE, READ, WRITE};
 use treekeeper_model::cluster::{LockStyle, OWN_PATH};
@@ -10,6 +11,7 @@ use crate::operate::harden::Hardener;
 use crate::zk::{OwnZnode, Session, ZkError};
 
 const SUBJECT: &str = "hardening";
+const ENFORCEMENT: &str = "enforcement";
 
 /// Adds the topmost znodes that anyone can change, unless one above them is listed.
 pub(super) fn add_open(open: &mut Vec<ZnodePath>, own: &[OwnZnode]) {
@@ -77,9 +79,35 @@ pub(super) fn not_a_syncer() -> Finding {
     )
 }
 
-fn gaps(own: &[OwnZnode]) -> Option<Finding> {
+/// Returns the finding that replaces all others about ACLs. It fails if the cluster `is_relying` on them.
+pub(super) fn not_enforced(enforcement: &Enforcement, is_relying: bool) -> Finding {
+    let fix =
+        "remove `skipACL` from the servers' configuration, or admit only trusted clients to their network";
+    if is_relying {
+        Finding::fail(ENFORCEMENT, enforcement.to_string(), fix)
+    } else {
+        Finding::warning(ENFORCEMENT, enforcement.to_string(), fix)
+    }
+}
+
+pub(super) fn not_checked(enforcement: &Enforcement) -> Finding {
+    Finding::warning(
+        ENFORCEMENT,
+        enforcement.to_string(),
+        "none if the servers do not set `skipACL`",
+    )
+}
+
+/// Returns whether anonymous clients may not read `/treekeeper`.
+pub(super) fn is_closed(own: &[OwnZnode]) -> bool {
     own.iter()
-        .find(|it| it.path.as_str() == OWN_PATH && !is_open(it, READ))?;
+        .any(|it| it.path.as_str() == OWN_PATH && !is_open(it, READ))
+}
+
+fn gaps(own: &[OwnZnode]) -> Option<Finding> {
+    if !is_closed(own) {
+        return None;
+    }
     // Monitors without credentials may be meant to read the hosts.
     let is_gap = |it: &&OwnZnode| {
         is_open(it, CREATE | DELETE | WRITE) || (it.area != HardeningArea::Hosts && is_open(it, READ))

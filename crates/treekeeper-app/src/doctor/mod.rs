@@ -13,6 +13,7 @@ use std::time::{Duration, Instant};
 use treekeeper_core::admission::ServiceRules;
 use treekeeper_core::controller::store::status;
 use treekeeper_core::observation::ReadingWithRecords;
+use treekeeper_core::report::enforcement::Enforcement;
 use treekeeper_core::report::findings::{Finding, Level};
 use treekeeper_model::cluster::{ClusterReading, LockStyle, OWN_PATH, STATE_PATH};
 use treekeeper_model::hardening::Hardening;
@@ -250,9 +251,7 @@ async fn check_on_session(
     managed.extend(subject.scope.subtrees.iter().cloned());
     managed.sort();
     managed.dedup();
-    findings.extend(permissions(subject, session, cluster, &managed).await?);
-    let places = [&[ZnodePath::root()][..], &managed].concat();
-    findings.push(cluster::new_acls(zk::restricted_in(session, &places).await));
+    findings.extend(permissions(subject, options, session, cluster, &managed).await?);
     if !session.is_keeper() {
         findings.push(quotas(options, session.chroot(), &managed).await);
     }
@@ -273,9 +272,10 @@ async fn check_on_session(
     Ok(())
 }
 
-/// Checks this identity's permissions, the open znodes and the hardening.
+/// Checks this identity's permissions, the open znodes, the hardening and the ACLs of new znodes.
 async fn permissions(
     subject: &DoctorOptions<'_>,
+    options: &SessionOptions,
     session: &Session,
     cluster: &ClusterReading,
     managed: &[ZnodePath],
@@ -298,6 +298,25 @@ async fn permissions(
     let mut reach = zk::reach(session, &nodes).await?;
     let own = zk::own_znodes(session, cluster.hosts_path.path()).await?;
     hardening::add_open(&mut reach.open, &own);
+    let mut acls = zk::read_acls(session, &nodes).await?;
+    acls.extend(
+        own.iter()
+            .filter_map(|znode| Some((znode.path.clone(), znode.acl.clone()?))),
+    );
+    let roots = subject.scope.subtrees.iter().map(|path| &path.as_str()[1..]);
+    let scope = Scope::of_roots(roots).ignoring(&subject.scope.ignored);
+    let tree = zk::observe_past_denials(session, &scope).await?;
+    let decrypted = cluster.state.decrypted();
+    let secret = tree
+        .walk()
+        .map(|id| tree.path(id))
+        .find(|path| decrypted.has(path));
+    acls.extend(zk::read_acls(session, secret.as_slice()).await?);
+    let enforcement = zk::enforcement(session, options, acls).await?;
+    if let Enforcement::NotEnforced(_) = enforcement {
+        let is_relied_on = subject.hardening.is_some() || hardening::is_closed(&own) || !decrypted.is_empty();
+        return Ok(vec![hardening::not_enforced(&enforcement, is_relied_on)]);
+    }
     // In a hardened cluster, an identity that is not a syncer is expected to lack write permission.
     let is_reader = zk::is_reader(session).await;
     findings.push(if is_reader {
@@ -306,13 +325,13 @@ async fn permissions(
         cluster::reach(&reach, &cluster.hosts_path, managed.len())
     });
     findings.extend(cluster::unreadable_hosts(cluster));
-    let roots = subject.scope.subtrees.iter().map(|path| &path.as_str()[1..]);
-    let scope = Scope::of_roots(roots).ignoring(&subject.scope.ignored);
-    findings.extend(cluster::unreadable_znodes(
-        &zk::observe_past_denials(session, &scope).await?,
-        &scope,
-    ));
+    findings.extend(cluster::unreadable_znodes(&tree, &scope));
     findings.push(cluster::open_acls(&reach, subject.connection.is_authenticated()));
+
+    if enforcement.warning().is_some() || (enforcement == Enforcement::NothingToTry && reach.open.is_empty())
+    {
+        findings.push(hardening::not_checked(&enforcement));
+    }
 
     // Only a syncer can read every ACL.
     let configured = if is_reader {
@@ -321,6 +340,8 @@ async fn permissions(
         subject.hardening.as_ref()
     };
     findings.extend(hardening::findings(configured, subject.lock, session, &own).await?);
+    let places = [&[ZnodePath::root()][..], managed].concat();
+    findings.push(cluster::new_acls(zk::restricted_in(session, &places).await));
     Ok(findings)
 }
 

@@ -41,11 +41,18 @@ pub async fn drive(
     // The operation borrows the comparisons of earlier operations, and returns them at the end.
     let mut cache = connection.diff_cache.as_mut().map(std::mem::take);
     connection.session.begin(updates.progress());
+    let mut operation = job.operation;
+    if let Some(solr) = job.solr.as_ref().filter(|_| operation.may_reload()) {
+        let fault = cancel
+            .run_until_cancelled(crate::solr::chroot_fault(solr, &connection.session))
+            .await;
+        operation = operation.with_solr_fault(fault.flatten());
+    }
     let mut driver = Driver {
         connection,
         git: job.repository.map(GitThread::new),
         solr: job.solr,
-        takes_lock: job.operation.takes_lock(),
+        takes_lock: operation.takes_lock(),
         events: Vec::new(),
         answered_at: Timestamp::now(),
         trees: Vec::new(),
@@ -61,7 +68,7 @@ pub async fn drive(
         is_cleaning_up: false,
     };
 
-    let mut receipt = job.operation.run(&mut driver, &mut cache).await;
+    let mut receipt = operation.run(&mut driver, &mut cache).await;
     updates.events(std::mem::take(&mut driver.events)).await;
 
     if let Some(plans) = &mut driver.connection.diff_cache {

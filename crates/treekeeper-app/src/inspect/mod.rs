@@ -27,7 +27,7 @@ use treekeeper_sources::treefile::{
 use treekeeper_sync::operation::Scope;
 
 use super::problem::Problem;
-use crate::zk::{self, ReadMethod, Session, ZkError};
+use crate::zk::{self, ReadMethod, Session, SessionOptions, ZkError};
 
 /// A live subtree.
 pub struct Subtree {
@@ -155,16 +155,23 @@ impl Subtree {
     ///
     /// # Errors
     /// Fails if the session is lost.
-    pub async fn exposure(&self, session: &Session, secret_names: &SecretNames) -> Result<Exposure, Problem> {
+    pub async fn exposure(
+        &self,
+        session: &Session,
+        options: &SessionOptions,
+        secret_names: &SecretNames,
+    ) -> Result<Exposure, Problem> {
         let below = self.tree.walk_from(self.node()).map(|id| self.tree.path(id));
         let paths: Vec<ZnodePath> = self.path.parent().into_iter().chain(below).collect();
         let acls = zk::read_acls(session, &paths).await?;
+        let enforcement = zk::enforcement(session, options, acls.clone()).await?;
         Ok(Exposure::of(
             &self.tree,
             self.node(),
             &acls,
             secret_names,
             &self.decrypted.clone().unwrap_or_default(),
+            &enforcement,
         ))
     }
 

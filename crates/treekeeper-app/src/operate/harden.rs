@@ -15,7 +15,7 @@ use treekeeper_sync::operation::{Depth, Timestamp};
 
 use super::audit;
 use crate::problem::Problem;
-use crate::zk::{self, OwnZnode, Session, ZkError};
+use crate::zk::{self, OwnZnode, Session, SessionOptions, ZkError};
 
 /// Several passes are needed, because a process that read a parent's ACL just before a pass creates one more znode with
 /// the old ACL.
@@ -79,6 +79,21 @@ impl<'a> Hardener<'a> {
     pub async fn compare(&self) -> Result<HardeningReport, ZkError> {
         self.report(&zk::own_znodes(self.session, &self.hosts).await?)
             .await
+    }
+
+    /// Returns the report with whether the server enforces the ACLs of the covered znodes.
+    ///
+    /// # Errors
+    /// Fails if the session is lost.
+    pub async fn with_enforcement(
+        &self,
+        mut report: HardeningReport,
+        options: &SessionOptions,
+    ) -> Result<HardeningReport, ZkError> {
+        let own = zk::own_znodes(self.session, &self.hosts).await?;
+        let acls = own.into_iter().filter_map(|znode| Some((znode.path, znode.acl?)));
+        report.note(&zk::enforcement(self.session, options, acls.collect()).await?);
+        Ok(report)
     }
 
     /// Applies the ACLs in the name of `actor`, and returns the differences that are left.

@@ -99,6 +99,38 @@ pub async fn findings(solr: &Solr, session: &Session) -> Result<Vec<Finding>, Zk
     Ok(findings)
 }
 
+/// Returns why no reload would run, if the session's chroot is at or below Solr's `configs`; safe to print.
+pub async fn chroot_fault(solr: &Solr, session: &Session) -> Option<String> {
+    let chroot = session.chroot();
+    let may_be_inside = chroot.split('/').any(|name| name == "configs");
+    if !may_be_inside
+        || session
+            .children("/live_nodes")
+            .await
+            .is_ok_and(|nodes| !nodes.is_empty())
+    {
+        return None;
+    }
+
+    let mut why = String::new();
+    for url in &solr.urls {
+        match SolrNode::fetch(solr, url).await {
+            Ok(node) if node.is_below(chroot) => return None,
+            Ok(node) => {
+                why = format!("the ZooKeeper of {url} is {}", node.zookeeper);
+                break;
+            }
+            Err(error) => why = format!("it seems to be within Solr's configsets, and {error}"),
+        }
+    }
+    Some(
+        printable(&format!(
+            "[solr] cannot reload collections from the chroot {chroot}: {why}"
+        ))
+        .into_owned(),
+    )
+}
+
 /// Checks that the login may request the URL of `[health]`, since a denial would fail every commit.
 async fn health_finding(solr: &Solr) -> Option<Finding> {
     const CHECK: &str = "check `url` in [health], and the collection that it queries";

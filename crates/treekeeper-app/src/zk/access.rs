@@ -18,8 +18,8 @@ use super::acl_calls::{found_acls, read_acls};
 use super::commit::accepts;
 use super::{Session, ZkError};
 
-/// With more znodes than this, entire parts of the plan are first checked on the server.
-const ASKED_ONE_BY_ONE_MAX: usize = 200;
+/// ClickHouse Keeper mishandles denied transactions, so it is asked only about plans with more znodes than this.
+const KEEPER_UNASKED_MAX: usize = 200;
 /// Parts of a plan that are checked at once.
 const PARTS_IN_FLIGHT_MAX: usize = 4;
 /// The most denials that are shown; more would hide the first.
@@ -30,14 +30,14 @@ type Needs = HashMap<ZnodePath, i32>;
 
 /// Returns the changes of a plan that ACLs deny, sorted by path; empty if no denial is known.
 ///
-/// Many changes are checked at once, with transactions that the server evaluates but cannot apply; ACLs are read only
-/// for the remaining changes.
+/// The server is asked first, with transactions that it evaluates but cannot apply, since it may not enforce ACLs.
+/// ACLs are read only for the changes that it has not accepted.
 ///
 /// # Errors
 /// A lost session or the request deadline.
 pub async fn denied(session: &Session, plan: &Plan) -> Result<Vec<Denial>, ZkError> {
     let mut needs = needs(plan);
-    if needs.len() > ASKED_ONE_BY_ONE_MAX {
+    if !session.is_keeper() || needs.len() > KEEPER_UNASKED_MAX {
         take_allowed(session, plan, &mut needs).await?;
     }
     if needs.is_empty() {

@@ -14,6 +14,7 @@ mod cluster;
 mod commit;
 mod contenders;
 mod dial;
+mod enforcement;
 mod error;
 mod exchange;
 mod four_letters;
@@ -43,6 +44,7 @@ pub use backups::{BackupFault, list_backups, read_backup, read_index, read_store
 pub use cluster::{decrypted, decrypted_below, read_cluster, read_links};
 pub use commit::{check_on_server, commit};
 pub use contenders::{CandidateRemoval, break_candidate, contenders, lock_nodes};
+pub use enforcement::enforcement;
 pub use error::ZkError;
 pub use four_letters::addresses;
 pub use hardening::{OwnZnode, harden, is_reader, own_znodes, probe_acl};

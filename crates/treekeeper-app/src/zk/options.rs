@@ -126,6 +126,23 @@ impl SessionOptions {
         }
     }
 
+    /// Returns the options of a session without credentials or a client certificate.
+    pub(super) fn anonymous(&self) -> SessionOptions {
+        let tls = self.tls.clone().map(|files| {
+            let [authorities, ..] = files.paths;
+            TlsFiles {
+                authorities: files.authorities,
+                identity: None,
+                paths: [authorities, None, None],
+            }
+        });
+        SessionOptions {
+            credentials: None,
+            tls,
+            ..self.clone()
+        }
+    }
+
     /// Returns these options for read-only work, which accepts a server without a quorum.
     pub fn for_reading(self) -> SessionOptions {
         SessionOptions {

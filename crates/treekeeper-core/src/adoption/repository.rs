@@ -60,12 +60,17 @@ pub struct Repository {
     pub directories: BTreeSet<&'static str>,
     /// The files of all subtrees, by their paths in the repository.
     pub files: Vec<(String, SharedBytes)>,
+    /// Whether a znode gets exactly the bytes of one of the files.
+    pub has_raw_files: bool,
 }
 
 /// Returns what these subtrees add to a directory.
 pub fn repository(roots: &[AdoptedSubtree], destination: &Destination) -> Repository {
     let entries = &destination.entries;
-    let mut made = Repository::default();
+    let mut made = Repository {
+        has_raw_files: roots.iter().any(|root| root.form == Form::Mount(Layout::Files)),
+        ..Repository::default()
+    };
     // No copy may go into a directory that holds a mounted one.
     let existing: Vec<&str> = roots
         .iter()

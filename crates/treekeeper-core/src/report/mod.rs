@@ -15,7 +15,9 @@ pub mod status;
 
 use jiff::Timestamp;
 
-pub use checks::{acl_rules, capture, collections, diagnostics, exposure, files, findings, hardening, sarif};
+pub use checks::{
+    acl_rules, capture, collections, diagnostics, enforcement, exposure, files, findings, hardening, sarif,
+};
 pub use cluster::{activity, blame, history, hosts, lock, reading, snapshot, times, znode};
 pub use outcomes::{audit, check, conclusion, ending, follow_up, interventions, summary};
 pub use output::line::{Line, Word};

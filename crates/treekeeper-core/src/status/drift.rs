@@ -51,12 +51,12 @@ impl fmt::Display for UnknownDrift {
     }
 }
 
-/// Returns the first few subtrees that hold these changes.
+/// Returns the first subtrees that hold these changes: one more than a hint names.
 pub fn first_subtrees(changes: &[Change]) -> Vec<ZnodePath> {
     let mut paths: Vec<&ZnodePath> = changes.iter().map(Change::path).collect();
     paths.sort_unstable_by(|one, other| one.names().cmp(other.names()));
     paths.dedup_by(|inner, outer| inner.is_within(outer));
-    paths.into_iter().take(NAMED_MAX).cloned().collect()
+    paths.into_iter().take(NAMED_MAX + 1).cloned().collect()
 }
 
 /// The drift counts in the JSON output.

@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use treekeeper_model::pauses::{Hold, Pause};
 use treekeeper_model::remedy::LiftBlocker;
-use treekeeper_model::{NAMED_BRIEF_MAX, Revision, ZnodePath, printable, shell_word};
+use treekeeper_model::{NAMED_BRIEF_MAX, NAMED_MAX, Revision, ZnodePath, printable, shell_word};
 use treekeeper_sync::action::StepKind::{self, Act, Decide};
 use treekeeper_sync::action::{
     Action, AfterInterruption, Deployer, Override, Overrides, PauseBody, ResumeBody, RollbackBody, Step,
@@ -148,21 +148,29 @@ pub fn after_preview(rollback: &Attempt) -> Option<Step> {
     Some(rollback.accepted()?.step(Decide, "roll back to"))
 }
 
-/// Returns the steps for drift: to look, to keep it, to revert it if `repair` would be accepted, and to leave
-/// `subtrees` to an application.
+/// Returns the step that ends the drift in these subtrees by an ownership rule.
+fn leave_to_application(subtrees: &[ZnodePath]) -> Option<Step> {
+    let globs: Vec<String> = subtrees.iter().take(NAMED_MAX).map(ignore_entry).collect();
+    let more = if subtrees.len() > NAMED_MAX {
+        ", with its other znodes"
+    } else {
+        ""
+    };
+    let text = format!(
+        "if the drift is an application's state, keep it out of the files, and add `ignore = [{}]` to [ownership] in treekeeper.toml{more}",
+        printable(&globs.join(", "))
+    );
+    (!globs.is_empty()).then(|| Step::new(Decide, text))
+}
+
+/// Returns the steps for drift: to look, to keep it, to leave `subtrees` to an application, and to revert it if
+/// `repair` would be accepted.
 pub fn for_drift(subtrees: &[ZnodePath], repair: Option<SyncCommand>, is_branch_ahead: bool) -> Vec<Step> {
     let mut steps = safe_steps::drift(&[], is_branch_ahead);
+    steps.extend(leave_to_application(subtrees));
     // Drift is no reason to lift a stop, or to write failed files again.
     let repair = repair.filter(|repair| !repair.overrides.force);
     steps.extend(repair.map(|repair| repair.step(Decide, "or revert the tree to")));
-    if !subtrees.is_empty() {
-        let globs: Vec<String> = subtrees.iter().map(ignore_entry).collect();
-        let text = format!(
-            "if the drift is an application's state, add it to [ownership] in treekeeper.toml instead, as in `ignore = [{}]`",
-            printable(&globs.join(", "))
-        );
-        steps.push(Step::new(Decide, text));
-    }
     steps
 }
 
@@ -250,10 +258,6 @@ impl Situation<'_> {
                 "apply the stored stop with a sync of",
             )],
 
-            // The steps for the conflict cover its drift.
-            Is::Drifted { .. } if self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Conflict(_))) => {
-                Vec::new()
-            }
             Is::Drifted {
                 repairable, subtrees, ..
             } => self.for_drifted(repairable.as_ref(), subtrees),
@@ -619,6 +623,11 @@ impl Situation<'_> {
     }
 
     fn for_drifted(&self, repairable: Option<&Revision>, subtrees: &[ZnodePath]) -> Vec<Step> {
+        // The steps for the conflict cover its drift.
+        if self.is_blocked_by(|lift| matches!(lift, LiftBlocker::Conflict(_))) {
+            return Vec::new();
+        }
+
         // Over a failed tree, drift may be the hotfix.
         let repair = repairable
             .filter(|_| self.failed.is_none())

@@ -5,6 +5,9 @@ use std::ops::Range;
 
 use percent_encoding::percent_decode_str;
 
+/// How deeply the parser follows entities that refer to others.
+pub(super) const DEPTH_MAX: usize = 10;
+
 /// Returns the URI of each external entity, by its name.
 pub fn declared(text: &str) -> BTreeMap<&str, &str> {
     let mut all = BTreeMap::new();
@@ -18,7 +21,39 @@ pub fn declared(text: &str) -> BTreeMap<&str, &str> {
     all
 }
 
-/// Returns the position and the name of each entity reference.
+/// Returns the offset and the value of each internal entity that refers to one of the `external` ones, directly or not.
+pub fn wrappers<'a>(text: &'a str, external: &BTreeMap<&str, &str>) -> BTreeMap<&'a str, (usize, &'a str)> {
+    let mut wrappers = BTreeMap::new();
+    if external.is_empty() {
+        return wrappers;
+    }
+    let mut internal = BTreeMap::new();
+    for (at, markup) in markup(text) {
+        if let Some((name, value)) =
+            internal_declaration(markup).filter(|(name, _)| !external.contains_key(name))
+        {
+            // The declaration ends with the value and its closing quote.
+            internal
+                .entry(name)
+                .or_insert((at + markup.len() - 1 - value.len(), value));
+        }
+    }
+
+    // Each round accounts for one more level of entities within entities.
+    for _ in 0..DEPTH_MAX {
+        let wraps = |value: &str| {
+            references(value).any(|(_, name)| external.contains_key(name) || wrappers.contains_key(name))
+        };
+        wrappers = internal
+            .iter()
+            .filter(|(_, (_, value))| wraps(value))
+            .map(|(name, entity)| (*name, *entity))
+            .collect();
+    }
+    wrappers
+}
+
+/// Returns the position and the name of each entity reference, except those in declarations.
 pub fn references(text: &str) -> impl Iterator<Item = (Range<usize>, &str)> {
     markup(text).filter_map(|(at, markup)| {
         let (name, _) = markup.strip_prefix('&')?.split_once(';')?;
@@ -56,7 +91,7 @@ pub fn resolve(file: &str, reference: &str) -> Option<String> {
     Some(names.join("/"))
 }
 
-/// Splits a text before each `<` and `&` that is not in a comment or a CDATA section.
+/// Splits a text before each `<` and `&` that is not in a comment, a CDATA section or the value of an entity.
 fn markup(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let mut end = 0;
     std::iter::from_fn(move || {
@@ -66,12 +101,21 @@ fn markup(text: &str) -> impl Iterator<Item = (usize, &str)> {
             rest.find("-->")
         } else if rest.starts_with("![CDATA[") {
             rest.find("]]>")
+        } else if let Some((_, value)) = internal_declaration(&text[start..]) {
+            rest.find(['"', '\'']).map(|quote| quote + value.len() + 2)
         } else {
             rest.find(['<', '&'])
         };
         end = start + 1 + length.unwrap_or(rest.len());
         Some((start, &text[start..end]))
     })
+}
+
+/// Returns the name and the value of `<!ENTITY name "value">`.
+fn internal_declaration(markup: &str) -> Option<(&str, &str)> {
+    let rest = markup.strip_prefix("<!ENTITY")?.trim_start();
+    let (name, rest) = rest.split_at(rest.find(|it: char| it.is_whitespace() || "<\"'".contains(it))?);
+    Some((name, quoted(rest)?.0))
 }
 
 /// Parses `<!ENTITY name SYSTEM "uri">` or `<!ENTITY name PUBLIC "id" "uri">`.

@@ -17,8 +17,6 @@ const EXPANDED_BYTES_MAX: usize = 16 << 20;
 const EXPANSION_MAX: usize = 100;
 /// Entities that a document may declare; MathML has about 2,200.
 const ENTITIES_MAX: usize = 5_000;
-/// How deeply the parser follows entities that refer to others.
-const ENTITY_DEPTH_MAX: usize = 10;
 /// The element that a fragment is put into, as ClickHouse does for `from_zk`.
 const WRAPPER: &str = "treekeeper-fragment";
 
@@ -127,7 +125,7 @@ fn check_entities(text: &str) -> Result<(), SyntaxError> {
 
     // Each round accounts for one more level of entities within entities.
     let mut sizes = BTreeMap::new();
-    for _ in 0..=ENTITY_DEPTH_MAX {
+    for _ in 0..=super::entities::DEPTH_MAX {
         let mut deeper = BTreeMap::new();
         for (name, value) in &declared {
             let size: &mut usize = deeper.entry(*name).or_default();

@@ -315,10 +315,10 @@ impl Blocker {
             Blocker::Absent(_) => LiftBlocker::ConfiguredHosts,
             Blocker::History { .. } => LiftBlocker::Behind,
             Blocker::Rewritten { .. } => LiftBlocker::Rewritten,
-            Blocker::OtherRepository { .. }
-            | Blocker::OtherMeaning { .. }
-            | Blocker::OtherLock { .. }
-            | Blocker::OtherHosts { .. } => LiftBlocker::Takeover,
+            Blocker::OtherRepository { .. } => LiftBlocker::OtherRepository,
+            Blocker::OtherMeaning { .. } | Blocker::OtherLock { .. } | Blocker::OtherHosts { .. } => {
+                LiftBlocker::Takeover
+            }
             Blocker::Pinned { .. } => LiftBlocker::Pin,
             Blocker::ConfigsetInUse(it) => LiftBlocker::Configset(it.configset.clone()),
             Blocker::TooLargeForSolr(_) => LiftBlocker::SolrBuffer,

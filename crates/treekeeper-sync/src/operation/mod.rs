@@ -71,6 +71,8 @@ pub struct Operation {
     /// The only plan that may be applied.
     saved: Option<Arc<SavedPlan>>,
     checks_on_server: bool,
+    /// Why the configured Solr cannot be reloaded from this chroot; safe to print.
+    solr_fault: Option<String>,
 }
 
 /// The kind of operation.
@@ -139,6 +141,7 @@ impl Operation {
             redaction: None,
             saved: None,
             checks_on_server: false,
+            solr_fault: None,
         }
     }
 
@@ -151,6 +154,17 @@ impl Operation {
     /// Enables the server-side dry run for a plan that is only shown.
     pub fn with_server_check(mut self) -> Operation {
         self.checks_on_server = true;
+        self
+    }
+
+    /// Returns whether a write of the operation would be followed by a reload of Solr.
+    pub fn may_reload(&self) -> bool {
+        self.context.follow_ups.reloads_solr && self.is_followed_up() && !self.options.is_comparison
+    }
+
+    /// Makes the operation fail for this reason why Solr cannot be reloaded; a rollback only warns.
+    pub fn with_solr_fault(mut self, fault: Option<String>) -> Operation {
+        self.solr_fault = fault;
         self
     }
 

@@ -54,6 +54,10 @@ pub fn safe_steps(lift: &LiftBlocker, command: Command) -> Vec<Step> {
         }
         LiftBlocker::Behind => "pull, or rebase onto the deployed commit".into(),
         LiftBlocker::Takeover => "use the repository and the settings of the earlier syncs".into(),
+        LiftBlocker::OtherRepository => {
+            "use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share it"
+                .into()
+        }
         LiftBlocker::OtherCluster(root) => format!(
             "exclude it with `protect = [\"{0}/**\"]` in [delete] of the repository file; if \
              that cluster no longer exists, delete {0}{STATE_PATH} and {0}{HOSTS_PATH} manually",

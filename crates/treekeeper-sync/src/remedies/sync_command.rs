@@ -120,7 +120,7 @@ pub fn overrides_of(lift: &LiftBlocker, deployer: Deployer) -> Vec<Override> {
         | Lift::Turn
         | Lift::FailedCommit => vec![Override::Force],
         Lift::Rewritten | Lift::Behind => vec![Override::AllowRewind],
-        Lift::Takeover | Lift::Identities => vec![Override::Adopt],
+        Lift::Takeover | Lift::OtherRepository | Lift::Identities => vec![Override::Adopt],
         Lift::OutsideStages => vec![Override::OutsideStages],
         Lift::Backup => vec![Override::NoBackup],
         Lift::DeleteBudget(planned) => vec![Override::AllowDelete(*planned)],

@@ -44,8 +44,15 @@ struct Expanded {
     origins: BTreeMap<usize, (Rc<str>, usize)>,
 }
 
-/// The file of each external entity, or its URI if that is outside the configset.
-type Entities<'a> = BTreeMap<&'a str, Result<String, &'a str>>;
+/// The entities of a document that lead to other files.
+struct Entities<'a> {
+    /// The file that declares them.
+    file: &'a str,
+    /// The URI of each external entity.
+    external: BTreeMap<&'a str, &'a str>,
+    /// The offset and the value of each internal entity that refers to an external one.
+    wrappers: BTreeMap<&'a str, (usize, &'a str)>,
+}
 
 impl<'a> Loader<'a> {
     /// Returns a reader of these files.
@@ -125,12 +132,14 @@ impl<'a> Loader<'a> {
     }
 
     fn parse(&mut self, file: &str, text: &str, depth: usize) -> Result<Vec<Element>, String> {
-        let declared = entities::declared(text).into_iter();
-        let declared = declared
-            .map(|(name, uri)| (name, resolve(file, uri).ok_or(uri)))
-            .collect();
+        let external = entities::declared(text);
+        let declared = Entities {
+            file,
+            wrappers: entities::wrappers(text, &external),
+            external,
+        };
         let mut expanded = Expanded::default();
-        self.expand(file, text, &declared, &mut expanded);
+        self.expand(file, 0, text, &declared, &mut expanded);
 
         let has_includes = ["XInclude", ":include", "<!DOCTYPE"]
             .iter()
@@ -154,32 +163,61 @@ impl<'a> Loader<'a> {
         self.siblings(&mut flat.into_iter(), usize::MAX, &expanded, depth)
     }
 
-    fn expand(&mut self, file: &str, text: &str, declared: &Entities<'_>, expanded: &mut Expanded) {
+    /// Appends a text that is at the offset `start` of a file, with the entities that lead to other files.
+    fn expand(
+        &mut self,
+        file: &str,
+        start: usize,
+        text: &str,
+        declared: &Entities<'_>,
+        expanded: &mut Expanded,
+    ) {
         let mut from = entities::content_start(text);
-        if declared.is_empty() {
-            return expanded.push(file, from, &text[from..]);
+        if declared.external.is_empty() {
+            return expanded.push(file, start + from, &text[from..]);
         }
 
         for (range, name) in entities::references(text) {
-            let Some(target) = declared.get(name) else {
+            if !declared.external.contains_key(name) && !declared.wrappers.contains_key(name) {
                 continue;
-            };
-            expanded.push(file, from, text.get(from..range.start).unwrap_or_default());
-            from = range.end;
-            match target {
-                Ok(target) => {
-                    self.with_text(target, |loader, text| {
-                        loader.expand(target, text, declared, expanded);
-                        Ok(())
-                    });
-                }
-                Err(uri) => self.gap(
-                    format!("{file} has the entity {name} outside the configset"),
-                    Some(uri.as_bytes().into()),
-                ),
             }
+            expanded.push(
+                file,
+                start + from,
+                text.get(from..range.start).unwrap_or_default(),
+            );
+            from = range.end;
+            self.expand_entity(name, declared, expanded);
         }
-        expanded.push(file, from, &text[from..]);
+        expanded.push(file, start + from, &text[from..]);
+    }
+
+    fn expand_entity(&mut self, name: &str, declared: &Entities<'_>, expanded: &mut Expanded) {
+        let file = declared.file;
+        if let Some((start, value)) = declared.wrappers.get(name) {
+            // It counts as an include, so that the limits also end a cycle or an exponential expansion.
+            self.includes += 1;
+            self.bytes += value.len();
+            self.open.push(format!("&{name};"));
+            match self.check_limits(self.open.len()) {
+                Ok(()) => self.expand(file, *start, value, declared, expanded),
+                Err(why) => self.gap(format!("{file} {why}"), self.files.0.get(file).cloned()),
+            }
+            self.open.pop();
+            return;
+        }
+
+        let uri = declared.external[name];
+        let Some(target) = resolve(file, uri) else {
+            return self.gap(
+                format!("{file} has the entity {name} outside the configset"),
+                Some(uri.as_bytes().into()),
+            );
+        };
+        self.with_text(&target, |loader, text| {
+            loader.expand(&target, 0, text, declared, expanded);
+            Ok(())
+        });
     }
 
     /// Takes up to `count` elements with their descendants from a list in document order, and resolves includes.

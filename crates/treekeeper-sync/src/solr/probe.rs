@@ -47,6 +47,13 @@ const INVALID: [&str; 9] = [
     "Error loading class",
 ];
 
+/// The errors of a handler that works if its clients send another parameter.
+const NEEDS_PARAMETER: [&str; 3] = [
+    "no field name specified",
+    "Missing required parameter",
+    "Neither qf nor df are present",
+];
+
 /// Why it is unknown whether a handler works; safe to print.
 #[derive(Debug, thiserror::Error)]
 pub(super) enum Untried {
@@ -177,8 +184,13 @@ pub(super) async fn check<N: Nodes>(solr: &N, nodes: &[&N::Url], owed: &Reload, 
 
         // Only a handler that worked before the write counts against the commit.
         if answered.contains(handler) {
+            let way_on = if NEEDS_PARAMETER.iter().any(|words| response.mentions(words)) {
+                " (if its clients always send that parameter, set `check_handlers = false` in [solr])"
+            } else {
+                ""
+            };
             evidence.broken_handlers.insert(
-                format!("{handler} now responds with {status}"),
+                format!("{handler} now responds with {status}{way_on}"),
                 response.error_message(),
             );
             return;

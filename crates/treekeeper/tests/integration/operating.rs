@@ -155,7 +155,7 @@ fn the_readme_has_no_command_that_nothing_runs() {
 #[test]
 fn every_command_of_the_page_on_adoption_does_what_the_page_says() {
     let mut shell = Shell::new();
-    play_section(ADOPTING, "Export one subtree", &mut shell);
+    play_section(ADOPTING, "Add an application", &mut shell);
     play_section(ADOPTING, "Export tree files", &mut Shell::new());
 }
 

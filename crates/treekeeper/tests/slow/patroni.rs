@@ -151,6 +151,9 @@ fn the_guide_does_what_it_says() {
     shell
         .names
         .push(("localhost:5432", format!("127.0.0.1:{}", patroni.port)));
+    shell
+        .names
+        .push(("~/treekeeper", format!("{}/../..", env!("CARGO_MANIFEST_DIR"))));
     play_guide("patroni", &mut shell);
     recover_from_guide(&mut shell);
 

@@ -272,3 +272,50 @@ fn a_failed_change_waits_for_a_fix_in_its_own_configset() {
     shop.commit_and_sync().expect(0);
     assert_eq!(solr.hits("couch"), Some(1));
 }
+
+#[test]
+fn removed_default_field_fails_and_names_the_setting_that_allows_it() {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::start(&connect, "");
+    solr.open_shop(1);
+    let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
+    shop.edit("solrconfig.xml", |text| {
+        text.replace(r#"<str name="df">_text_</str>"#, "")
+    });
+    let said = shop.commit_and_sync().expect(9).stderr;
+    assert!(said.contains("`check_handlers = false`"), "{said}");
+}
+
+#[test]
+fn chroot_within_the_configsets_refuses_a_sync_and_warns_in_a_rollback() {
+    let connect = Server::shared().chroot();
+    let solr = SolrNode::start(&connect, "");
+    solr.open_shop(1);
+    let repository = Repository::new();
+    let treekeeper = Treekeeper::new(&format!("{connect}/configs"), repository.path());
+    let mount = "[[mount]]\nat = '/shop/stopwords.txt'\nfrom = 'words'\nlayout = 'files'\n";
+    fs::write(repository.path().join("treekeeper.toml"), mount).unwrap();
+    let sync = |words: &str| {
+        fs::write(repository.path().join("words"), words).unwrap();
+        repository.git(&["add", "--all"]);
+        repository.commit_index(words);
+        treekeeper.run(&["sync"])
+    };
+    sync("one").expect(0);
+    sync("two").expect(0);
+
+    treekeeper.configure(&format!("solr.url = '{}'", solr.url()));
+    let fault = "[solr] cannot reload collections from the chroot";
+    assert!(sync("three").expect(1).stderr.contains(fault));
+    assert!(
+        treekeeper
+            .run(&["rollback", "1"])
+            .expect(0)
+            .stderr
+            .contains(fault)
+    );
+    assert_eq!(
+        OtherClient::connect(&connect).get("/configs/shop/stopwords.txt"),
+        b"one"
+    );
+}

@@ -6,6 +6,7 @@ use treekeeper_core::adoption::AdoptedSubtree;
 use treekeeper_model::code::Code;
 use treekeeper_model::{DesiredTree, Mount, OnDrift, Ownership, ZnodePath, phrase, printable, shell_word};
 use treekeeper_sources::layer::Rules;
+use treekeeper_sync::operation::Depth;
 
 use crate::authoring::repository_file::RepositoryFile;
 use crate::authoring::validate::TreeFiles;
@@ -14,6 +15,7 @@ use crate::engine::Decrypters;
 use crate::git::{ReadLimits, SETTINGS_FILE};
 use crate::problem::Problem;
 use crate::settings::Settings;
+use crate::zk::{self, Session};
 
 /// A repository in a working tree, as it was before the command.
 pub struct ExistingRepository {
@@ -32,19 +34,30 @@ pub struct ExistingRepository {
 }
 
 impl ExistingRepository {
-    /// Reads the repository that `directory` belongs to; `None` if there is none.
+    /// Reads the repository that `directory` belongs to; `None` if there is none. Without `git.path`, its layers are
+    /// those of the cluster's last sync.
     ///
     /// # Errors
     /// Fails if the files cannot be read, or are invalid.
-    pub fn find(settings: &Settings, directory: &Path) -> Result<Option<ExistingRepository>, Problem> {
+    pub async fn find(
+        settings: &Settings,
+        session: &Session,
+        directory: &Path,
+    ) -> Result<Option<ExistingRepository>, Problem> {
         let Ok(absolute) = directory.canonicalize() else {
             return Ok(None);
         };
-        let layers = layers_at(settings, &absolute);
-        let Some(last) = layers
-            .last()
-            .filter(|_| layers.iter().any(|layer| has_tree(layer)))
-        else {
+        let mut paths = vec![settings.meaning().path];
+        if paths == ["."] {
+            let cluster = zk::read_cluster(session, Depth::Permitted).await?;
+            let recorded = cluster.state.state().and_then(|state| state.meaning.as_ref());
+            paths.splice(..0, recorded.map(|meaning| meaning.path.clone()));
+        }
+        let mut candidates = paths.iter().map(|path| layers_at(path, &absolute));
+        let layers = candidates
+            .find(|layers| layers.iter().any(|layer| has_tree(layer)))
+            .unwrap_or_default();
+        let Some(last) = layers.last() else {
             return Ok(None);
         };
 
@@ -77,11 +90,23 @@ impl ExistingRepository {
         Ok(Some(repository))
     }
 
-    /// Refuses a subtree that overlaps a managed root, unless `[ownership]` leaves it out.
+    /// Refuses a subtree that overlaps a managed root or an ignored subtree, unless `[ownership]` lists exactly it.
     ///
     /// # Errors
     /// Fails if the files already manage the subtree or a part of it.
     pub fn check_unmanaged(&self, path: &ZnodePath) -> Result<(), Problem> {
+        // The operator can delete an entry for exactly this path afterwards, but not a wider one.
+        let cursor = self.ownership.at(path);
+        if let Some(rule) = cursor
+            .rule()
+            .filter(|rule| cursor.is_ignored() && &*rule.written != path.as_str())
+        {
+            let message = format!(
+                "cannot adopt {}: {rule}; nothing was written",
+                printable(path.as_str())
+            );
+            return Err(Problem::refused(message).with_hint("narrow that rule first"));
+        }
         let Some(desired) = &self.desired else {
             return Ok(());
         };

@@ -5,10 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use schemars::JsonSchema;
 use serde::Serialize;
 use strum::IntoStaticStr;
-use treekeeper_model::acl::{ADMIN, Acl, CREATE, DELETE, READ, WRITE};
+use treekeeper_model::acl::{ADMIN, ALL, Acl, CREATE, DELETE, READ, WRITE};
 use treekeeper_model::backup::is_part_without_data;
 use treekeeper_model::secrets::{SecretNames, has_secrets};
 use treekeeper_model::{LiveTree, NodeId, SecretPaths, ZnodePath, counted, printable};
+
+use super::enforcement::Enforcement;
 
 /// The znodes that the server refuses to delete, regardless of their ACLs.
 const PERMANENT: [&str; 3] = ["/zookeeper", "/zookeeper/config", "/zookeeper/quota"];
@@ -26,6 +28,10 @@ pub struct Exposure {
     pub secrets: Vec<String>,
     /// The znodes whose data, children or ACL could not be read. An open znode below one is still reachable by its path.
     pub unreadable: Vec<String>,
+    /// Whether the server enforces ACLs; null if that was not checked. If it does not, every znode is open.
+    pub acls_enforced: Option<bool>,
+    #[serde(skip)]
+    warning: Option<String>,
 }
 
 /// A znode that anyone may change, together with the descendants that are open in the same way.
@@ -58,8 +64,12 @@ impl Exposure {
         acls: &BTreeMap<ZnodePath, Acl>,
         secret_names: &SecretNames,
         decrypted: &SecretPaths,
+        enforcement: &Enforcement,
     ) -> Exposure {
-        let anyone = |path: &ZnodePath| acls.get(path).map_or(0, Acl::anonymous_permissions);
+        let anyone = |path: &ZnodePath| match enforcement {
+            Enforcement::NotEnforced(_) => ALL,
+            _ => acls.get(path).map_or(0, Acl::anonymous_permissions),
+        };
         let nodes: Vec<(NodeId, ZnodePath)> = tree.walk_from(start).map(|id| (id, tree.path(id))).collect();
 
         // Collect the znodes that an anonymous client cannot delete. Deleting needs the permission on the
@@ -74,6 +84,8 @@ impl Exposure {
 
         let mut found = Exposure {
             znodes: nodes.len(),
+            acls_enforced: enforcement.known(),
+            warning: enforcement.warning(),
             ..Exposure::default()
         };
         // This maps each open znode to the index of its row in `found.open`.
@@ -139,6 +151,10 @@ impl Exposure {
         });
         let changeable: usize = self.open.iter().map(|open| open.below + 1).sum();
         [
+            self.warning
+                .iter()
+                .map(|warning| format!("Warning: {warning}.\n\n"))
+                .collect(),
             section("Anyone can change these znodes:", &open.collect::<Vec<_>>()),
             section("Anyone can read the secrets in these znodes:", &self.secrets),
             section(

@@ -8,6 +8,8 @@ use treekeeper_model::acl::{ADMIN, Acl, CREATE, DELETE, Identity, READ, letters}
 use treekeeper_model::hardening::{Hardening, HardeningArea};
 use treekeeper_model::{NAMED_MAX, ZnodePath, counted, listed, printable};
 
+use super::enforcement::Enforcement;
+
 /// The hardening of one cluster; safe to print.
 #[derive(Debug, Serialize, JsonSchema)]
 pub struct HardeningReport {
@@ -24,6 +26,8 @@ pub struct HardeningReport {
     pub changed: Option<usize>,
     /// Remaining risks, such as in the ACL of `/`, which is never changed.
     pub advice: Vec<String>,
+    /// Whether the server enforces ACLs; null if that was not checked.
+    pub acls_enforced: Option<bool>,
 }
 
 /// A group of znodes with the same ACL. Syncers have every permission.
@@ -100,7 +104,14 @@ impl HardeningReport {
             differing,
             changed: None,
             advice: Vec::new(),
+            acls_enforced: None,
         }
+    }
+
+    /// Adds whether the ACLs have any effect.
+    pub fn note(&mut self, enforcement: &Enforcement) {
+        self.acls_enforced = enforcement.known();
+        self.advice.extend(enforcement.warning());
     }
 
     /// Returns whether every znode exists and has its ACL.
@@ -194,6 +205,9 @@ impl HardeningReport {
                     "Not hardened: {} changed, {differing} left.",
                     counted(changed, "znode")
                 )
+            }
+            _ if self.acls_enforced == Some(false) => {
+                "Not hardened: the ACLs are set, but not enforced.".to_owned()
             }
             None | Some(0) => "The cluster is hardened.".to_owned(),
             Some(changed) => format!("Hardened: {} created or changed.", counted(changed, "znode")),

@@ -4,6 +4,7 @@ pub mod acl_rules;
 pub mod capture;
 pub mod collections;
 pub mod diagnostics;
+pub mod enforcement;
 pub mod exposure;
 pub mod files;
 pub mod findings;

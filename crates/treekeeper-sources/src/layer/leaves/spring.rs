@@ -73,9 +73,17 @@ impl Key<'_> {
             .iter()
             .filter_map(|early| uniform.strip_prefix(early))
             .any(|rest| rest.is_empty() || rest.starts_with(['.', '[']));
+        let is_read_by_bootstrap = ["spring.profiles.active", "spring.profiles.include"]
+            .iter()
+            .any(|key| uniform.starts_with(key));
+        let exception = if is_read_by_bootstrap {
+            ", except in bootstrap mode"
+        } else {
+            ""
+        };
         is_early.then(|| {
             self.warning(
-                format!("Spring ignores {name} in ZooKeeper"),
+                format!("Spring ignores {name} in ZooKeeper{exception}"),
                 "set it in the application's own file or environment",
             )
         })

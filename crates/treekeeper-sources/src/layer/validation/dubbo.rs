@@ -2,7 +2,7 @@
 
 use serde_json::Value;
 use treekeeper_model::dubbo::{KINDS, RuleKind, is_center, is_interface};
-use treekeeper_model::{DesiredTree, NodeId, ZnodePath};
+use treekeeper_model::{DesiredTree, NodeId, ZnodePath, printable};
 
 use crate::document::{Document, Format, yaml};
 
@@ -66,6 +66,13 @@ pub(super) fn fault(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Optio
         Some(misnamed(kind))
     } else if values.len() > 1 && !kind.has_several_documents {
         Some("has several documents, so Dubbo ignores it: keep one".to_owned())
+    } else if !kind.has_several_documents && has_empty_document(&document.text) {
+        Some("has a `---` that adds an empty document, so Dubbo ignores it: remove that line".to_owned())
+    } else if kind.suffix == "configurators" && is_for_no_one(subject, first) {
+        Some(format!(
+            "is named after an application, but applies to no service of it: set `scope: application` and `key: {}`",
+            printable(subject)
+        ))
     } else if document.text.contains("!!org.")
         && yaml::read(&document.text).is_ok_and(|yaml| yaml.first_tagged.is_some())
     {
@@ -76,6 +83,23 @@ pub(super) fn fault(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Optio
             .any(is_empty)
             .then(|| format!("is empty; {EMPTY_ADVICE}"))
     }
+}
+
+/// Returns whether a text with at most one value has several documents, which SnakeYAML's `load` refuses.
+fn has_empty_document(text: &str) -> bool {
+    text.contains("---") && yaml::read(text).is_ok_and(|yaml| yaml.graph.documents.len() > 1)
+}
+
+/// Returns whether the configurators that only `application` reads name another application, or take its name for
+/// that of a service.
+fn is_for_no_one(application: &str, rule: &Value) -> bool {
+    let Some(key) = rule["key"]
+        .as_str()
+        .filter(|key| *key != "*" && !application.contains(':'))
+    else {
+        return false;
+    };
+    (rule["scope"] == "application") != (key == application)
 }
 
 fn misnamed(

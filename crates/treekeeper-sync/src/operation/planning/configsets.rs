@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 use std::mem::take;
 
+use treekeeper_model::code::Code;
 use treekeeper_model::{Allowed, Intent, LiveTree, ZnodePath, printable};
 
 use crate::gate::Blocker;
@@ -10,7 +11,7 @@ use crate::operation::evaluate::Deployment;
 use crate::operation::progress::Progress;
 use crate::operation::read::Reading;
 use crate::operation::run::{End, Run};
-use crate::operation::{Operation, Receipt};
+use crate::operation::{Failure, Receipt};
 use crate::plan::{Change, Orphan, OrphanReason, Plan};
 use crate::solr::{
     BrokenConfigset, ChangedConfigsets, CheckRules, IndexQuery, Indexes, PlanEffect, abridged, layout,
@@ -42,6 +43,17 @@ pub async fn check(
     run.receipt.schema_findings.clear();
     if operation.options.is_comparison {
         return Ok(SolrCheck::default());
+    }
+
+    if let Some(fault) = &operation.solr_fault {
+        if !goes_back(reading) {
+            let failure = Failure::new(fault.clone()).with_code(Code::CONFIGURATION).with_hint(
+            "use Solr's own chroot in `zookeeper` and mount the files below /configs, or remove [solr]",
+        );
+            return Err(End::Failed(failure));
+        }
+        run.receipt
+            .warn_once(format!("{fault}; reload the collections yourself"));
     }
 
     // Each further round has taken a configset out of the plan.
@@ -78,7 +90,7 @@ pub async fn check(
     run.receipt.note_once(effect.unused_note());
 
     let mut indexes = None;
-    if reloads_automatically(operation)
+    if operation.may_reload()
         && let Some(mut query) = index_query(&effect)
     {
         // A daemon that polls the same commit again may reuse Solr's recent answer.
@@ -90,8 +102,8 @@ pub async fn check(
     Ok(SolrCheck::new(effect, indexes.as_ref(), &mut run.receipt))
 }
 
-fn reloads_automatically(operation: &Operation) -> bool {
-    operation.context.follow_ups.reloads_solr && operation.is_followed_up()
+fn goes_back(reading: &Reading<'_>) -> bool {
+    reading.policy.intent == Intent::Rollback || reading.operation.restored().is_some()
 }
 
 fn check_rules<'a>(
@@ -110,8 +122,8 @@ fn check_rules<'a>(
     CheckRules {
         generation: reading.cluster.state.state().map_or(0, |state| state.generation),
         removable: &reading.policy.overrides.remove_configset,
-        automatic: reloads_automatically(reading.operation),
-        goes_back: reading.policy.intent == Intent::Rollback || reading.operation.restored().is_some(),
+        automatic: reading.operation.may_reload(),
+        goes_back: goes_back(reading),
         // The same commit, read with the same settings, only reverts drift.
         is_repair: deployment.is_some_and(|it| {
             it.cluster.current().as_ref() == Some(&it.target.revision) && !it.versions.is_other_meaning()

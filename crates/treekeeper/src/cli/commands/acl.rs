@@ -67,14 +67,17 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
 
     let report = if apply {
         block_on(on_writing_session(&connection, async |session| {
-            Hardener::new(session, hardening, lock)
-                .await?
-                .apply(&actor())
-                .await
+            let hardener = Hardener::new(session, hardening, lock).await?;
+            Ok(hardener
+                .with_enforcement(hardener.apply(&actor()).await?, &connection)
+                .await?)
         }))?
     } else {
         block_on(on_session(&connection, async |session| {
-            Ok(Hardener::new(session, hardening, lock).await?.compare().await?)
+            let hardener = Hardener::new(session, hardening, lock).await?;
+            Ok(hardener
+                .with_enforcement(hardener.compare().await?, &connection)
+                .await?)
         }))?
     };
 
@@ -111,9 +114,12 @@ fn harden(global: &Global, apply: bool) -> Result<Exit, Problem> {
 fn audit(global: &Global, path: &str) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let path = live_path(path)?;
-    let exposure = block_on(on_session(&settings.connection()?, async |session| {
+    let connection = settings.connection()?;
+    let exposure = block_on(on_session(&connection, async |session| {
         let subtree = Subtree::read(session, &path).await?;
-        subtree.exposure(session, settings.secret_names()).await
+        subtree
+            .exposure(session, &connection, settings.secret_names())
+            .await
     }))?;
     if global.json {
         reply::print_ok(&exposure)?;

@@ -1,16 +1,15 @@
 //! Servers as they are set up in the field: what treekeeper cannot work with is named, and the rest works.
 
 use std::fs::File;
-use std::io;
 use std::net::{Shutdown, TcpListener, TcpStream};
-use std::thread;
 use std::time::{Duration, SystemTime};
+use std::{io, thread};
 
 use insta::assert_snapshot;
 use treekeeper_testkit::launcher::ZooKeeper;
 use treekeeper_testkit::waiting;
 use treekeeper_testkit::wire::GET_CHILDREN;
-use treekeeper_zookeeper::{Error, Identity};
+use treekeeper_zookeeper::{Acl, Error, Identity, Permissions};
 
 use crate::support::commands::machine::{host, machine};
 use crate::support::fixture::Fixture;
@@ -27,6 +26,13 @@ fn fixture_on(zookeeper: &ZooKeeper) -> Fixture {
     let fixture = Fixture::builder().on(&zookeeper.address()).build();
     fixture.commit("first", &[("a.zk", GOOD)]);
     fixture
+}
+
+/// Creates a znode whose ACL admits only these addresses.
+fn create_for_addresses(fixture: &Fixture, path: &str, addresses: &str) {
+    fixture.session().create(path, b"");
+    let acl = [Acl::new(Permissions::ALL, "ip", addresses)];
+    wait(fixture.session().client().set_acl(path, &acl, -1)).unwrap();
 }
 
 /// Returns the error and the hint of a command that fails.
@@ -54,6 +60,48 @@ fn local_sessions_without_upgrading_are_named() {
         .run(&["agent", "--once"])
         .expect(1);
     assert!(agent.stderr.contains("local sessions"), "{}", agent.stderr);
+}
+
+#[test]
+fn server_that_skips_acls_is_reported_and_takes_a_sync_in_batches() {
+    let zookeeper = ZooKeeper::start_with(&["skipACL=yes".to_owned()], &[]);
+    let fixture = Fixture::builder().on(&zookeeper.address()).build();
+    let login = fixture.treekeeper.file("login", "ops:a-long-word");
+    let hardening = format!(
+        "[auth]\ndigest = {{ file = {login:?} }}\n[acl.principals]\nhosts = 'ip:192.0.2.1'\n[acl.hardening]\nagents = ['hosts']\n"
+    );
+    create_for_addresses(&fixture, "/configs", "192.0.2.1");
+    let mount = "[[mount]]\nat = '/configs'\nfrom = 'c'\nlayout = 'files'\n";
+    let words = "word\n".repeat(80_000);
+    fixture.commit(
+        "large",
+        &[
+            ("treekeeper.toml", mount),
+            ("c/1", &words),
+            ("c/2", &words),
+            ("c/3", &words),
+        ],
+    );
+    assert!(fixture.said(&["sync"]).contains("transactions"));
+
+    let said = |command: &str, status| fixture.both(&fixture.run(command).expect(status));
+    assert!(said("doctor", 0).contains("ACLs are not enforced"));
+    assert!(said("acl audit /configs", 2).contains("4 open to changes"));
+    fixture.configure(&hardening);
+    assert!(said("acl harden --apply", 0).contains("Not hardened: the ACLs are set, but not enforced."));
+    assert!(said("doctor", 1).contains("ACLs are not enforced"));
+}
+
+#[test]
+fn ip_entry_that_admits_this_machine_is_no_evidence_of_skipped_acls() {
+    let zookeeper = ZooKeeper::start_with(&[], &[]);
+    let fixture = fixture_on(&zookeeper);
+    create_for_addresses(&fixture, "/a", "127.0.0.0/8");
+    let said = fixture.run("acl audit /a").stdout;
+    assert!(
+        said.contains("was not checked") && !said.contains("not enforced"),
+        "{said}"
+    );
 }
 
 #[test]

@@ -64,6 +64,22 @@ fn entity_files_are_part_of_the_schema() {
 }
 
 #[test]
+fn entity_that_names_an_entity_file_is_part_of_the_schema() {
+    let schema = |value: &str| {
+        format!(
+            "<!DOCTYPE schema [<!ENTITY file SYSTEM 'b.xml'><!ENTITY inner \"<!-- x -->&file;\">
+            <!ENTITY chosen '{value}'>]><schema version='1.6'>{TYPES}&chosen;</schema>"
+        )
+    };
+    let with = |kind: &str| files("", &[("schema.xml", &schema("&inner;")), ("b.xml", &price(kind))]);
+    assert_eq!(blocks(None, with), [true]);
+
+    let looping = schema("&chosen;&chosen;&file;");
+    let looping = files("", &[("schema.xml", &looping), ("b.xml", &price("pint"))]);
+    assert!(messages(&with("pint"), &looping).contains("schema.xml is"));
+}
+
+#[test]
 fn the_schema_that_a_collection_names_decides() {
     let nested = format!(
         "<!-- <a> --><schema version='1.6'>{TYPES}{}</schema>",

@@ -1,6 +1,6 @@
 //! The commands that `init` suggests.
 
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use treekeeper_app::authoring::init::Target;
 use treekeeper_app::git::top_of_clone;
@@ -12,21 +12,36 @@ use crate::cli::global::Global;
 /// Writes commands for the cluster and the directory of this run.
 pub(super) struct Commands<'a> {
     global: &'a Global,
-    pub directory: &'a Path,
+    /// The directory that the operator has named.
+    directory: &'a Path,
+    target: &'a Target,
 }
 
 impl<'a> Commands<'a> {
-    pub fn new(global: &'a Global, directory: &'a Path) -> Commands<'a> {
-        Commands { global, directory }
+    pub fn new(global: &'a Global, directory: &'a Path, target: &'a Target) -> Commands<'a> {
+        Commands {
+            global,
+            directory,
+            target,
+        }
+    }
+
+    /// Returns the directory of the repository file, relative to the working directory if it is within that.
+    pub fn files_directory(&self) -> &Path {
+        let directory = &self.target.directory;
+        let here = Path::new(".")
+            .canonicalize()
+            .ok()
+            .filter(|_| self.target.existing.is_some());
+        match here.and_then(|here| directory.strip_prefix(here).ok()) {
+            Some(below) if below.as_os_str().is_empty() => Path::new("."),
+            below => below.unwrap_or(directory),
+        }
     }
 
     /// Returns the commands up to the first sync, with the options that no configuration supplies.
-    pub fn to_first_sync(
-        &self,
-        settings: &Settings,
-        target: &Target,
-        added: Option<&ZnodePath>,
-    ) -> Vec<String> {
+    pub fn to_first_sync(&self, settings: &Settings, added: Option<&ZnodePath>) -> Vec<String> {
+        let target = self.target;
         let absolute = target
             .directory
             .canonicalize()
@@ -44,19 +59,17 @@ impl<'a> Commands<'a> {
             sync.push_str(&format!(" --url {}", word(top)));
         }
 
-        // `--path` is needed if the directory's place in the clone differs from the configured `git.path`.
-        let below = absolute.strip_prefix(top).unwrap_or(Path::new(""));
-        let has_layers = target
+        let layers = target
             .existing
             .as_ref()
-            .is_some_and(|existing| existing.layers.len() > 1);
-        if has_layers || Path::new(".").join(below) == Path::new(".").join(settings.meaning().path) {
-            sync += &self.path_options();
-        } else {
-            sync += &format!(
-                " --path {}",
-                word(if top == absolute { Path::new(".") } else { below })
-            );
+            .map_or(std::slice::from_ref(&absolute), |existing| &existing.layers);
+        let below = |layer: &PathBuf| match layer.strip_prefix(top) {
+            Ok(below) if !below.as_os_str().is_empty() => below.to_string_lossy().into_owned(),
+            _ => ".".to_owned(),
+        };
+        let layers: Vec<String> = layers.iter().map(below).collect();
+        if layers.join(":") != settings.meaning().path || !self.global.path.is_empty() {
+            sync += &path_options(&layers);
         }
 
         let subject = format!("Adopt {}", added.map_or("the cluster", ZnodePath::as_str));
@@ -73,7 +86,7 @@ impl<'a> Commands<'a> {
         let add = format!(
             "{}{} --add {}",
             self.command("init"),
-            self.path_options(),
+            path_options(&self.global.path),
             word(Path::new(path))
         );
         if self.directory == Path::new(".") {
@@ -98,10 +111,9 @@ impl<'a> Commands<'a> {
             self.command("export"),
             word(Path::new(path))
         );
-        if self.directory == Path::new(".") {
-            export
-        } else {
-            format!("(cd {} && {export})", word(self.directory))
+        match self.files_directory() {
+            directory if directory == Path::new(".") => export,
+            directory => format!("(cd {} && {export})", word(directory)),
         }
     }
 
@@ -128,13 +140,13 @@ impl<'a> Commands<'a> {
         );
         command
     }
+}
 
-    fn path_options(&self) -> String {
-        let layers = self.global.path.iter();
-        layers
-            .map(|layer| format!(" --path {}", word(Path::new(layer))))
-            .collect()
-    }
+fn path_options(layers: &[String]) -> String {
+    layers
+        .iter()
+        .map(|layer| format!(" --path {}", word(Path::new(layer))))
+        .collect()
 }
 
 /// Returns the name of the configured repository for `git push`; `None` if it is the clone itself.

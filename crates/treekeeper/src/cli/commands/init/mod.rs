@@ -62,31 +62,34 @@ pub struct InitArgs {
 pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
     let settings = global.settings()?;
     let connection = settings.connection()?;
-    let mut rules = settings.rules();
     let added = options.add.as_deref().map(added_path).transpose()?;
-    let existing = match &added {
-        Some(_) => ExistingRepository::find(&settings, &options.directory)?,
-        None => None,
-    };
-    match (&existing, &added) {
-        (Some(existing), Some(path)) => {
-            existing.check_unmanaged(path)?;
-            rules.ownership = existing.ownership.clone();
-        }
-        _ => init::check_is_new(&options.directory)?,
+    if added.is_none() {
+        init::check_is_new(&options.directory)?;
     }
 
-    let mut found = block_on(on_session(&connection, async |session| {
+    let (existing, mut found) = block_on(on_session(&connection, async |session| {
+        let mut rules = settings.rules();
+        let mut existing = None;
+        if let Some(path) = &added {
+            existing = ExistingRepository::find(&settings, session, &options.directory).await?;
+            match &existing {
+                Some(existing) => {
+                    existing.check_unmanaged(path)?;
+                    rules.ownership = existing.ownership.clone();
+                }
+                None => init::check_is_new(&options.directory)?,
+            }
+        }
         let inspect =
             async |updates| init::inspect(session, &connection, &rules, added.as_ref(), &updates).await;
-        shown(global.quiet, &mut |_| {}, inspect).await
+        Ok((existing, shown(global.quiet, &mut |_| {}, inspect).await?))
     }))?;
     if added.is_none() {
         choose(global, options, &mut found)?;
     }
 
     let target = Arc::new(Target::new(&options.directory, existing));
-    let commands = Commands::new(global, &options.directory);
+    let commands = Commands::new(global, &options.directory, &target);
     let has_files = found.roots.iter().any(|root| !root.files.is_empty());
     let mut next = Vec::new();
     let mut warnings = Vec::new();
@@ -96,7 +99,7 @@ pub fn run(global: &Global, options: &InitArgs) -> Result<Exit, Problem> {
         let repository = repository(&found.roots, &target.destination);
         places.clone_from(&repository.places);
         warnings.extend(write(global, Arc::clone(&target), repository, &found.roots)?);
-        next = commands.to_first_sync(&settings, &target, added.as_ref());
+        next = commands.to_first_sync(&settings, added.as_ref());
     } else if !global.quiet {
         say::say("Nothing was adopted, and no file was written.");
     }

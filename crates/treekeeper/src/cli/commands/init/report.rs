@@ -129,7 +129,7 @@ impl InitReply {
         let has_solr = roots.iter().any(|root| root.system == System::Solr);
 
         InitReply {
-            directory: commands.directory.to_string_lossy().into_owned(),
+            directory: commands.files_directory().to_string_lossy().into_owned(),
             // `places` has the file or directory of each subtree, or an empty string if it has no files.
             roots: roots
                 .iter()

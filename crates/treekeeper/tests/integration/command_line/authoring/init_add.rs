@@ -229,6 +229,24 @@ fn last_layer_gets_the_new_files() {
 }
 
 #[test]
+fn layers_of_the_last_sync_apply_without_the_option() {
+    let fixture = Fixture::new();
+    fixture.commit("layers", &[("base/a.zk", "/a\n"), ("prod/b.zk", "/b\n")]);
+    fixture.said(&["sync", "--path", "base", "--path", "prod"]);
+    fill(&fixture, &[("/db/host", "a"), ("/db/password", "SECRET")]);
+    let said = add(&fixture, "/db").expect(0).stdout;
+    assert!(
+        said.contains("(cd prod && treekeeper export") && said.contains("--path base --path prod\n"),
+        "{said}"
+    );
+    assert!(
+        changed_files(&fixture)
+            .lines()
+            .all(|line| line.starts_with("A  prod/"))
+    );
+}
+
+#[test]
 fn mounted_directory_gets_a_file_if_that_defines_the_same_znodes() {
     for (options, is_member) in [
         ("", true),

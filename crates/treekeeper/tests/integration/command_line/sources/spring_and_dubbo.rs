@@ -161,6 +161,74 @@ fn dubbo_gets_the_schemas_of_the_example_and_keeps_its_metadata() {
 }
 
 #[test]
+fn rules_that_dubbo_drops_are_reported() {
+    let mut shell = adopted(&[("/dubbo/config/dubbo/web.condition-router", RULE)]);
+    let mut is_reported = |name: &str, text: &str| {
+        let write =
+            format!("git clean -fq && git checkout -q . && echo '{text}' >dubbo/config/dubbo/web.{name}");
+        let (said, _) = shell.run(&format!("{write} && treekeeper validate"));
+        said.contains("error[") || said.contains("warning[")
+    };
+    let configurators = "{configVersion: v3.0, scope: application, key: web, \
+        configs: [{side: consumer, match: {}, parameters: {timeout: 1, loadbalance: random}}]}";
+    let tags = "{configVersion: v3.0, tags: [{name: a, match: [{key: b, value: {exact: c}}]}]}";
+    for (name, working, mistakes) in [
+        (
+            "configurators",
+            configurators,
+            &[
+                ("scope: application,", ""),
+                ("scope: application", "scope: service"),
+                ("key: web", "key: shop"),
+                ("side: consumer,", ""),
+                ("side: consumer", "side: client"),
+                ("side: consumer", "side: consumer, type: weight"),
+                ("random", "null"),
+                ("v3.0", "v2.7"),
+                ("]}", "]}\n---"),
+            ][..],
+        ),
+        (
+            "tag-router",
+            tags,
+            &[
+                ("configVersion: v3.0,", ""),
+                ("v3.0", "v3.1"),
+                ("match", "matches"),
+                ("{exact: c}", "c"),
+            ],
+        ),
+        (
+            "condition-router",
+            "---\n{configVersion: v3.0, priority: 1, conditions: [a = b => c = d]}",
+            &[
+                ("v3.0", "v3.3"),
+                ("v3.0", "v3.1"),
+                ("priority: 1", "priority: high"),
+            ],
+        ),
+        (
+            "affinity-router",
+            "{configVersion: v3.1, affinityAware: {key: zone, ratio: 20}}",
+            &[("v3.1", "v3.0"), ("configVersion: v3.1,", ""), ("20", "200")],
+        ),
+        (
+            "MESHAPPRULE",
+            "{kind: VirtualService, metadata: {name: a}, spec: {}}\n---",
+            &[("metadata: {name: a},", "")],
+        ),
+    ] {
+        assert!(!is_reported(name, working), "{working}");
+        for (right, wrong) in mistakes {
+            assert!(
+                is_reported(name, &working.replace(right, wrong)),
+                "{name}: {right} -> {wrong}"
+            );
+        }
+    }
+}
+
+#[test]
 fn an_empty_group_comes_and_goes() {
     let mut shell = adopted(&[
         ("/dubbo/config/dubbo", ""),

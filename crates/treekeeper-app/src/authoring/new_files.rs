@@ -17,6 +17,7 @@ impl NewFiles {
         self.created.extend(first.map(Path::to_owned));
     }
 
+    /// Keeps the files, because the command has succeeded.
     pub fn keep(mut self) {
         self.created.clear();
     }

@@ -18,8 +18,8 @@ use super::acl_calls::{found_acls, read_acls};
 use super::commit::accepts;
 use super::{Session, ZkError};
 
-/// ClickHouse Keeper mishandles denied transactions, so it is asked only about plans with more znodes than this.
-const KEEPER_UNASKED_MAX: usize = 200;
+/// Up to this many ACLs cost less to read than the plan costs to send to the server.
+const READ_FIRST_MAX: usize = 200;
 /// Parts of a plan that are checked at once.
 const PARTS_IN_FLIGHT_MAX: usize = 4;
 /// The most denials that are shown; more would hide the first.
@@ -30,16 +30,26 @@ type Needs = HashMap<ZnodePath, i32>;
 
 /// Returns the changes of a plan that ACLs deny, sorted by path; empty if no denial is known.
 ///
-/// The server is asked first, with transactions that it evaluates but cannot apply, since it may not enforce ACLs.
-/// ACLs are read only for the changes that it has not accepted.
+/// The server may not enforce ACLs, so it is asked before anything is denied, with transactions that it evaluates but
+/// cannot apply. ACLs judge only the changes that it has not accepted.
 ///
 /// # Errors
 /// A lost session or the request deadline.
 pub async fn denied(session: &Session, plan: &Plan) -> Result<Vec<Denial>, ZkError> {
     let mut needs = needs(plan);
-    if !session.is_keeper() || needs.len() > KEEPER_UNASKED_MAX {
-        take_allowed(session, plan, &mut needs).await?;
+    if needs.len() <= READ_FIRST_MAX {
+        // The server's answer can only remove denials. Some releases of ClickHouse Keeper mishandle a denied transaction.
+        let denied = denied_by_acls(session, &needs).await?;
+        if denied.is_empty() || session.is_keeper() {
+            return Ok(denied);
+        }
     }
+    take_allowed(session, plan, &mut needs).await?;
+    denied_by_acls(session, &needs).await
+}
+
+/// Returns the permissions among `needs` that the ACLs deny to this session.
+async fn denied_by_acls(session: &Session, needs: &Needs) -> Result<Vec<Denial>, ZkError> {
     if needs.is_empty() {
         return Ok(Vec::new());
     }

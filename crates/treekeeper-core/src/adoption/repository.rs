@@ -4,13 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Write;
 use std::path::Path;
 
-use treekeeper_model::dubbo::RuleKind;
 use treekeeper_model::{Layout, Mount, Separator, SharedBytes, ZnodePath, file_path, printable};
 
 use super::System;
 use super::file_names::{file_name, is_plain_name, unique};
 use super::root::{AdoptedSubtree, Form};
-use super::settings::Additions;
+use super::settings::{Additions, schema_file};
 use super::unknown::is_configuration_name;
 
 /// The git attributes that keep the bytes of a file as they are.
@@ -210,10 +209,6 @@ fn context_file(root: &AdoptedSubtree, directories: &BTreeMap<ZnodePath, Mount>)
     let has_same_keys = mount.separator == Separator::Slash || root.is_flat;
     (fits_directory(root) && has_same_keys && !mount.ignores(&name))
         .then(|| file_path::below(&mount.from, &name))
-}
-
-pub(super) fn schema_file(kind: &RuleKind) -> String {
-    format!("dubbo/schemas/{}.json", kind.suffix)
 }
 
 fn directory(root: &AdoptedSubtree) -> Option<&'static str> {

@@ -2,11 +2,11 @@
 
 use std::fmt::Write;
 
+use treekeeper_model::dubbo::RuleKind;
 use treekeeper_model::{Layout, ZnodePath, json_object, printable};
 
 use super::System;
 use super::existing::allows_directory_files;
-use super::repository::schema_file;
 use super::root::{AdoptedSubtree, sequence_glob};
 
 /// The start of a new repository file.
@@ -93,6 +93,11 @@ pub fn mount_section(at: &ZnodePath, from: &str, layout: Layout) -> String {
 /// Returns the item of `ignore` that leaves a znode to an application, with its successors if it is sequential.
 pub fn ignore_entry(path: &ZnodePath) -> String {
     quoted(sequence_glob(path).as_ref().unwrap_or(path).as_str())
+}
+
+/// Returns the file of the schema for a kind of Dubbo's rules.
+pub(super) fn schema_file(kind: &RuleKind) -> String {
+    format!("dubbo/schemas/{}.json", kind.suffix)
 }
 
 /// Returns a TOML string. JSON's escapes are valid TOML, and no path has a control character.

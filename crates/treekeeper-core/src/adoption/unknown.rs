@@ -11,8 +11,8 @@ const REWRITES_MIN: i32 = 50;
 const SHARE: usize = 4;
 
 /// The names that applications give to their configuration, in lowercase.
-const CONFIGURATION_NAMES: &str = "conf config configs configuration configurations *.d fragments includes settings \
-    substitutions props properties rules *-config *_config *.conf *.config *.properties";
+const CONFIGURATION_NAMES: &str = "conf config configs configuration configurations *.d fragments includes \
+    settings substitutions props properties rules *-config *_config *.conf *.config *.properties";
 
 /// Returns whether a znode's name suggests that it holds configuration.
 pub(super) fn is_configuration_name(name: &str) -> bool {

@@ -157,7 +157,8 @@ fn leave_to_application(subtrees: &[ZnodePath]) -> Option<Step> {
         ""
     };
     let text = format!(
-        "if the drift is an application's state, keep it out of the files, and add `ignore = [{}]` to [ownership] in treekeeper.toml{more}",
+        "if the drift is an application's state, keep it out of the files, and add `ignore = [{}]` to \
+         [ownership] in treekeeper.toml{more}",
         printable(&globs.join(", "))
     );
     (!globs.is_empty()).then(|| Step::new(Decide, text))

@@ -376,11 +376,11 @@ fn keys_go_to_their_layer() {
     both: 1
     == prod/flat.yaml
     both: 6
+    "": data
     a:
       b:
         - c: 7
     "port/below": x
-    skipped /m: no edit of the keys in base/flat.yaml, prod/flat.yaml changes this znode alone
     "#);
 }
 

@@ -22,6 +22,8 @@ mod global;
 mod grant;
 mod help;
 mod hints;
+mod init_commands;
+mod init_report;
 #[cfg_attr(not(feature = "agent"), expect(dead_code, reason = "the demo uses all of it"))]
 mod interrupt;
 mod letters;

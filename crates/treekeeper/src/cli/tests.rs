@@ -15,7 +15,7 @@ use treekeeper_core::report::{audit, capture, files, findings, interventions, lo
 use treekeeper_sync::access::NewToken;
 use treekeeper_sync::plan::json::Changes;
 
-use super::commands::{dev_server, export, get, init, ls, man, resolve, serve, tree};
+use super::commands::{dev_server, export, get, ls, man, resolve, serve, tree};
 use super::reply;
 
 type Shape = fn(&mut SchemaGenerator) -> Schema;
@@ -87,7 +87,7 @@ fn shapes() -> Vec<(&'static str, Shape)> {
         ("fmt", Reply::<files::FormatReport>::json_schema),
         ("get", Reply::<Either<WithProperties<get::GetTarget>, Property>>::json_schema),
         ("host", Reply::<interventions::HostChange>::json_schema),
-        ("init", Reply::<init::InitReply>::json_schema),
+        ("init", Reply::<super::init_report::InitReply>::json_schema),
         ("intervention", Reply::<Either<interventions::InterventionReport, Messages>>::json_schema),
         ("invalid", Reply::<reply::Invalid>::json_schema),
         ("lock-break", Reply::<lock::BreakReport>::json_schema),

@@ -166,7 +166,7 @@ impl ExistingRepository {
     /// Checks that the files on disk are valid, and have gained no znodes but those of `roots`.
     pub(super) fn check_extended(&self, roots: &[ZnodePath]) -> Result<(), Problem> {
         let hint = "adjust the mount or rule that covers the new files, or write them elsewhere with \
-            `treekeeper export --mount`";
+            `treekeeper export --layout files --mount PATH DIRECTORY`";
         let extended = self.evaluate()?.map_err(|(code, error)| {
             Problem::error(format!(
                 "the new files would be invalid: {error}; nothing was written"

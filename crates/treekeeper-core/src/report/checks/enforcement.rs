@@ -39,7 +39,8 @@ impl fmt::Display for Enforcement {
             Enforcement::Enforced => formatter.write_str("ACLs are enforced"),
             Enforcement::NotEnforced(path) => write!(
                 formatter,
-                "ACLs are not enforced, as with `skipACL=yes`: an anonymous client can list {}, which its ACL denies",
+                "ACLs are not enforced, as with `skipACL=yes`: an anonymous client can list {}, which \
+                 its ACL denies",
                 printable(path.as_str())
             ),
             Enforcement::NothingToTry => formatter

@@ -108,7 +108,7 @@ fn what_has_no_single_meaning_is_refused_with_its_place() {
         of("text\n"),
         of("a: [1\n"),
         of("a: 1\n \tb: 2\n"),
-        of("\"\": 1\n"),
+        of("\"\": {a: 1}\n"),
         of("..: 1\n"),
         of("a: [1]\n'a[0]': 2\n"),
         of("a: {\"\": {b: 1}}\n"),

@@ -70,7 +70,8 @@ pub(super) fn fault(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Optio
         Some("has a `---` that adds an empty document, so Dubbo ignores it: remove that line".to_owned())
     } else if kind.suffix == "configurators" && is_for_no_one(subject, first) {
         Some(format!(
-            "is named after an application, but applies to no service of it: set `scope: application` and `key: {}`",
+            "is named after an application, but applies to no service of it: set \
+             `scope: application` and `key: {}`",
             printable(subject)
         ))
     } else if document.text.contains("!!org.")

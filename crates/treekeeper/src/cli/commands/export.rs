@@ -174,8 +174,9 @@ fn warn_of_state(state: &[Skipped]) {
     }
     if !state.is_empty() {
         say::hint(
-            "a sync can revert an application's writes: remove its znodes from the files and list them in `ignore` of \
-             [ownership], or adopt only the configuration with `treekeeper init --add PATH`",
+            "a sync can revert an application's writes: remove its znodes from the files and list them \
+             in `ignore` of [ownership], or adopt only the configuration with \
+             `treekeeper init --add PATH`",
         );
     }
 }

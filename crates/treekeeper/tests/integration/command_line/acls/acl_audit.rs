@@ -44,6 +44,8 @@ fn open_znodes_exposed_secrets_and_blind_spots_are_reported() {
             .stdout
     };
     assert_snapshot!(audit(&[], 2), @"
+    Warning: the enforcement of ACLs was not checked: the ACLs admit this machine without credentials.
+
     Anyone can change these znodes:
       /: write, create-children, set-acl
       /open and 2 below it: write, delete, create-children, set-acl

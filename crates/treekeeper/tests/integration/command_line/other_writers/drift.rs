@@ -54,10 +54,11 @@ fn a_diff_shows_what_others_changed_and_when() {
     - /z/extra  (written WHEN)
     Plan: 1 to create, 1 to change, 1 to delete (1 transaction, N bytes).
     ");
-    assert_snapshot!(fixture.words(&output.stderr), @"
+    assert_snapshot!(fixture.words(&output.stderr), @r#"
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
+    hint: if the drift is an application's state, keep it out of the files, and add `ignore = ["/a", "/z/extra"]` to [ownership] in treekeeper.toml
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
-    ");
+    "#);
     let (_, stat) = fixture.session().try_get("/a").expect("/a is there");
     assert!(
         output.stdout.contains(&format!("zxid 0x{:x})", stat.mzxid)),
@@ -210,6 +211,7 @@ fn an_equal_version_is_not_compared_and_says_so() {
     note: 2 znodes would be backed up first, because the data is not in git
     note: the cluster is already at <first short>, so these changes are drift, which a plain sync leaves
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
+    hint: if the drift is an application's state, keep it out of the files, and add `ignore = ["/a", "/z/extra"]` to [ownership] in treekeeper.toml
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     fixture.configure("repair = true\n");

@@ -7,7 +7,7 @@ use treekeeper_app::settings::Settings;
 use treekeeper_core::adoption::{AdoptedSubtree, Form, Secret, SkipKind, Skipped, System};
 use treekeeper_model::{counted, printable};
 
-use super::commands::Commands;
+use super::init_commands::Commands;
 
 /// A new repository.
 #[derive(Serialize, JsonSchema)]

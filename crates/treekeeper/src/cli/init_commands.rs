@@ -18,6 +18,7 @@ pub(super) struct Commands<'a> {
 }
 
 impl<'a> Commands<'a> {
+    /// Returns the commands for a run that has named `directory`, and writes to `target`.
     pub fn new(global: &'a Global, directory: &'a Path, target: &'a Target) -> Commands<'a> {
         Commands {
             global,

@@ -1,10 +1,5 @@
 //! `init`: creates a repository from a live cluster, or adds a subtree to one.
 
-mod commands;
-mod report;
-
-pub(crate) use report::InitReply;
-
 use std::io::{IsTerminal, stdin};
 use std::path::PathBuf;
 use std::sync::Arc;
@@ -24,8 +19,9 @@ use treekeeper_core::znode_path::znode_path;
 use treekeeper_model::{NAMED_MAX, RESERVED_ROOTS, ZnodePath, counted, listed, printable};
 use treekeeper_sync::solr::is_essential;
 
-use self::commands::Commands;
 use crate::cli::global::Global;
+use crate::cli::init_commands::Commands;
+use crate::cli::init_report::InitReply;
 use crate::cli::progress_line::shown;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;
@@ -160,7 +156,8 @@ fn adoption_warnings(settings: &Settings, target: &Target, found: &mut ClusterSc
         Some(existing) => warnings.extend(existing.warnings(&found.roots)),
         // `/treekeeper` holds treekeeper's own state.
         None if found.tops.iter().any(|name| name == "treekeeper") => warnings.push(
-            "treekeeper has been used on this cluster; if another repository manages it, the first sync needs --adopt"
+            "treekeeper has been used on this cluster; if another repository manages it, the first \
+             sync needs --adopt"
                 .to_owned(),
         ),
         None => {}

@@ -38,6 +38,8 @@ pub struct PlanEffect {
     untestable: Vec<Probe>,
     /// The handlers whose definitions change, each with its configset.
     changed_handlers: BTreeSet<(ZnodePath, String)>,
+    /// The handlers that the plan adds, each with its configset.
+    added_handlers: BTreeSet<(ZnodePath, String)>,
     pub large_files: Vec<LargeFile>,
     /// The names of the configsets that no collection uses.
     unused: Vec<String>,
@@ -261,6 +263,7 @@ impl PlanEffect {
                 untestable,
                 removed,
                 changed,
+                added,
             } = tests;
             // `None` cancels the test of a handler in an older owed reload.
             owed.handlers
@@ -270,6 +273,11 @@ impl PlanEffect {
                     .iter()
                     .map(|handler| (schema.configset.clone(), handler.clone())),
             );
+
+            let added = added
+                .iter()
+                .map(|handler| (schema.configset.clone(), handler.clone()));
+            self.added_handlers.extend(added);
 
             // Collections with the same files share their handlers, so the healthiest one stands for all.
             let tested = users
@@ -332,6 +340,11 @@ impl PlanEffect {
                 .untestable
                 .iter()
                 .chain(&baseline.skipped)
+                .chain(baseline.absent.iter().filter(|probe| {
+                    !self
+                        .added_handlers
+                        .contains(&(configset.clone(), probe.handler.clone()))
+                }))
                 .filter(|probe| names.contains(&probe.collection));
             let mut untried: BTreeMap<_, BTreeSet<_>> = BTreeMap::new();
             for probe in own.filter(|probe| {
@@ -372,11 +385,19 @@ impl PlanEffect {
                 .iter()
                 .filter(|core| names.iter().any(|name| core.starts_with(name)));
             owed.failed_before = own.cloned().collect();
+            // An absent handler is expected to appear only if the commit adds it. Solr 10 never serves a default
+            // handler as `/select`.
+            let is_added = |probe: &&Probe| {
+                self.added_handlers
+                    .contains(&(owed.configset.clone(), probe.handler.clone()))
+            };
+            let added: Vec<&Probe> = baseline.absent.iter().filter(is_added).collect();
             // After the reload, an untried handler cannot fail the commit, whereas a handler that has
             // answered must answer again.
             for probe in baseline
                 .untried
                 .iter()
+                .chain(added)
                 .filter(|probe| names.contains(&probe.collection))
             {
                 owed.untried_handlers

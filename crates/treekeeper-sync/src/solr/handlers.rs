@@ -55,14 +55,20 @@ pub(super) struct HandlerTests {
     pub removed: BTreeSet<String>,
     /// The handlers that are new, or have another definition.
     pub changed: BTreeSet<String>,
+    /// The handlers that are new.
+    pub added: BTreeSet<String>,
 }
 
 impl HandlerTests {
     /// Sorts the handlers of two versions. The query is sent to both, so it must suit both.
     pub fn of(old: &SolrConfig<'_>, new: &SolrConfig<'_>) -> HandlerTests {
-        let mut before = testability(old);
+        let mut before = testability(old, &BTreeSet::new());
+        let kept = before.keys().cloned().collect();
         let mut tests = HandlerTests::default();
-        for (path, (is_testable, handler)) in testability(new) {
+        for (path, (is_testable, handler)) in testability(new, &kept) {
+            if !before.contains_key(&path) {
+                tests.added.insert(path.clone());
+            }
             if before
                 .get(&path)
                 .is_none_or(|(_, old)| !handler.means_the_same_as(old))
@@ -109,8 +115,11 @@ fn by_name<'a>(config: &SolrConfig<'a>) -> BTreeMap<&'a str, &'a Element> {
 }
 
 /// Returns whether a query can test each handler, apart from those for updates and administration; `None` for an
-/// unknown class.
-fn testability<'a>(config: &SolrConfig<'a>) -> BTreeMap<String, (Option<bool>, &'a Element)> {
+/// unknown class. A handler at one of the `kept` paths counts whatever its class.
+fn testability<'a>(
+    config: &SolrConfig<'a>,
+    kept: &BTreeSet<String>,
+) -> BTreeMap<String, (Option<bool>, &'a Element)> {
     let mut building = config.parameters();
     building
         .retain(|it| it.is_invariant && DICTIONARY_PARAMETERS.contains(&it.name) && it.value.text != "false");
@@ -136,7 +145,11 @@ fn testability<'a>(config: &SolrConfig<'a>) -> BTreeMap<String, (Option<bool>, &
         match handler.class() {
             "SearchHandler" => all.insert(path.to_owned(), (Some(is_cheap), handler)),
             "PingRequestHandler" => all.insert(format!("{path}{PING}"), (Some(is_cheap), handler)),
-            _ if IMPLICIT_HANDLERS.contains(&path) || path.starts_with("/update") => continue,
+            _ if !kept.contains(path)
+                && (IMPLICIT_HANDLERS.contains(&path) || path.starts_with("/update")) =>
+            {
+                continue;
+            }
             _ => all.insert(path.to_owned(), ((!is_cheap).then_some(false), handler)),
         };
     }

@@ -77,6 +77,8 @@ pub struct Baseline {
     pub answered: Vec<Probe>,
     /// The handlers of which it is unknown whether they work.
     pub untried: Vec<Probe>,
+    /// The handlers that Solr does not have.
+    pub absent: Vec<Probe>,
     /// The handlers that are not tried after the reload.
     pub skipped: Vec<Probe>,
     /// Why other handlers will not be checked; safe to print.
@@ -111,8 +113,7 @@ pub async fn baseline(solr: &impl Nodes, probes: Vec<Probe>) -> Baseline {
     {
         match response {
             Ok(response) if response.status() == 200 => baseline.answered.push(probe),
-            // The handler is new.
-            Ok(response) if response.status() == 404 => baseline.untried.push(probe),
+            Ok(response) if response.status() == 404 => baseline.absent.push(probe),
             // The handler needs more parameters, or is broken already.
             Ok(_) => baseline.skipped.push(probe),
             Err(why) => {

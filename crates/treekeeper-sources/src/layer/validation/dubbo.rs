@@ -68,7 +68,7 @@ pub(super) fn fault(DesiredTree { tree, .. }: &DesiredTree, id: NodeId) -> Optio
         Some("has several documents, so Dubbo ignores it: keep one".to_owned())
     } else if !kind.has_several_documents && has_empty_document(&document.text) {
         Some("has a `---` that adds an empty document, so Dubbo ignores it: remove that line".to_owned())
-    } else if kind.suffix == "configurators" && is_for_no_one(subject, first) {
+    } else if kind.suffix == "configurators" && !is_empty(first) && is_for_no_one(subject, first) {
         Some(format!(
             "is named after an application, but applies to no service of it: set \
              `scope: application` and `key: {}`",

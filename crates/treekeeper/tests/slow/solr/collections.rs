@@ -112,6 +112,111 @@ fn the_script_passes_a_good_change_and_names_the_cause_of_a_bad_one() {
     }
 }
 
+/// Returns the example with a collection for each of these configurations, as its base commit.
+fn with_configurations(bodies: &[&str]) -> Fixture {
+    let fixture = with_example(Fixture::new());
+    let root = fixture.repository.path();
+    let mut settings = fs::read_to_string(root.join("treekeeper.toml")).unwrap();
+    let shop = |file: &str| fs::read_to_string(root.join("configsets/shop").join(file)).unwrap();
+    let schema = shop("schema.xml").replace("</schema>", "<field name='edition' type='plong'/></schema>");
+    for (number, body) in bodies.iter().enumerate() {
+        let name = format!("shape{number}");
+        let config = format!(
+            "<config><luceneMatchVersion>9.7</luceneMatchVersion><updateHandler><updateLog/></updateHandler>\
+             <schemaFactory class='ClassicIndexSchemaFactory'/>{body}</config>"
+        );
+        let directory = root.join("configsets").join(&name);
+        fs::create_dir(&directory).unwrap();
+        for (file, text) in [
+            ("solrconfig.xml", &*config),
+            ("schema.xml", &schema),
+            ("stopwords.txt", "a"),
+        ] {
+            fs::write(directory.join(file), text).unwrap();
+        }
+        let documents = r#"[{"id": "1", "name": "sofa", "edition": 1, "_version_": 1712345678901234567}]"#;
+        fs::write(root.join(format!("documents/{name}.json")), documents).unwrap();
+        settings += &format!("[[collection]]\nname = '{name}'\nconfigset = '{name}'\n");
+    }
+    fs::write(root.join("treekeeper.toml"), settings).unwrap();
+    fixture.commit_work_tree("The base");
+    fixture
+}
+
+/// Replaces a text in the configurations of `with_configurations`, and commits that.
+fn edit_configurations(fixture: &Fixture, from: &str, to: &str) {
+    for entry in fs::read_dir(fixture.repository.path().join("configsets")).unwrap() {
+        let file = entry.unwrap().path().join("solrconfig.xml");
+        fs::write(&file, fs::read_to_string(&file).unwrap().replace(from, to)).unwrap();
+    }
+    fixture.commit_work_tree("A change");
+}
+
+fn select(list: &str, parameters: &[(&str, &str)]) -> String {
+    let parameter = |(name, value): &(&str, &str)| format!("<str name='{name}'>{value}</str>");
+    let parameters: String = parameters.iter().map(parameter).collect();
+    format!(
+        "<requestHandler name='/select' class='solr.SearchHandler'>\
+         <lst name='{list}'>{parameters}</lst></requestHandler>"
+    )
+}
+
+#[test]
+fn script_passes_a_harmless_change_of_unusual_configsets() {
+    let chain = |processor: &str| {
+        format!(
+            "{}<updateRequestProcessorChain default='true'>{processor}\
+             <processor class='solr.RunUpdateProcessorFactory'/></updateRequestProcessorChain>",
+            select("defaults", &[("df", "name")])
+        )
+    };
+    let fixture = with_configurations(&[
+        &select("defaults", &[("defType", "edismax"), ("qf", "name")]),
+        &select(
+            "defaults",
+            &[("df", "name"), ("group", "true"), ("group.field", "id")],
+        ),
+        &select("invariants", &[("df", "name"), ("wt", "xml")]),
+        &select("invariants", &[("df", "name"), ("fq", "price:7")]),
+        &select("defaults", &[]),
+        "<requestHandler name='search' class='solr.SearchHandler' default='true'/>",
+        &chain(
+            "<processor class='solr.DocBasedVersionConstraintsProcessorFactory'>\
+             <str name='versionField'>edition</str></processor>",
+        ),
+        &chain("<processor class='solr.IgnoreCommitOptimizeUpdateProcessorFactory'/>"),
+    ]);
+    let queries = "shape0 1 sofa\nshape1 1 sofa\nshape2 1 sofa\nshape3 0 sofa\nshape4 1 name:sofa\n";
+    fs::write(fixture.repository.path().join("queries.txt"), queries).unwrap();
+    edit_configurations(
+        &fixture,
+        "</config>",
+        "<query><maxBooleanClauses>512</maxBooleanClauses></query></config>",
+    );
+    try_change(&fixture, SOLR_10, 0, "Nothing else has failed.");
+}
+
+#[test]
+fn script_fails_a_misspelled_lazy_class() {
+    for (path, class, code, words) in [
+        ("/terms", "SearchHandler", 9, "/terms now responds with 500"),
+        (
+            "/analysis/field",
+            "FieldAnalysisRequestHandler",
+            1,
+            "Error loading class",
+        ),
+    ] {
+        let lazy = format!(
+            "<requestHandler name='{path}' startup='lazy' class='solr.{class}'>\
+            <lst name='defaults'><str name='df'>name</str></lst></requestHandler>"
+        );
+        let fixture = with_configurations(&[&(select("defaults", &[("df", "name")]) + &lazy)]);
+        edit_configurations(&fixture, "'lazy' class='solr.", "'lazy' class='solr.Mis");
+        try_change(&fixture, SOLR_10, code, words);
+    }
+}
+
 #[test]
 fn the_script_passes_a_repair_and_a_retirement_but_no_failing_handler() {
     let fixture = example();

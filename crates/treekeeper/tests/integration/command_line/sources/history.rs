@@ -230,14 +230,14 @@ fn another_repository() {
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>, this one has <other short>)
-    hint: use the repository and the settings of the earlier syncs
+    hint: use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share it
     hint: or deploy <other short>, which takes over the cluster: `treekeeper sync --revision <other short> --adopt --url OTHER`
     ");
     assert_snapshot!(said(&["sync", "--force", "--allow-rewind"], 3), @"
     INFO VCS Version: <other>
     INFO ZK Version: <first>
     refused[TK1004]: this tree was deployed from another repository (root commit <first short>, this one has <other short>)
-    hint: use the repository and the settings of the earlier syncs
+    hint: use the repository of the earlier syncs; docs/deploy/teams.md shows how several teams share it
     hint: or deploy <other short>, which overrides ALL STOP, unconverged hosts and a failure of the commit, undoes the deployed commits that it lacks and takes over the cluster: `treekeeper sync --revision <other short> --force --allow-rewind --adopt --url OTHER`
     ");
     assert_snapshot!(said(&["sync", "--adopt"], 0), @r#"

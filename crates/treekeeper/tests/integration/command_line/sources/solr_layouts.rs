@@ -34,9 +34,9 @@ fn conf_directories_and_directory_files_need_their_keys_and_can_be_captured() {
         ("solr/shop/core.properties", ""),
     ];
     assert_snapshot!(deploy(&fixture, MOUNT, &files), @r#"
+    warning: /configs/shop/conf/solrconfig.xml is not at the top of its configset, so Solr does not read it: mount the directory that holds it, or set `subdirectory = "conf"` in the mount of all configsets
     warning: treekeeper.toml:3: solr/shop/conf/zknode.data holds the data of its directory's znode, but would become a znode; set `directory_files = true` in the [[mount]]
     warning: treekeeper.toml:3: solr/shop/conf/lang/.gitkeep is a git or desktop metadata file, and would become a znode; set `directory_files = true` in the [[mount]] to create only the directory, or `ignore = [".gitkeep"]`
-    warning: /configs/shop/conf/solrconfig.xml is not at the top of its configset, so Solr does not read it: mount the directory that holds it, or set `subdirectory = "conf"` in the mount of all configsets
     "#);
     assert!(
         fixture

@@ -70,7 +70,7 @@ fn an_entry_lifts_nothing_else() {
             DELETE.to_owned(),
             "of /jobs2",
         ),
-        (root("jobs2", 30), PRUNE.to_owned(), "TK1007"),
+        (root("jobs2", 0), PRUNE.to_owned(), "of /jobs2"),
         (
             root("jobs", 10),
             format!("delete.protect = ['/jobs/n20']\n{DELETE}"),

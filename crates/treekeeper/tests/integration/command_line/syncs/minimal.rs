@@ -316,6 +316,7 @@ fn drift_stays_until_it_is_repaired() {
     note: 2 znodes would be backed up first, because the data is not in git
     note: the cluster is already at <first short>, so these changes are drift, which a plain sync leaves
     hint: to keep the live values, capture them in a clone and commit: `treekeeper capture`
+    hint: if the drift is an application's state, keep it out of the files, and add `ignore = ["/a"]` to [ownership] in treekeeper.toml
     hint: or revert the tree to <first short>, which overwrites all drift (with a backup): `treekeeper sync --revision <first short> --repair`
     "#);
     assert_snapshot!(fixture.said(&["sync", "--repair"]), @r#"

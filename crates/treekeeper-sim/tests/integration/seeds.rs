@@ -181,7 +181,7 @@ fn a_superseded_sync_reports_what_it_overwrote_without_a_backup() {
 #[test]
 fn seeds_that_have_found_a_fault_hold_every_invariant() {
     for seed in [
-        2_266, 3_230, 3_281, 3_684, 4_591, 6_552, 11_816, 14_948, 15_769, 19_307, 20_036,
+        2_266, 3_230, 3_281, 3_684, 4_591, 6_552, 7_177, 11_816, 14_948, 15_769, 19_307, 20_036,
     ] {
         let played = treekeeper_sim::run(seed, &Options::default());
         assert_eq!(played.err().map(|violation| violation.to_string()), None);

@@ -58,7 +58,12 @@ impl TakeoverLosses {
         };
         // List examples for the message. A plan deletes leaves first, so reversing it lists parents first.
         let (_, sets, deletes) = plan.parts();
-        let removed = sets.iter().filter(is_taken_over).flat_map(removed_properties);
+        // A mounted file is compared by its bytes, so the keys that it loses are not counted.
+        let removed = sets
+            .iter()
+            .filter(is_taken_over)
+            .flat_map(removed_properties)
+            .take(found.properties);
         let deleted = deletes.iter().rev().filter(is_taken_over);
         let deleted = deleted.map(|change| escaped(change.path().as_str()));
         found.listed = removed.chain(deleted).take(LISTED_MAX).collect();
@@ -72,7 +77,7 @@ impl TakeoverLosses {
 
     /// Returns a line for each listed loss, and the number of further losses.
     pub fn details(&self) -> Vec<String> {
-        let more = self.znodes + self.properties - self.listed.len();
+        let more = (self.znodes + self.properties).saturating_sub(self.listed.len());
         let more = (more > 0).then(|| format!("and {more} more"));
         self.listed.iter().cloned().chain(more).collect()
     }

@@ -64,7 +64,8 @@ fn the_start_of_a_dead_daemon_names_the_commit_that_it_deploys() {
 #[test]
 fn an_unreadable_election_is_unknown() {
     let fixture = with_dead_daemon();
-    let closed = [Acl::new(Permissions::ADMIN, "world", "anyone")];
+    // ClickHouse Keeper 24.12 would drop an entry for `world:anyone`, and leave the znode open.
+    let closed = [Acl::new(Permissions::ALL, "digest", "other:aGFzaA==")];
     other_client::wait(
         fixture
             .session()

@@ -15,7 +15,7 @@ use super::unknown::is_configuration_name;
 /// The git attributes that keep the bytes of a file as they are.
 pub const ATTRIBUTES: &str = "-text -filter -ident -working-tree-encoding";
 
-/// What a directory already holds.
+/// The existing files and mounts of the directory that `init` writes to.
 #[derive(Clone, Debug, Default)]
 pub struct Destination {
     /// The files and submodules that git has there.

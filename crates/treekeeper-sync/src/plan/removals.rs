@@ -5,7 +5,7 @@ use treekeeper_model::{DesiredTree, ZnodePath};
 use super::budget::{DeleteBudget, Loss, OverBudget, loss_of, violations};
 use super::{Orphan, Plan};
 
-/// What a plan removes, by root and by path.
+/// The znodes and properties that a plan removes, counted by root and by path.
 #[derive(Clone, Debug)]
 pub struct Removals {
     losses: Vec<Loss>,

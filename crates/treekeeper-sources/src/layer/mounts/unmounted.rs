@@ -7,7 +7,7 @@ use treekeeper_model::{Layout, Mount, NAMED_DETAILED_MAX, listed, printable};
 
 use super::directory::apparent_stem;
 
-/// What the mounts at and above a file do with it.
+/// The treatment of a file by the mounts at and above it.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 enum Coverage {
     Outside,

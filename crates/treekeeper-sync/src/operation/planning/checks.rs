@@ -15,7 +15,7 @@ use crate::operation::read::Reading;
 use crate::operation::read::unusable::reserved_for_hosts;
 use crate::operation::run::{End, Run};
 use crate::operation::types::denial;
-use crate::operation::{Event, Failure, Goal, Mode, Receipt};
+use crate::operation::{Event, Failure, Mode, Receipt};
 use crate::plan::{self, Change, OrphanReason, OverBudget, Plan, Secrets, TakeoverLosses};
 
 /// Checks the plan of a sync, and adds its warnings to the receipt.
@@ -168,28 +168,37 @@ pub fn protected(plan: &Plan) -> Vec<Blocker> {
 }
 
 /// Returns the blockers for deletions that are not protected but need an explicit grant.
-pub fn losses(reading: &Reading<'_>, plan: &Plan, over: Vec<OverBudget>) -> Vec<Blocker> {
+pub fn losses(
+    reading: &Reading<'_>,
+    deployment: Option<Deployment<'_>>,
+    plan: &Plan,
+    over: Vec<OverBudget>,
+) -> Vec<Blocker> {
     let granted = reading.policy.overrides.allow_delete;
 
-    let unmanaged =
-        not_taken_over(reading, plan).filter(|unmanaged| unmanaged.allowance() > granted.unwrap_or(0));
+    let unmanaged = deployment
+        .and_then(|deployment| deployment.not_taken_over(plan))
+        .filter(|unmanaged| unmanaged.allowance() > granted.unwrap_or(0));
     let over = over.into_iter().map(Blocker::TooManyDeletes);
     over.chain(unmanaged.map(Blocker::NotTakenOver)).collect()
 }
 
-/// Returns the plan's deletions in top-level znodes that no sync has managed so far.
-fn not_taken_over(reading: &Reading<'_>, plan: &Plan) -> Option<TakeoverLosses> {
-    if !matches!(reading.operation.goal, Goal::Sync) || plan.losses.is_empty() {
-        return None;
-    }
-    let state = reading.cluster.state.state();
-    let managed = state.iter().flat_map(|state| state.roots.union(&state.orphans));
-    let taken_over = reading.policy.overrides.take_over.iter();
-    let taken_over = taken_over.filter_map(|root| root.prefixes().next_back());
-    TakeoverLosses::of(plan, &managed.map(String::as_str).chain(taken_over).collect())
-}
-
 impl Deployment<'_> {
+    /// Returns the plan's deletions in top-level znodes and mounts that treekeeper does not manage yet.
+    fn not_taken_over(&self, plan: &Plan) -> Option<TakeoverLosses> {
+        if plan.losses.is_empty() {
+            return None;
+        }
+        let state = self.cluster.state.state();
+        let roots = state.iter().flat_map(|state| state.roots.iter());
+        let orphans = state.iter().flat_map(|state| &state.orphans);
+        let orphans = orphans.filter(|orphan| !self.is_returning_file(orphan));
+        let managed = roots.chain(orphans).map(String::as_str);
+
+        let taken_over = self.policy.overrides.take_over.iter();
+        let taken_over = taken_over.filter_map(|root| root.prefixes().next_back());
+        TakeoverLosses::of(plan, &managed.chain(taken_over).collect())
+    }
     /// Warns of rules that check nothing, of the data of written znodes, and of ignored definitions.
     fn warn_of_content(&self, plan: &Plan, run: &mut Run<'_>) {
         let desired = self.desired;

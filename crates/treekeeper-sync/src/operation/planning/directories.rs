@@ -72,6 +72,12 @@ impl Deployment<'_> {
         removed
     }
 
+    /// Returns whether the commit defines an orphan in a directory again. Its znodes may be another application's.
+    pub fn is_returning_file(&self, orphan: &str) -> bool {
+        let parent = ZnodePath::root().join(orphan).parent();
+        self.desired.defines(orphan) && parent.is_some_and(|parent| self.desired.is_directory(&parent))
+    }
+
     /// Warns of each removed file whose znodes are unknown, because this machine cannot decrypt it.
     pub fn warn_of_undecrypted_files(&self, receipt: &mut Receipt) {
         let Some(deployed) = self.deployed_tree() else {

@@ -98,14 +98,15 @@ pub async fn plan(
 
     // Collect every blocker, so that the operator sees all of them at once.
     let mut blockers = checks::protected(&plan);
-    let over = match subject.deployment(reading) {
+    let deployment = subject.deployment(reading);
+    let over = match deployment {
         Some(deployment) => deployment.over_budget(&plan, &mut run.receipt),
         None => plan.over_budget(
             &operation.context.delete_budget,
             reading.policy.overrides.allow_delete,
         ),
     };
-    blockers.extend(checks::losses(reading, &plan, over));
+    blockers.extend(checks::losses(reading, deployment, &plan, over));
     blockers.extend(draft.blockers);
     blockers.extend(progress.backup_blocker());
     if operation.options.mode == Mode::Plan {

@@ -165,6 +165,34 @@ fn removed_file_deletes_only_the_znodes_that_it_defined() {
 }
 
 #[test]
+fn restored_file_does_not_take_over_another_clients_znodes() {
+    let fixture = synced(&[SHOP, FAX]);
+    fixture.session().create("/config/fax/kafka", b"not in git");
+    push(&fixture, "", &[SHOP]);
+    fixture.run("sync").expect(0);
+
+    push(&fixture, "", &[SHOP, FAX]);
+    for command in ["sync", "rollback 1"] {
+        let output = said(&fixture, command, 3);
+        assert!(output.contains("/config/fax/kafka"), "{output}");
+        assert!(output.contains("add the znodes to keep to git"), "{output}");
+        assert_eq!(znodes(&fixture), "fax fax/kafka shop shop/port");
+    }
+
+    // Ignoring the znode keeps it.
+    push(
+        &fixture,
+        "[ownership]\nignore = ['/config/fax/kafka']\n",
+        &[SHOP, FAX],
+    );
+    fixture.run("sync").expect(0);
+    assert_eq!(
+        znodes(&fixture),
+        "fax fax/db fax/db/host fax/kafka fax/port shop shop/port"
+    );
+}
+
+#[test]
 fn removed_file_conflicts_with_another_clients_write() {
     let fixture = Fixture::new();
     let settings = format!("on_drift = 'never-overwrite'\n{MOUNT}");

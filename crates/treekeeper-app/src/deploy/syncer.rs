@@ -52,6 +52,7 @@ impl Syncer {
             operation,
             repository,
             solr: self.solr.clone(),
+            cluster: None,
         }
     }
 

@@ -113,7 +113,7 @@ impl Shell for Offline<'_> {
         needs_server("prepare nodes")
     }
 
-    fn acquire_lock(&mut self, _: Duration, _: Option<LockStyle>) -> Pending<'_, LockAnswer> {
+    fn acquire_lock(&mut self, _: Duration, _: Option<LockStyle>, _: Scope) -> Pending<'_, LockAnswer> {
         needs_server("take the lock")
     }
 

@@ -3,15 +3,15 @@
 //! The driver makes no decisions: it performs a request or reports its failure. The caller may cancel between two
 //! requests.
 
+mod reads;
 mod requests;
 
-use std::collections::BTreeSet;
 use std::sync::{Arc, OnceLock};
 use std::time::{Duration, Instant};
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_model::cluster::{ClusterReading, LockStyle};
-use treekeeper_model::{ClusterVersion, DesiredTree, LiveNode, LiveTree, Revision, Tree, ZnodePath};
+use treekeeper_model::{ClusterVersion, DesiredTree, LiveTree, Revision};
 use treekeeper_sources::layer::Rules;
 use treekeeper_sync::exchange::LastReading;
 use treekeeper_sync::operation::{
@@ -26,7 +26,7 @@ use super::prefetch::Prefetch;
 use super::request_size::dropped;
 use super::{Connection, Job, RepositorySource, Updates, no_repository};
 use crate::solr::Solr;
-use crate::zk::{self, ExpectedChildren, ZkError};
+use crate::zk::{self, ExpectedChildren};
 
 /// Runs a job to completion on the session of `connection`.
 ///
@@ -59,7 +59,9 @@ pub async fn drive(
         updates,
         cancel,
         cancelled: Arc::default(),
+        given_reading: job.cluster,
         prefetch: None,
+        uncached: None,
         expected_children: Arc::default(),
         desired: None,
         fetched: None,
@@ -79,7 +81,7 @@ pub async fn drive(
     driver.stop_reading().await;
     if !driver.trees.is_empty() && driver.connection.diff_cache.is_none() {
         // Freeing 100,000 nodes takes long, and nothing depends on it: the process may exit meanwhile.
-        let trees = (driver.trees, driver.desired);
+        let trees = (driver.trees, driver.desired, driver.uncached);
         std::thread::spawn(move || drop(trees));
     }
     receipt
@@ -99,8 +101,12 @@ struct Driver<'a> {
     cancel: &'a CancellationToken,
     /// When the cancellation was noticed. All requests share one grace period.
     cancelled: Arc<OnceLock<Instant>>,
+    /// The caller's reading of the cluster, until the operation asks for it.
+    given_reading: Option<ClusterReading>,
     /// The part of the tree that is read before it is requested.
     prefetch: Option<Prefetch>,
+    /// The live tree of the current plan, if it came from the servers and no znode was ignored.
+    uncached: Option<(Scope, LiveTree)>,
     /// The children that the files define; cleared after the live tree is read.
     expected_children: Arc<ExpectedChildren>,
     /// The desired tree of the commit to deploy.
@@ -114,15 +120,6 @@ struct Driver<'a> {
     is_cleaning_up: bool,
 }
 
-fn without(paths: &[ZnodePath], known: &[ZnodePath]) -> Vec<ZnodePath> {
-    let known: BTreeSet<_> = known.iter().collect();
-    paths
-        .iter()
-        .filter(|path| !known.contains(path))
-        .cloned()
-        .collect()
-}
-
 impl Driver<'_> {
     /// Returns the token that stops the sending of further transactions.
     fn halt(&self) -> CancellationToken {
@@ -133,14 +130,9 @@ impl Driver<'_> {
         }
     }
 
-    async fn read_and_remember(&mut self, depth: Depth) -> Result<ClusterReading, ZkError> {
-        let connection = self.connection.session.connection();
-        let cluster = zk::read_cluster(&self.connection.session, depth).await?;
-        self.last_reading = LastReading::new(connection, &cluster);
-        Ok(cluster)
-    }
-
     async fn send(&mut self, commitment: &Arc<Commitment>) -> CommitAnswer {
+        // A prefetch that no plan has used is older than this write.
+        self.prefetch = None;
         let session = &self.connection.session;
         let connection = self.connection.session.connection();
         if let Err(answer) = self
@@ -167,7 +159,7 @@ impl Driver<'_> {
     async fn fetch_commit(&mut self, known: KnownCommits, prefetch: Scope) -> Result<Fetched, Failure> {
         // An earlier prefetch may be older than the commit that is fetched here.
         self.prefetch = None;
-        self.read_ahead(prefetch);
+        self.prefetch_without_files(&prefetch);
 
         let git = self.git()?;
         let named = git.idle().filter(|source| !source.is_of_branch);
@@ -192,7 +184,7 @@ impl Driver<'_> {
         rules: Arc<Rules>,
         prefetch: Scope,
     ) -> Result<Evaluation, Failure> {
-        self.read_ahead(prefetch);
+        self.prefetch_without_files(&prefetch);
         let is_read = self.prefetch.as_ref().is_none_or(Prefetch::is_finished);
         // While the prefetch runs, its progress is shown.
         let progress = if is_read {
@@ -213,38 +205,20 @@ impl Driver<'_> {
         };
         let read =
             move |source: &mut RepositorySource| source.read_desired_at(path, &revision, &rules, &progress);
-        let read = async {
-            match known {
-                Some(known) => Ok(Ok(known)),
-                None => git.run(read).await,
-            }
+        let read = match known {
+            Some(known) => Ok(known),
+            None => git.run(read).await?,
         };
-
-        // An operation that may write uses the wait for git to read ACLs.
-        let prefetch_acls = async {
-            if self.takes_lock {
-                self.connection.session.prefetch_acls().await;
-            }
-        };
-        let (read, ()) = tokio::join!(read, prefetch_acls);
-        let read = read?;
 
         // An operation can read other commits too, but the live tree is compared with the target.
         if is_target && let Ok(files) = &read {
             self.expected_children.complete(&files.desired.tree);
             self.desired = Some(DesiredTree::clone(&files.desired));
+            self.prefetch(prefetch);
         }
         self.trees
             .extend(read.iter().map(|files| Arc::clone(&files.desired)));
         Ok(read)
-    }
-
-    /// Starts a prefetch of `scope`, unless one is running already.
-    fn read_ahead(&mut self, scope: Scope) {
-        if !self.prefetch.as_ref().is_some_and(|read| read.is_of(&scope)) {
-            let method = self.connection.options.read_method;
-            self.prefetch = Prefetch::begin(&self.connection.session, scope, method, &self.expected_children);
-        }
     }
 
     /// Updates the session's state according to the outcome, and completes the receipt with follow-up reads.
@@ -323,48 +297,6 @@ impl Driver<'_> {
         }
     }
 
-    async fn stop_reading(&mut self) {
-        if let Some(prefetch) = self.prefetch.take() {
-            prefetch.stop().await;
-        }
-    }
-
-    /// Reads a scope, except for the prefetched part.
-    async fn read_tree(&mut self, scope: &Scope) -> Result<LiveTree, ZkError> {
-        if let Some(tree) = self.connection.recall(scope, self.desired.as_ref()).await? {
-            return Ok(tree);
-        }
-
-        let read = match self.prefetch.take() {
-            Some(prefetch) => prefetch.finish().await,
-            None => None,
-        };
-        // Discard the prefetch if it only overlaps a needed subtree: a mount became a root, or the reverse.
-        let is_part = |known: &Scope| {
-            let mut needed = scope
-                .subtrees
-                .iter()
-                .filter(|path| !known.subtrees.contains(path));
-            needed.any(|path| {
-                let overlaps = |subtree: &ZnodePath| {
-                    path.is_within(subtree) || (!known.nodes.is_empty() && subtree.is_within(path))
-                };
-                known.subtrees.iter().any(overlaps)
-            })
-        };
-        let read = read.filter(|(known, _)| !is_part(known));
-        let (known, tree) = read.unwrap_or_else(|| (Scope::default(), Tree::new(LiveNode::unread())));
-
-        let missing = Scope::new(
-            without(&scope.subtrees, &known.subtrees),
-            without(&scope.nodes, &known.nodes),
-        )
-        .ignoring(&scope.ignored);
-        let session = &self.connection.session;
-        let method = self.connection.options.read_method;
-        zk::observe_more(session, tree, &missing, method, &self.expected_children).await
-    }
-
     fn solr(&mut self) -> Result<&Solr, Failure> {
         self.solr
             .as_ref()
@@ -375,7 +307,12 @@ impl Driver<'_> {
         self.git.as_mut().ok_or_else(no_repository)
     }
 
-    async fn acquire(&mut self, wait: Duration, style: Option<LockStyle>) -> Result<LockAnswer, Failure> {
+    async fn acquire(
+        &mut self,
+        wait: Duration,
+        style: Option<LockStyle>,
+        prefetch: Scope,
+    ) -> Result<LockAnswer, Failure> {
         let Connection {
             options,
             session,
@@ -384,18 +321,20 @@ impl Driver<'_> {
         } = &mut *self.connection;
         let busy = zk::acquire(session, style.unwrap_or(options.lock), &options.owner, wait, lock).await?;
 
-        if busy.is_none()
-            && let Err(error) = session.create_agent_directories().await
-        {
+        if let Some(holder) = busy {
+            return Ok(LockAnswer::Busy(holder));
+        }
+        let held = LockAnswer::Held {
+            candidates: lock.candidates.clone(),
+            since_ms: lock.since_ms,
+        };
+
+        // Only a read that begins under the lock may decide a write.
+        self.prefetch = None;
+        self.prefetch(prefetch);
+        if let Err(error) = self.connection.session.create_agent_directories().await {
             tracing::debug!("the agents will create their directories: {error}");
         }
-
-        Ok(match busy {
-            Some(holder) => LockAnswer::Busy(holder),
-            None => LockAnswer::Held {
-                candidates: lock.candidates.clone(),
-                since_ms: lock.since_ms,
-            },
-        })
+        Ok(held)
     }
 }

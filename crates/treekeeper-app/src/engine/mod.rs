@@ -36,6 +36,7 @@ mod wildcards;
 
 use tokio_util::sync::CancellationToken;
 use treekeeper_model::Revision;
+use treekeeper_model::cluster::ClusterReading;
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::{Fix, Retry};
 use treekeeper_sync::operation::{Failure, KnownCommits, Operation, Outcome, Receipt};
@@ -108,6 +109,8 @@ pub struct Job {
     pub repository: Option<RepositorySource>,
     /// `None` without `[solr]`.
     pub solr: Option<Solr>,
+    /// A reading that the caller has just made. It replaces the first of a plan's two readings.
+    pub cluster: Option<ClusterReading>,
 }
 
 /// Returns the failure of an operation that needs a repository when none is configured.

@@ -1,4 +1,4 @@
-//! Reads the subtrees that an operation will most likely request, in the background while git is working.
+//! Reads the subtrees that an operation will most likely request, in the background during its other requests.
 //!
 //! A failed prefetch is ignored: the read is repeated when it is requested, and its error is reported then.
 
@@ -13,20 +13,20 @@ use crate::zk::{self, ExpectedChildren, ReadMethod, Session};
 /// A read in progress. Dropping it aborts it.
 pub(super) struct Prefetch {
     scope: Scope,
+    /// The number of the connection on which the read began.
+    connection: u64,
     reading: JoinHandle<Option<LiveTree>>,
 }
 
 impl Prefetch {
-    /// Starts reading `scope`, unless it is empty.
+    /// Starts reading `scope`.
     pub(super) fn begin(
         session: &Session,
         scope: Scope,
         method: ReadMethod,
         expected: &Arc<ExpectedChildren>,
-    ) -> Option<Prefetch> {
-        if scope == Scope::default() {
-            return None;
-        }
+    ) -> Prefetch {
+        let connection = session.connection();
         let session = session.clone();
         let wanted = scope.clone();
         let expected = Arc::clone(expected);
@@ -36,7 +36,11 @@ impl Prefetch {
                 .await
                 .ok()
         });
-        Some(Prefetch { scope, reading })
+        Prefetch {
+            scope,
+            connection,
+            reading,
+        }
     }
 
     /// Returns whether this prefetch reads exactly `scope`.
@@ -50,9 +54,11 @@ impl Prefetch {
     }
 
     /// Waits for the read to finish, and returns its scope and tree.
-    pub(super) async fn finish(mut self) -> Option<(Scope, LiveTree)> {
+    ///
+    /// Returns `None` after a reconnect: the servers may have been restored between this read and that of the state.
+    pub(super) async fn finish(mut self, session: &Session) -> Option<(Scope, LiveTree)> {
         let tree = (&mut self.reading).await.ok().flatten()?;
-        Some((std::mem::take(&mut self.scope), tree))
+        (session.connection() == self.connection).then(|| (std::mem::take(&mut self.scope), tree))
     }
 
     /// Aborts the read and waits until it no longer uses the session.

@@ -19,6 +19,7 @@ use super::answer::StatusAnswer;
 use super::{ClusterService, Run, blocking, unless};
 use crate::deploy::sync;
 use crate::engine;
+use crate::engine::Job;
 use crate::operate::status;
 use crate::problem::Problem;
 use crate::repository::memory::REWOUND_WARNING;
@@ -248,7 +249,10 @@ impl ClusterService {
                 .ok_or(UnknownDrift::NoRepository)?;
             let repository = repository.map_err(failed)?;
             let syncer = self.syncer().map_err(failed)?;
-            Ok(sync::drift(syncer, repository, &deployed, None))
+            Ok(Job {
+                cluster: Some(cluster.clone()),
+                ..sync::drift(syncer, repository, &deployed, None)
+            })
         });
         match prepared {
             Err(reason) => (Drift::Unknown(reason), Vec::new()),

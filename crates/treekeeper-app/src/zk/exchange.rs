@@ -93,10 +93,15 @@ impl Session {
     async fn attempt(&self, request: &ZkRequest) -> Attempt {
         // `certain` turns a definite refusal by the server into a reply, since its outcome is known.
         match request {
-            ZkRequest::Read(reads) => match reads.as_slice() {
-                [read] => certain(self.read_one(read).await),
-                reads => certain(self.read_many(reads).await),
-            },
+            ZkRequest::Read(reads) => {
+                let sent = Instant::now();
+                let reply = match reads.as_slice() {
+                    [read] => certain(self.read_one(read).await)?,
+                    reads => certain(self.read_many(reads).await)?,
+                };
+                self.round_trip.record(self.connection(), sent.elapsed());
+                Ok(reply)
+            }
             ZkRequest::Stat(path) => {
                 let found = self.client.exists(path.as_str()).await;
                 let reply = |found: Option<treekeeper_zookeeper::Stat>| {

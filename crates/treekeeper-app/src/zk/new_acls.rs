@@ -135,12 +135,6 @@ impl Session {
         Ok(acls)
     }
 
-    /// Prefetches the ACLs that new znodes depend on, so that they are known at the first create. Errors are ignored,
-    /// because they recur then.
-    pub async fn prefetch_acls(&self) {
-        let _ = self.repeat(READING, NEW, || self.new_acls([])).await;
-    }
-
     /// Returns the ACLs for treekeeper's own new znodes, and for new children of `/` and of these existing znodes.
     pub(super) async fn new_acls<'a>(
         &self,

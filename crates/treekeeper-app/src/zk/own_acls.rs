@@ -1,11 +1,12 @@
 //! The ACLs of new znodes below `/treekeeper`, the hosts' znode and the locks.
 //!
-//! They are read for each creation and never cached: a running agent or daemon must follow `acl harden` at once.
+//! They are read for each creation, at most a moment before it: a running agent or daemon must follow `acl harden` at once.
 
 use std::collections::BTreeSet;
 use std::sync::Once;
+use std::time::Instant;
 
-use futures_util::future::try_join_all;
+use futures_util::future::{join, join_all, try_join_all};
 use treekeeper_model::acl::{ALL, Acl, CREATE, Identity};
 use treekeeper_model::audit::AUDIT_PATH;
 use treekeeper_model::backup::{BACKUPS_PATH, DataPart, part_acl};
@@ -24,6 +25,18 @@ use super::{Session, ZkError};
 use crate::progress::NOTE;
 
 impl Session {
+    /// Reads the ACLs that the next new children of `parents` depend on. Errors are ignored, because they recur then.
+    pub async fn prefetch_acls(&self, parents: &[&'static str]) {
+        let requested = Instant::now();
+        let reads = parents.iter().map(|&parent| async move {
+            if let Ok(acl) = self.found_acl(parent).await {
+                self.early_acls.insert(parent, requested, acl);
+            }
+        });
+        let all = join(self.new_acls([]), join_all(reads));
+        let _ = tokio::time::timeout(self.request_timeout, all).await;
+    }
+
     /// Returns the ACL that a new znode of ours inherits; `None` if its parent is open.
     pub(super) async fn inherited_acl(&self, path: &ZnodePath) -> Result<Option<Acl>, Error> {
         let hosts = self.hosts.0.clone().unwrap_or_default();
@@ -97,7 +110,10 @@ impl Session {
 
     /// Returns `None` if a znode is absent, and `Some(None)` if its ACL may not be read.
     async fn visible_acl(&self, path: &str) -> Result<Option<Option<Acl>>, Error> {
-        let found = self.found_acl(path).await?;
+        let found = match self.early_acls.take(path) {
+            Some(found) => found,
+            None => self.found_acl(path).await?,
+        };
         Ok((found != FoundAcl::Absent).then(|| found.into_acl()))
     }
 

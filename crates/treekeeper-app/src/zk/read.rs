@@ -119,7 +119,11 @@ fn reader(session: &Session, tree: LiveTree, scope: &Scope, method: ReadMethod) 
         is_limit_assumed: session.jute_maxbuffer == JUTE_MAXBUFFER,
         ..ReadLimits::default()
     };
-    TreeReader::new(tree, scope, method, limits)
+    let mut reader = TreeReader::new(tree, scope, method, limits);
+    if let Some(round_trip) = session.round_trip() {
+        reader.measure(round_trip);
+    }
+    reader
 }
 
 /// Sends a reader's batches until everything is read.
@@ -189,7 +193,9 @@ async fn read_apart(client: &Client, batch: &Batch) -> Result<Vec<ReadAnswer>, E
     let mut answers = Vec::with_capacity(replies.len());
     for reply in replies {
         answers.push(match reply.await {
-            Ok(Read::Stat(stat)) => ReadAnswer::Size(usize::try_from(stat.data_length).unwrap_or(0)),
+            Ok(Read::Stat(stat)) => {
+                ReadAnswer::Size(usize::try_from(stat.data_length).unwrap_or(0), stat_of(&stat))
+            }
             Ok(Read::Data(data, stat)) => ReadAnswer::Found(Found::Data(
                 data.map_or(SharedBytes::NULL, Into::into),
                 stat_of(&stat),

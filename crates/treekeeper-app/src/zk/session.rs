@@ -13,14 +13,17 @@ use tokio::sync::OnceCell;
 use treekeeper_model::acl::{Acl, Identity};
 use treekeeper_model::cluster::HostsPath;
 use treekeeper_model::{ZnodePath, from_hex, hex, printable};
+use treekeeper_sync::exchange::SLOW_ROUND_TRIP;
 use treekeeper_zookeeper::{
     AddWatchMode, Client, CreateMode, Error, ErrorCode, Stat, State, Watch, WatchEvent,
 };
 
 use super::acl::{NewAcl, wire_acl};
 use super::dial::connect;
+use super::early_acls::EarlyAcls;
 use super::error::{ZkError, about};
 use super::options::SessionOptions;
+use super::round_trip::RoundTrip;
 use crate::progress::{NOTE, Progress};
 
 /// An open session. Clones share it; it ends when the last of them is dropped.
@@ -42,6 +45,8 @@ pub struct Session {
     pub(super) has_certificate: bool,
     /// The ACL of `/`, once this operation has read it.
     pub(super) root_acl: Arc<OnceCell<Acl>>,
+    pub(super) early_acls: Arc<EarlyAcls>,
+    pub(super) round_trip: Arc<RoundTrip>,
     progress: Arc<Progress>,
 }
 
@@ -135,6 +140,8 @@ impl Session {
             own_identity: options.own_identity(),
             has_certificate: options.tls.as_ref().is_some_and(|files| files.identity.is_some()),
             root_acl: Arc::default(),
+            early_acls: Arc::default(),
+            round_trip: Arc::default(),
             progress: Arc::default(),
         }
     }
@@ -142,6 +149,16 @@ impl Session {
     /// Returns the number of the session's current or last connection.
     pub fn connection(&self) -> u64 {
         self.client.connection()
+    }
+
+    /// Returns the shortest round trip on the current connection, once a read has been answered.
+    pub(super) fn round_trip(&self) -> Option<Duration> {
+        self.round_trip.on(self.connection())
+    }
+
+    /// Returns whether the server is so far away that round trips decide the time of a read.
+    pub fn is_distant(&self) -> bool {
+        self.round_trip().is_some_and(|time| time > SLOW_ROUND_TRIP)
     }
 
     /// Returns the session's id, which ZooKeeper prints as `0x100000abcd0001`.
@@ -191,6 +208,7 @@ impl Session {
     pub fn begin(&mut self, progress: &Arc<Progress>) {
         self.progress = Arc::clone(progress);
         self.root_acl = Arc::default();
+        self.early_acls = Arc::default();
     }
 
     /// Returns the counter of reads and writes.

@@ -216,6 +216,8 @@ pub struct ClusterReading {
     pub history: Option<BTreeSet<u64>>,
     /// The numbers of the entries below [`super::history::EDITS_PATH`]; `None` also if reading them is denied.
     pub edits: Option<BTreeSet<u64>>,
+    /// The children of [`OWN_PATH`], listed after the state; `None` if they were not read, or that is denied.
+    pub own_names: Option<Vec<String>>,
     /// The znodes that were skipped because reading them is denied.
     pub denied: Vec<ZnodePath>,
     /// Whether the state was removed: the znodes that were written with it still exist.
@@ -259,6 +261,7 @@ impl ClusterReading {
             host_records: None,
             history: None,
             edits: None,
+            own_names: None,
             denied: Vec::new(),
             is_state_gone: false,
             is_history_gone: false,

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use memkeeper::database::{Reads, Request, Response};
 use treekeeper_model::{LiveNode, LiveTree, Tree};
 use treekeeper_sync::exchange::{
-    Batch, Expected, Found, ReadAnswer, ReadKind, ReadLimits, ReadMethod, TreeReader,
+    Batch, Expected, Found, ReadAnswer, ReadKind, ReadLimits, ReadMethod, SLOW_ROUND_TRIP, TreeReader,
 };
 use treekeeper_sync::operation::Scope;
 
@@ -31,7 +31,11 @@ impl Session {
             ..ReadLimits::default()
         };
         let tree = Tree::new(LiveNode::unread());
+        let is_link_slow = limits.batch_reads_max > 6;
         let mut reader = TreeReader::new(tree, scope, ReadMethod::Batched, limits);
+        if is_link_slow {
+            reader.measure(2 * SLOW_ROUND_TRIP);
+        }
         let mut in_flight: VecDeque<(Batch, _)> = VecDeque::new();
         loop {
             while let Some(batch) = reader.next(in_flight.len(), expected) {
@@ -51,7 +55,7 @@ impl Session {
                 found = found.into_iter().map(|found| hidden(found, "at")).collect();
             }
             let answer = |found| match found {
-                Found::Data(data, _) if batch.wants_sizes => ReadAnswer::Size(data.len()),
+                Found::Data(data, stat) if batch.wants_sizes => ReadAnswer::Size(data.len(), stat),
                 found => ReadAnswer::Found(found),
             };
             let answers = found.into_iter().map(answer).collect();

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use treekeeper_model::cluster::{
-    ClusterReading, ClusterState, Host, HostRecords, HostsNode, HostsPath, ROLLOUT_PATH, ROOTS_PATH,
-    ROSTER_PATH, STATE_PATH, StateNode, StateReading,
+    ClusterReading, ClusterState, Host, HostRecords, HostsNode, HostsPath, OWN_PATH, ROLLOUT_PATH,
+    ROOTS_PATH, ROSTER_PATH, STATE_PATH, StateNode, StateReading,
 };
 use treekeeper_model::history::{self, EDITS_PATH, HISTORY_PATH};
 use treekeeper_model::links::{self, KnownZnodes, LinkError};
@@ -48,6 +48,7 @@ struct OwnNodes {
     roots: Option<(SharedBytes, treekeeper_model::DataVersion)>,
     history: Option<BTreeSet<u64>>,
     edits: Option<BTreeSet<u64>>,
+    own_names: Option<Vec<String>>,
     host_records: Option<HostRecords>,
     denied: Vec<ZnodePath>,
     is_state_gone: bool,
@@ -106,6 +107,10 @@ impl ReadCluster {
         } else {
             reads.extend([HISTORY_PATH, EDITS_PATH].map(|ring| Read::Children(ZnodePath::fixed(ring))));
         }
+        if matches!(self.depth, Depth::HostRecords | Depth::Permitted) {
+            // The list shows which other records need no request. It must follow the state.
+            reads.push(Read::Children(ZnodePath::fixed(OWN_PATH)));
+        }
         reads
     }
 
@@ -115,6 +120,10 @@ impl ReadCluster {
         debug_assert!(reads.len() == found.len(), "each read has an answer");
         for (read, found) in reads.iter().zip(found) {
             let is_denied = matches!(found, Found::Refused(OpFault::NoAuth));
+            // Without the list, each record is requested.
+            if is_denied && read.path().as_str() == OWN_PATH {
+                continue;
+            }
             if is_denied
                 && self.depth == Depth::Permitted
                 && self.own.leave_out(read.path(), &self.hosts_path)
@@ -172,8 +181,8 @@ impl ReadCluster {
             self.own.names.iter().map(|name| self.host(name)).collect(),
         );
         if self.reads_host_records() {
-            scope.subtrees.push(ZnodePath::fixed(ROSTER_PATH));
-            scope.nodes.push(ZnodePath::fixed(ROLLOUT_PATH));
+            scope.subtrees.extend(self.own.unless_absent(ROSTER_PATH));
+            scope.nodes.extend(self.own.unless_absent(ROLLOUT_PATH));
         }
         ExchangeStep::Observe(scope, need)
     }
@@ -272,6 +281,7 @@ impl ReadCluster {
             host_records: own.host_records,
             history: own.history,
             edits: own.edits,
+            own_names: own.own_names,
             denied: own.denied,
             is_state_gone: own.is_state_gone,
             is_history_gone: own.is_history_gone,
@@ -290,6 +300,14 @@ impl OwnNodes {
             self.denied.push(path.clone());
         }
         may_be_left_out
+    }
+
+    /// Returns the path of one of our records, unless the list of them shows that it does not exist.
+    fn unless_absent(&self, path: &'static str) -> Option<ZnodePath> {
+        let path = ZnodePath::fixed(path);
+        let names = self.own_names.as_ref();
+        let may_exist = names.is_none_or(|names| names.iter().any(|name| name == path.name()));
+        may_exist.then_some(path)
     }
 
     /// Takes the roster and the rollout.
@@ -330,6 +348,10 @@ impl OwnNodes {
             (ROOTS_PATH, Found::Data(data, stat)) => self.roots = Some((data, stat.data_version())),
             (HISTORY_PATH, Found::Children(names)) => self.history = numbers(&names),
             (EDITS_PATH, Found::Children(names)) => self.edits = numbers(&names),
+            (OWN_PATH, Found::Children(mut names)) => {
+                names.sort();
+                self.own_names = Some(names);
+            }
             // No sync depends on the history of edits, so it may be unreadable.
             (EDITS_PATH, Found::Refused(OpFault::NoAuth)) => {}
             (_, Found::Refused(cause)) => return Err(Fault::refused(read.action(), path, cause)),

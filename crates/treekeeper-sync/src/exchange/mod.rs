@@ -54,7 +54,9 @@ pub use multi::{Multi, Write};
 pub use own_node::{UPDATE_TRIES_MAX, create_own, update_own};
 pub use pipeline::Pipeline;
 pub use prepare::{Prepare, absent_nodes};
-pub use read::{Answer as ReadAnswer, Batch, Expected, ReadKind, ReadLimits, ReadMethod, TreeReader};
+pub use read::{
+    Answer as ReadAnswer, Batch, Expected, ReadKind, ReadLimits, ReadMethod, SLOW_ROUND_TRIP, TreeReader,
+};
 pub use release::Release;
 pub use replica::{Elected, Replica};
 pub use roster::{RosterUpdate, forget_host, free_role_of, leave_rollout, remember_host};

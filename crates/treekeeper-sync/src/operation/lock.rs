@@ -11,7 +11,9 @@ use super::evaluate::{Evaluated, Subject};
 use super::progress::Progress;
 use super::read::Reading;
 use super::run::{End, Run, Setback};
-use super::{Depth, Event, Failure, LockAnswer, Op, OpFault, Outcome, Timestamp, evaluate, fetch, gates};
+use super::{
+    Depth, Event, Failure, LockAnswer, Op, OpFault, Outcome, Scope, Timestamp, evaluate, fetch, gates,
+};
 
 /// The cluster lock.
 #[derive(Default)]
@@ -73,10 +75,18 @@ pub async fn acquire(run: &mut Run<'_>, reading: &Reading<'_>, subject: &Subject
             .is_some_and(|state| state.lock != policy.lock);
     let style = changes_style.then_some(LockStyle::Both);
 
+    // The tree can be read together with the state, unless it is cached or not needed.
+    let prefetch = match subject.deployment(reading) {
+        Some(deployment) if run.cache.is_none() && !deployment.versions.only_notes() => {
+            deployment.read_scope()
+        }
+        _ => Scope::default(),
+    };
+
     let requested_at = run.shell.now();
     match run
         .shell
-        .acquire_lock(reading.operation.context.lock_wait, style)
+        .acquire_lock(reading.operation.context.lock_wait, style, prefetch)
         .await?
     {
         LockAnswer::Held { candidates, since_ms } => Ok(Lock {

@@ -6,8 +6,10 @@
 mod carry;
 mod distant;
 pub mod relay;
+mod waves;
 
 pub use distant::distant;
+pub use waves::WaveProxy;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};

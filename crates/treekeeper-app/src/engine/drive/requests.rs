@@ -137,9 +137,7 @@ impl Shell for Driver<'_> {
             }
         };
         let step = Step::new(text);
-        self.perform(step, async move |driver| {
-            Ok(driver.read_and_remember(depth).await?)
-        })
+        self.perform(step, async move |driver| Ok(driver.read_state(depth).await?))
     }
 
     fn fetch(&mut self, known: KnownCommits, prefetch: Scope) -> Pending<'_, Fetched> {
@@ -219,11 +217,18 @@ impl Shell for Driver<'_> {
         })
     }
 
-    fn acquire_lock(&mut self, wait: Duration, style: Option<LockStyle>) -> Pending<'_, LockAnswer> {
+    fn acquire_lock(
+        &mut self,
+        wait: Duration,
+        style: Option<LockStyle>,
+        prefetch: Scope,
+    ) -> Pending<'_, LockAnswer> {
         let step = Step::new("acquiring the cluster lock, then rereading the cluster")
             .showing("waiting for the lock", Amount::Uncounted)
             .on_cancel(OnCancel::CloseSession);
-        self.perform(step, async move |driver| driver.acquire(wait, style).await)
+        self.perform(step, async move |driver| {
+            driver.acquire(wait, style, prefetch).await
+        })
     }
 
     fn observe(&mut self, scope: Scope) -> Pending<'_, LiveTree> {
@@ -232,13 +237,20 @@ impl Shell for Driver<'_> {
             .as_ref()
             .map_or(Amount::Unknown, |desired| Amount::Known(desired.tree.len()));
         let step = Step::new(describe_scope(&scope)).showing("reading znodes", amount);
-        self.perform(step, async move |driver| Ok(driver.read_tree(&scope).await?))
+        self.perform(step, async move |driver| Ok(driver.read_live(scope).await?))
     }
 
     fn read_collections(&mut self, reads: Reads) -> Pending<'_, Znodes> {
         let step = Step::new("reading Solr's collections, since the plan changes a configset");
         self.perform(step, async move |driver| {
-            Ok(read_for_plan(&driver.connection.session, reads, &driver.expected_children).await?)
+            let session = &driver.connection.session;
+            Ok(read_for_plan(
+                session,
+                reads,
+                driver.uncached.as_ref(),
+                &driver.expected_children,
+            )
+            .await?)
         })
     }
 

@@ -1,6 +1,6 @@
 //! Access to the records of owed steps, the log of failed steps, and the claim to run the steps.
 
-use treekeeper_model::cluster::OWN_PATH;
+use treekeeper_model::cluster::{ClusterReading, OWN_PATH};
 use treekeeper_model::follow_up::{CLAIM_PATH, FAILURES_PATH, FailureLog, FollowUps, OWED_PREFIX};
 use treekeeper_model::skipped::{SKIPPED_PATH, SkippedReplicas};
 use treekeeper_model::{Observed, RecordFault};
@@ -15,7 +15,22 @@ use crate::problem::Problem;
 /// # Errors
 /// Fails on a lost session.
 pub async fn observe<C: ClusterClient>(session: &C) -> Result<FollowUps, Problem> {
-    match read(session).await {
+    observed::<C>(read(session).await)
+}
+
+/// Like [`observe`], but uses the list of our znodes in a reading of the cluster, if it has one.
+///
+/// # Errors
+/// Fails on a lost session.
+pub async fn observe_after<C: ClusterClient>(
+    session: &C,
+    cluster: &ClusterReading,
+) -> Result<FollowUps, Problem> {
+    observed::<C>(read_after(session, cluster).await)
+}
+
+fn observed<C: ClusterClient>(read: Result<FollowUps, C::Error>) -> Result<FollowUps, Problem> {
+    match read {
         Err(error) if C::is_denied(&error) => {
             let fault = RecordFault::denied(C::denied_path(&error).unwrap_or(OWN_PATH));
             Ok(FollowUps {
@@ -34,9 +49,29 @@ pub async fn observe<C: ClusterClient>(session: &C) -> Result<FollowUps, Problem
 /// # Errors
 /// Fails on NoAuth or a lost session.
 pub async fn read<C: ClusterClient>(session: &C) -> Result<FollowUps, C::Error> {
+    read_named(session, &session.children(OWN_PATH).await?).await
+}
+
+/// Like [`read`], but uses the list of our znodes in a reading of the cluster, if it has one.
+///
+/// A record of owed steps is created with its commit, so the result includes those of the reading's commit.
+///
+/// # Errors
+/// Fails on NoAuth or a lost session.
+pub async fn read_after<C: ClusterClient>(
+    session: &C,
+    cluster: &ClusterReading,
+) -> Result<FollowUps, C::Error> {
+    match &cluster.own_names {
+        Some(names) => read_named(session, names).await,
+        None => read(session).await,
+    }
+}
+
+async fn read_named<C: ClusterClient>(session: &C, names: &[String]) -> Result<FollowUps, C::Error> {
     let mut stored = FollowUps::absent();
     let mut records = Vec::new();
-    for name in session.children(OWN_PATH).await? {
+    for name in names {
         let path = format!("{OWN_PATH}/{name}");
         if path != FAILURES_PATH && path != SKIPPED_PATH && !path.starts_with(OWED_PREFIX) {
             continue;

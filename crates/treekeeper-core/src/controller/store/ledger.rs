@@ -75,8 +75,7 @@ async fn current(
         .current_verdict()
         .is_some_and(|it| it.state == VerdictState::Watching)
     {
-        // A record is created with its commit, so it must be read after the cluster.
-        ledger.note_follow_ups(&follow_ups::read(session).await?);
+        ledger.note_follow_ups(&follow_ups::read_after(session, &cluster).await?);
     }
     Ok((ledger, cluster))
 }

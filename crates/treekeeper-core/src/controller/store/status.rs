@@ -6,7 +6,7 @@ use futures_util::future::join;
 use treekeeper_model::cluster::{ClusterReading, FailedDeploy};
 use treekeeper_model::code::Code;
 use treekeeper_model::remedy::Inspect;
-use treekeeper_model::{Observed, ZnodePath};
+use treekeeper_model::{ClusterVersion, Observed, ZnodePath};
 use treekeeper_sync::gate::{Blame, HostConvergence, HostRules};
 use treekeeper_sync::operation::Depth;
 
@@ -38,11 +38,17 @@ pub async fn observe_with<C: ClusterClient>(
     rules: &ServiceRules,
     records: Records,
 ) -> Result<ReadingWithRecords, Problem> {
-    let mut cluster = session.read_cluster(Depth::Permitted).await?;
-
-    // A record of owed steps is created with its commit, so it must be read after the cluster.
-    let (contenders, follow_ups) = join(session.contenders(rules.lock), follow_ups::observe(session)).await;
-    let follow_ups = follow_ups?;
+    let (cluster, mut contenders) = join(
+        session.read_cluster(Depth::Permitted),
+        session.contenders(rules.lock),
+    )
+    .await;
+    let mut cluster = cluster?;
+    let follow_ups = follow_ups::observe_after(session, &cluster).await?;
+    // A sync in progress may have taken the lock after the queue was listed, and would then seem interrupted.
+    if cluster.state.is_applying() || cluster.version() == Ok(ClusterVersion::Paused) {
+        contenders = session.contenders(rules.lock).await;
+    }
     // The contenders are the holder and the waiters of the lock. If an ACL hides them, the status names the
     // path.
     let contenders = match contenders {

@@ -1,9 +1,9 @@
 //! The reads that are sent together, with their paths spelled out, so that a lost request can be rebuilt.
 
-use treekeeper_model::{LiveTree, NodeId};
+use treekeeper_model::{NodeId, Tree};
 
 use super::expected::ExpectedNode;
-use crate::exchange::Found;
+use crate::exchange::{Found, Stat};
 
 /// A read still to be done.
 #[derive(Debug)]
@@ -13,13 +13,28 @@ pub(super) struct Pending {
     pub(super) expected: Option<ExpectedNode>,
     /// The size of the data or of the list, once a stat has told it.
     pub(super) bytes: Option<usize>,
+    /// Whether the znode's children were queued when its stat arrived.
+    pub(super) has_queued_children: bool,
+}
+
+impl Pending {
+    /// Returns a read whose size is unknown.
+    pub(super) fn new(node: NodeId, what: ReadKind, expected: Option<ExpectedNode>) -> Pending {
+        Pending {
+            node,
+            what,
+            expected,
+            bytes: None,
+            has_queued_children: false,
+        }
+    }
 }
 
 /// The answer to one read of a batch.
 #[derive(Debug)]
 pub enum Answer {
-    /// The bytes of the znode's data, from its stat.
-    Size(usize),
+    /// The bytes of the znode's data, and the stat that has told them.
+    Size(usize, Stat),
     Found(Found),
 }
 
@@ -64,10 +79,10 @@ impl Batch {
     }
 
     /// Adds a read, or returns it if the paths plus `overhead` would exceed `bytes_max`.
-    pub(super) fn add(
+    pub(super) fn add<T>(
         &mut self,
         pending: Pending,
-        tree: &LiveTree,
+        tree: &Tree<T>,
         parent: &mut Parent,
         bytes_max: usize,
         overhead: usize,
@@ -157,7 +172,7 @@ pub(super) struct Parent {
 
 impl Parent {
     /// Appends the path of a znode to `text`.
-    fn spell(&mut self, tree: &LiveTree, node: NodeId, text: &mut String) {
+    fn spell<T>(&mut self, tree: &Tree<T>, node: NodeId, text: &mut String) {
         if node == tree.root() {
             return tree.spell(node, text);
         }

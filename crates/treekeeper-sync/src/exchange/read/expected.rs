@@ -3,7 +3,7 @@
 //!
 //! Nothing here is trusted: a guess counts only if the server's answers prove it (`guesses`).
 
-use treekeeper_model::{DesiredNode, LiveTree, NodeId, SharedBytes, Tree};
+use treekeeper_model::{DesiredNode, LiveTree, NodeId, SharedBytes, Tree, ZnodePath};
 
 /// The desired tree, once the files are read.
 #[derive(Debug, Default)]
@@ -41,6 +41,21 @@ pub(super) struct ExpectedNode {
 }
 
 impl ExpectedNode {
+    /// Returns the tree that contains the node.
+    pub(super) fn tree(&self) -> &Tree<DesiredNode> {
+        &self.tree
+    }
+
+    /// Returns the node's id in that tree.
+    pub(super) fn id(&self) -> NodeId {
+        self.node
+    }
+
+    /// Returns the znode's path.
+    pub(super) fn path(&self) -> ZnodePath {
+        self.tree.path(self.node)
+    }
+
     /// Returns the expected data.
     pub(super) fn data(&self) -> &SharedBytes {
         &self.tree.content(self.node).data

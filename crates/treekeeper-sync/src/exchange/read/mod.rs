@@ -10,6 +10,7 @@
 mod batch;
 mod expected;
 pub(super) mod guesses;
+mod lookahead;
 mod window;
 
 use std::collections::VecDeque;
@@ -17,6 +18,7 @@ use std::time::Duration;
 
 pub use batch::{Answer, Batch, ReadKind};
 pub use expected::Expected;
+pub use window::SLOW_ROUND_TRIP;
 
 use smart_default::SmartDefault;
 use treekeeper_model::{DataVersion, LiveNode, LiveTree, NodeId, Ownership, SharedBytes, ZnodePath, Zxid};
@@ -24,6 +26,7 @@ use treekeeper_model::{DataVersion, LiveNode, LiveTree, NodeId, Ownership, Share
 use self::batch::{Parent, Pending};
 use self::expected::ExpectedNode;
 use self::guesses::{GuessState, Guesses};
+use self::lookahead::Lookahead;
 use self::window::Window;
 use super::{Fault, Found, Stat};
 use crate::operation::{OpFault, Scope};
@@ -56,6 +59,13 @@ pub struct ReadLimits {
     pub is_limit_assumed: bool,
 }
 
+impl ReadLimits {
+    /// Returns the bytes of a request besides its paths, with one more read than `batch`.
+    fn overhead(&self, batch: &Batch) -> usize {
+        (batch.len() + 1) * (self.chroot_bytes + READ_BYTES)
+    }
+}
+
 /// Bytes of a read in a request, without its path.
 const READ_BYTES: usize = 14;
 /// Bytes of paths in one request; a server drops the connection at 1,048,575 bytes.
@@ -64,6 +74,8 @@ const REQUEST_BYTES_MAX: usize = 512 * 1024;
 const IN_FLIGHT_BYTES_MAX: usize = 4 << 20;
 /// Bytes of the replies to one batch, unless it is a single read.
 const BATCH_BYTES_MAX: usize = 1 << 20;
+/// Reads in flight on a slow link, in full batches. Their bytes have the usual bound.
+const SLOW_LINK_BATCHES_MAX: usize = 20;
 /// Bytes of an answer without its data.
 const ANSWER_BYTES: usize = 90;
 /// Up to this many znodes are not worth a multi-read, on which a server before 3.6 closes the connection.
@@ -100,8 +112,13 @@ pub struct TreeReader {
     /// neighbours in the tree are neighbours in memory, here and in the server.
     parents: Vec<UnlistedParent>,
     guesses: Guesses,
+    /// `None` before the first request.
+    lookahead: Option<Lookahead>,
+    /// Znodes whose data was denied after their stats had led to their children.
+    denied_parents: Vec<NodeId>,
     /// The expected bytes of the replies that have not come.
     in_flight_bytes: usize,
+    in_flight_reads: usize,
     /// Whether a window was sent as a multi-read.
     has_read_together: bool,
     /// Whether znodes that may not be read stay in the tree unread, instead of ending the reading.
@@ -121,9 +138,12 @@ impl TreeReader {
             pending: VecDeque::new(),
             parents: Vec::new(),
             guesses: Guesses::default(),
+            lookahead: None,
+            denied_parents: Vec::new(),
             unbounded: VecDeque::new(),
             sized: VecDeque::new(),
             in_flight_bytes: 0,
+            in_flight_reads: 0,
             has_read_together: false,
             goes_past_denials: false,
             ignored: scope.ignored.clone(),
@@ -156,12 +176,8 @@ impl TreeReader {
                 None => self.tree.add(at, name, LiveNode::unread()),
             };
         }
-        self.pending.push_back(Pending {
-            node: at,
-            what: ReadKind::Data { descend },
-            expected: None,
-            bytes: None,
-        });
+        self.pending
+            .push_back(Pending::new(at, ReadKind::Data { descend }, None));
     }
 
     /// Returns the next request to send now, if any, while `in_flight` others have no answer yet.
@@ -169,26 +185,61 @@ impl TreeReader {
     /// Correct `expected` children save requests. When nothing is in flight and there is no next request,
     /// everything has been read.
     pub fn next(&mut self, in_flight: usize, expected: &Expected) -> Option<Batch> {
+        if self.lookahead.is_none() {
+            self.lookahead = Some(self.new_lookahead(expected));
+        }
+
         let mut batch = Batch::new();
         let is_counted =
             self.method == ReadMethod::Batched && self.window.is_usable() && self.sized.is_empty();
-        if is_counted {
-            batch = self.fill_counted(in_flight, expected)?;
-        }
-        if batch.is_empty() {
-            let has_room = self.in_flight_bytes + BATCH_BYTES_MAX <= IN_FLIGHT_BYTES_MAX;
-            if in_flight > 0 && !(has_room && in_flight < self.limits.batches_in_flight_max) {
+        if self.is_looking_ahead() {
+            if !self.has_room(in_flight) {
                 return None;
             }
-            self.pending.extend(self.lists.drain(..));
-            batch = if self.sized.is_empty() {
-                self.fill_unsized(in_flight, expected)
-            } else {
-                self.fill_sized()
-            };
+            batch = self.fill_lookahead();
+        } else {
+            if is_counted {
+                batch = self.fill_counted(in_flight, expected)?;
+            }
+            if batch.is_empty() && self.has_room(in_flight) {
+                batch = self.fill_by_size(in_flight, expected);
+            }
         }
         self.in_flight_bytes += batch.reply_bytes;
+        self.in_flight_reads += batch.len();
         (!batch.is_empty()).then_some(batch)
+    }
+
+    /// Returns whether another batch whose size is known may be sent.
+    fn has_room(&self, in_flight: usize) -> bool {
+        let has_bytes = self.in_flight_bytes + BATCH_BYTES_MAX <= IN_FLIGHT_BYTES_MAX;
+        let has_requests = if self.window.is_link_slow() {
+            self.in_flight_reads < SLOW_LINK_BATCHES_MAX * self.limits.batch_reads_max
+        } else {
+            in_flight < self.limits.batches_in_flight_max
+        };
+        in_flight == 0 || (has_bytes && has_requests)
+    }
+
+    fn new_lookahead(&self, expected: &Expected) -> Lookahead {
+        if !self.window.is_link_slow() {
+            return Lookahead::default();
+        }
+        let queued = |descend: bool| {
+            let reads = self
+                .pending
+                .iter()
+                .filter(|it| it.what == ReadKind::Data { descend });
+            reads
+                .filter_map(|it| expected.find(&self.tree, it.node))
+                .collect()
+        };
+        Lookahead::new(queued(true), queued(false), &self.ignored)
+    }
+
+    /// Returns whether the lookahead is unfinished. No other request is sent meanwhile.
+    fn is_looking_ahead(&self) -> bool {
+        self.lookahead.as_ref().is_some_and(Lookahead::is_running)
     }
 
     /// Records how long the answer to a batch took, by which the reader chooses its method.
@@ -197,7 +248,7 @@ impl TreeReader {
     }
 
     /// Returns the tree, once all reads are done.
-    pub fn finish(self) -> LiveTree {
+    pub fn finish(mut self) -> LiveTree {
         debug_assert!(
             self.pending.is_empty()
                 && self.sized.is_empty()
@@ -207,6 +258,13 @@ impl TreeReader {
             "nothing is left to be read"
         );
         debug_assert!(self.guesses.are_decided(), "every guess was proved or refuted");
+
+        // Older servers show the stat of a denied znode. It has no children in the tree, however it was read.
+        for parent in self.denied_parents {
+            for child in self.tree.children(parent).collect::<Vec<_>>() {
+                self.tree.detach(child);
+            }
+        }
         self.tree
     }
 
@@ -236,12 +294,9 @@ impl TreeReader {
                 (_, expected) => {
                     let bytes =
                         children.map(|(count, _)| LIST_BYTES_MIN.max(count.saturating_mul(NAME_BYTES)));
-                    let what = ReadKind::Children;
                     return Some(Pending {
-                        node,
-                        what,
-                        expected,
                         bytes,
+                        ..Pending::new(node, ReadKind::Children, expected)
                     });
                 }
             }
@@ -307,6 +362,42 @@ impl TreeReader {
         Some(batch)
     }
 
+    /// Returns the next batch of the lookahead. Its reads name the nodes of the expected tree.
+    fn fill_lookahead(&mut self) -> Batch {
+        let mut batch = Batch::new();
+        batch.wants_sizes = true;
+        let mut parent = Parent::default();
+        while batch.len() < self.limits.batch_reads_max
+            && let Some(lookahead) = &mut self.lookahead
+            && let Some(node) = lookahead.unsent.front()
+        {
+            let stat = Pending::new(node.id(), ReadKind::Data { descend: false }, None);
+            let overhead = self.limits.overhead(&batch);
+            if batch
+                .add(stat, node.tree(), &mut parent, REQUEST_BYTES_MAX, overhead)
+                .is_err()
+            {
+                break;
+            }
+            batch.reply_bytes += ANSWER_BYTES;
+            lookahead.unsent.pop_front();
+        }
+        batch
+    }
+
+    /// Returns a batch of reads whose sizes are known, or else of stats and lists.
+    fn fill_by_size(&mut self, in_flight: usize, expected: &Expected) -> Batch {
+        self.pending.extend(self.lists.drain(..));
+        if self.sized.is_empty() {
+            let batch = self.fill_unsized(in_flight, expected);
+            if !batch.is_empty() {
+                return batch;
+            }
+        }
+        // The lookahead may just have supplied sizes.
+        self.fill_sized()
+    }
+
     /// Returns a batch of stats and lists. A few last znodes are read at once instead, which saves a round trip.
     fn fill_unsized(&mut self, in_flight: usize, expected: &Expected) -> Batch {
         let mut batch = Batch::new();
@@ -315,6 +406,10 @@ impl TreeReader {
         while batch.len() < self.limits.batch_reads_max
             && let Some(pending) = self.unbounded.pop_front().or_else(|| self.next_read(expected))
         {
+            if let Some(answer) = self.answer_ahead(&pending) {
+                self.put_answer(pending, answer);
+                continue;
+            }
             unbounded += usize::from(pending.what != ReadKind::Children && !self.is_bounded(&pending));
             let bytes = match pending.what {
                 ReadKind::Children => pending.bytes.unwrap_or(self.limits.znode_bytes_max),
@@ -333,6 +428,14 @@ impl TreeReader {
             batch.reply_bytes += batch.znodes() * self.limits.znode_bytes_max;
         }
         batch
+    }
+
+    /// Returns the stat of a znode to read, if the lookahead has it.
+    fn answer_ahead(&mut self, pending: &Pending) -> Option<Answer> {
+        if pending.what == ReadKind::Children {
+            return None;
+        }
+        self.lookahead.as_mut()?.take(pending.expected.as_ref()?)
     }
 
     fn fill_sized(&mut self) -> Batch {
@@ -362,7 +465,7 @@ impl TreeReader {
         if !batch.is_empty() && batch.reply_bytes + bytes > BATCH_BYTES_MAX {
             return Err(pending);
         }
-        let overhead = (batch.len() + 1) * (self.limits.chroot_bytes + READ_BYTES);
+        let overhead = self.limits.overhead(batch);
         batch.add(pending, &self.tree, parent, REQUEST_BYTES_MAX, overhead)?;
         batch.reply_bytes += bytes;
         Ok(())
@@ -372,6 +475,7 @@ impl TreeReader {
     pub fn read_singly(&mut self, batch: Batch) {
         self.method = ReadMethod::Single;
         self.in_flight_bytes -= batch.reply_bytes;
+        self.in_flight_reads -= batch.len();
         for pending in batch.into_pending() {
             match pending.bytes {
                 Some(_) => self.sized.push_back(pending),
@@ -394,6 +498,14 @@ impl TreeReader {
         }
 
         self.in_flight_bytes -= batch.reply_bytes;
+        self.in_flight_reads -= batch.len();
+        if let Some(lookahead) = self.lookahead.as_mut().filter(|it| it.is_running()) {
+            for (pending, answer) in batch.into_pending().into_iter().zip(found) {
+                lookahead.record(pending.node, answer);
+            }
+            return Ok(());
+        }
+
         for (place, found) in found.iter().enumerate() {
             if let Answer::Found(Found::Refused(cause)) = found
                 && !(self.goes_past_denials && *cause == OpFault::NoAuth)
@@ -410,24 +522,40 @@ impl TreeReader {
 
         // Data that equal those of the desired tree share its memory.
         batch.share_data(&mut found);
-        for (pending, found) in batch.into_pending().into_iter().zip(found) {
-            match found {
-                Answer::Found(found) => self.put(pending, found),
-                // Only the stat was read. The data follow in a batch that is filled by size.
-                Answer::Size(bytes) => self.sized.push_back(Pending {
-                    bytes: Some(bytes),
-                    ..pending
-                }),
-            }
+        for (pending, answer) in batch.into_pending().into_iter().zip(found) {
+            self.put_answer(pending, answer);
         }
         Ok(())
     }
 
+    fn put_answer(&mut self, mut pending: Pending, answer: Answer) {
+        match answer {
+            Answer::Found(found) => self.put(pending, found),
+            // Only the stat was read. The data follows in a batch that is filled by size, beside the next level.
+            Answer::Size(bytes, stat) => {
+                pending.has_queued_children = self.queue_children(&pending, &stat);
+                pending.bytes = Some(bytes);
+                self.sized.push_back(pending);
+            }
+        }
+    }
+
+    /// Queues the children of a znode if it has any and they are wanted, and returns whether it did.
+    fn queue_children(&mut self, pending: &Pending, stat: &Stat) -> bool {
+        let descends = stat.children > 0 && pending.what != (ReadKind::Data { descend: false });
+        if descends {
+            self.parents.push(UnlistedParent {
+                node: pending.node,
+                children: Some((stat.children, stat.pzxid)),
+                expected: pending.expected.clone(),
+            });
+        }
+        descends
+    }
+
     /// Puts a read's result into the tree and queues the reads that follow from it.
     fn put(&mut self, pending: Pending, found: Found) {
-        let Pending {
-            node, what, expected, ..
-        } = pending;
+        let Pending { node, what, .. } = pending;
         let czxid = match &found {
             Found::Data(_, stat) => Some(stat.czxid),
             Found::Children(_) | Found::Absent | Found::Refused(_) => None,
@@ -436,6 +564,7 @@ impl TreeReader {
         match found {
             // `take` has failed on every refusal except a tolerated denial. The znode stays in the tree,
             // marked as unread, so it cannot pass for an empty or missing one.
+            Found::Refused(_) if pending.has_queued_children => self.denied_parents.push(node),
             Found::Refused(_) => {}
             Found::Absent => {
                 if node != self.tree.root() {
@@ -444,15 +573,11 @@ impl TreeReader {
             }
             Found::Data(data, stat) => {
                 self.set(node, data, &stat);
-                if stat.children > 0 && what != (ReadKind::Data { descend: false }) {
-                    self.parents.push(UnlistedParent {
-                        node,
-                        children: Some((stat.children, stat.pzxid)),
-                        expected,
-                    });
+                if !pending.has_queued_children {
+                    self.queue_children(&pending, &stat);
                 }
             }
-            Found::Children(names) => self.list(node, names, expected.as_ref()),
+            Found::Children(names) => self.list(node, names, pending.expected.as_ref()),
         }
 
         // Guessed names are proven if each child exists and was created (czxid) no later than the parent's
@@ -486,12 +611,8 @@ impl TreeReader {
         let guessed = self.guesses.add(expected.count(), pzxid);
         for (name, expected) in expected.children() {
             let node = self.tree.add(node, name, LiveNode::unread());
-            self.pending.push_back(Pending {
-                node,
-                what: ReadKind::Guess(guessed),
-                expected: Some(expected),
-                bytes: None,
-            });
+            self.pending
+                .push_back(Pending::new(node, ReadKind::Guess(guessed), Some(expected)));
         }
     }
 
@@ -536,12 +657,8 @@ impl TreeReader {
             if is_ignored {
                 continue;
             }
-            self.pending.push_back(Pending {
-                node: child,
-                what: ReadKind::Data { descend: true },
-                expected,
-                bytes: None,
-            });
+            self.pending
+                .push_back(Pending::new(child, ReadKind::Data { descend: true }, expected));
         }
     }
 }

@@ -47,21 +47,25 @@ impl Server {
             .collect()
     }
 
+    fn stat(&self, path: &str) -> Stat {
+        let (czxid, pzxid) = self.nodes[path];
+        Stat {
+            czxid,
+            pzxid,
+            children: self.children(path).len(),
+            ..Stat::default()
+        }
+    }
+
     fn answer(&self, (what, path): (ReadKind, &str)) -> Found {
-        let Some((czxid, pzxid)) = self.nodes.get(path) else {
+        if !self.nodes.contains_key(path) {
             return Found::Absent;
-        };
+        }
         match what {
             ReadKind::Children => Found::Children(self.children(path)),
-            ReadKind::Data { .. } | ReadKind::Guess(_) => Found::Data(
-                SharedBytes::default(),
-                Stat {
-                    czxid: *czxid,
-                    pzxid: *pzxid,
-                    children: self.children(path).len(),
-                    ..Stat::default()
-                },
-            ),
+            ReadKind::Data { .. } | ReadKind::Guess(_) => {
+                Found::Data(SharedBytes::default(), self.stat(path))
+            }
         }
     }
 }
@@ -154,6 +158,93 @@ fn a_guessed_child_that_is_younger_than_its_parents_answer_proves_nothing() {
     insta::assert_snapshot!(asked, @"get /a, guess /a/x, guess /a/y, ls /a, get /a/b");
 }
 
+/// Reads `/a` over a slow link, changing the server after the first wave; returns the tree and the waves.
+///
+/// Like an older server, this one shows the stat of a znode named `denied`.
+fn read_in_waves(mut server: Server, expected: &Expected, change: Change) -> (String, Vec<String>) {
+    let (scope, tree) = (Scope::of_roots(["a"]), Tree::new(LiveNode::unread()));
+    let mut reader = TreeReader::new(tree, &scope, ReadMethod::Batched, ReadLimits::default()).past_denials();
+    reader.measure(2 * SLOW_ROUND_TRIP);
+
+    let mut waves = Vec::new();
+    loop {
+        let mut batches = Vec::new();
+        while let Some(batch) = reader.next(batches.len(), expected) {
+            batches.push(batch);
+        }
+        if batches.is_empty() {
+            break;
+        }
+        let mut wave = Vec::new();
+        for batch in batches {
+            let answer = |(what, path): (ReadKind, &str)| {
+                let (request, answer) = match server.answer((what, path)) {
+                    Found::Data(_, stat) if batch.wants_sizes => ("stat", Answer::Size(0, stat)),
+                    _ if path.ends_with("denied") => {
+                        ("denied", Answer::Found(Found::Refused(OpFault::NoAuth)))
+                    }
+                    found @ Found::Children(_) => ("ls", Answer::Found(found)),
+                    found @ Found::Absent => ("absent", Answer::Found(found)),
+                    found => ("get", Answer::Found(found)),
+                };
+                wave.push(format!("{request} {path}"));
+                answer
+            };
+            let answers = batch.reads().map(answer).collect();
+            reader.take(batch, answers).unwrap();
+        }
+        if waves.is_empty() {
+            change(&mut server);
+        }
+        waves.push(wave.join(", "));
+    }
+
+    let tree = reader.finish();
+    let paths: Vec<String> = tree.walk().map(|node| tree.path(node).to_string()).collect();
+    assert_eq!(tree.len(), paths.len());
+    (paths.join(" "), waves)
+}
+
+#[test]
+fn slow_link_reads_an_expected_tree_of_any_depth_in_two_waves() {
+    let (tree, waves) = read_in_waves(Server::of(&TREE), &expected(&TREE), |_| ());
+    assert_eq!(tree, TREE.join(" "));
+    insta::assert_snapshot!(waves.join("\n"), @"
+    stat /a, stat /a/x, stat /a/y, stat /a/x/1
+    get /a, get /a/x, get /a/y, get /a/x/1
+    ");
+}
+
+#[test]
+fn slow_link_finds_the_live_tree_whatever_is_expected() {
+    let all = ["/a", "/a/x", "/a/x/1", "/a/x/2", "/a/y", "/a/y/1"];
+    let subset = |bits: usize| -> Vec<&str> {
+        let has = |path: &str| (0..all.len()).all(|at| !path.starts_with(all[at]) || bits >> at & 1 == 1);
+        all.into_iter().filter(|path| has(path)).collect()
+    };
+    for (live, wanted) in (0..64).flat_map(|live| (0..64).map(move |wanted| (live, wanted))) {
+        let (tree, _) = read_in_waves(Server::of(&subset(live)), &expected(&subset(wanted)), |_| ());
+        assert_eq!(tree, subset(live).join(" "), "expecting {:?}", subset(wanted));
+    }
+}
+
+#[test]
+fn child_replaced_after_its_stat_is_found_by_a_listing() {
+    let change: Change = |server| {
+        server.delete("/a/y");
+        server.create("/a/z");
+    };
+    let (tree, _) = read_in_waves(Server::of(&TREE), &expected(&TREE), change);
+    assert_eq!(tree, "/a /a/x /a/x/1 /a/z");
+}
+
+#[test]
+fn denied_znode_has_no_children_although_its_stat_is_visible() {
+    let paths = ["/a", "/a/denied", "/a/denied/1", "/a/denied/1/2"];
+    let (tree, _) = read_in_waves(Server::of(&paths), &expected(&paths), |_| ());
+    assert_eq!(tree, "/a /a/denied");
+}
+
 /// Reads 200 large znodes behind 2,000 tiny ones; returns the bytes in flight at each step, and the multi-reads.
 fn read_large(
     expects: bool,
@@ -197,7 +288,7 @@ fn read_large(
             Some(batch) => {
                 let answer = |(what, path)| match what {
                     ReadKind::Data { .. } | ReadKind::Guess(_) if batch.wants_sizes => {
-                        Answer::Size(size(path))
+                        Answer::Size(size(path), server.stat(path))
                     }
                     _ if path.contains('x') => Answer::Found(Found::Data(data.clone(), Stat::default())),
                     _ => Answer::Found(server.answer((what, path))),
@@ -231,6 +322,12 @@ fn a_slow_link_or_an_oversized_znode_makes_the_reader_ask_for_sizes() {
     }
     let (bytes, _) = read_large(true, false, 3_500_000, 0);
     assert!(bytes.iter().filter(|bytes| **bytes > IN_FLIGHT_BYTES_MAX).count() <= 3);
+}
+
+#[test]
+fn slow_link_has_the_same_bound_on_bytes_in_flight() {
+    let (bytes, _) = read_large(true, false, 1_000_000, 20);
+    assert!(bytes.iter().all(|bytes| *bytes <= IN_FLIGHT_BYTES_MAX));
 }
 
 #[test]
@@ -284,7 +381,7 @@ fn without_a_stated_limit_only_the_znodes_of_a_commit_are_read_without_their_siz
         let answers = batch.reads().map(|(what, path)| {
             if batch.wants_sizes && what != ReadKind::Children {
                 sized.push(path.to_owned());
-                return Answer::Size(0);
+                return Answer::Size(0, server.stat(path));
             }
             Answer::Found(server.answer((what, path)))
         });

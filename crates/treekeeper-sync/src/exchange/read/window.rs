@@ -13,7 +13,7 @@ const SMALL_REPLY_BYTES_MAX: usize = 512 << 10;
 /// The time that a server needs for one `exists`. Stats first are faster if a window of them fits into a round trip.
 const STAT_TIME: Duration = Duration::from_micros(60);
 /// A single round trip shows a slow link if it is this long; a shorter one may be due to a cold or busy server.
-const CLEARLY_SLOW: Duration = Duration::from_millis(15);
+pub const SLOW_ROUND_TRIP: Duration = Duration::from_millis(15);
 /// How many shorter round trips are measured before a link counts as slow.
 const SAMPLES_MIN: usize = 16;
 
@@ -43,12 +43,16 @@ impl Window {
 
     /// Returns whether reads by count are safe, and faster than asking for the sizes first.
     pub fn is_usable(&self) -> bool {
-        let is_slow = match self.samples {
+        !self.is_link_slow() && !self.has_oversized_znode
+    }
+
+    /// Returns whether round trips cost more time than the server's work.
+    pub fn is_link_slow(&self) -> bool {
+        match self.samples {
             0 => false,
-            1..SAMPLES_MIN => self.round_trip_min > CLEARLY_SLOW,
+            1..SAMPLES_MIN => self.round_trip_min > SLOW_ROUND_TRIP,
             _ => self.round_trip_min > STAT_TIME * self.znodes_max() as u32,
-        };
-        !is_slow && !self.has_oversized_znode
+        }
     }
 
     /// Records how long a request took.

@@ -51,8 +51,7 @@ pub async fn scope(run: &mut Run<'_>, reading: &Reading<'_>, commit: &mut Evalua
         }
     }
 
-    let ownership = deployment.with_left_ownership(deployment.desired).ownership;
-    Ok(deployment.sync_scope().ignoring(&ownership))
+    Ok(deployment.read_scope())
 }
 
 /// Computes the changes. They show which earlier commits are needed, and are computed again after each is read.
@@ -134,6 +133,12 @@ fn needed_commit(
 }
 
 impl Deployment<'_> {
+    /// Returns the part of the live tree to read, as far as the commits that were read so far determine it.
+    pub fn read_scope(&self) -> Scope {
+        let ownership = self.with_left_ownership(self.desired).ownership;
+        self.sync_scope().ignoring(&ownership)
+    }
+
     fn sync_scope(&self) -> Scope {
         let desired = self.desired;
         if let Some(within) = &self.options.within {

@@ -137,6 +137,7 @@ fn prepared(read: ClusterReading, hosts: Option<&Absent>, state: Option<&[u8]>) 
         host_records: read.host_records,
         history: read.history.or_else(|| Some(BTreeSet::new())),
         edits: read.edits,
+        own_names: read.own_names,
         denied: read.denied,
         is_state_gone: false,
         is_history_gone: false,

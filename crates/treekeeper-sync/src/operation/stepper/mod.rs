@@ -215,7 +215,12 @@ impl Shell for MailboxShell {
         )
     }
 
-    fn acquire_lock(&mut self, wait: Duration, style: Option<LockStyle>) -> Pending<'_, LockAnswer> {
+    fn acquire_lock(
+        &mut self,
+        wait: Duration,
+        style: Option<LockStyle>,
+        _: Scope,
+    ) -> Pending<'_, LockAnswer> {
         self.ask(Request::AcquireLock(wait, style), |answer| match answer {
             Answer::Lock(answer) => answer,
             other => unexpected(&other),

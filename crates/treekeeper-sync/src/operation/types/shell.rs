@@ -57,8 +57,14 @@ pub trait Shell {
     /// Creates `/hosts` and treekeeper's own znodes, if they are absent.
     fn prepare(&mut self, absent: AbsentNodes) -> Pending<'_, ()>;
 
-    /// Takes the lock, waiting at most this long; a style replaces the configured one.
-    fn acquire_lock(&mut self, wait: Duration, style: Option<LockStyle>) -> Pending<'_, LockAnswer>;
+    /// Takes the lock, waiting at most this long; a style replaces the configured one. The znodes of `prefetch` may be
+    /// read as soon as the lock is held.
+    fn acquire_lock(
+        &mut self,
+        wait: Duration,
+        style: Option<LockStyle>,
+        prefetch: Scope,
+    ) -> Pending<'_, LockAnswer>;
 
     /// Reads a scope. Absent znodes are left out, and ancestors have neither their data nor their other children.
     fn observe(&mut self, scope: Scope) -> Pending<'_, LiveTree>;

@@ -1,10 +1,10 @@
 //! How many requests a command sends to ZooKeeper, and when.
 //!
-//! A proxy counts what the client sends; a request is a round trip at most.
+//! One proxy counts the requests, and another the round trips for which the client waits.
 
 use std::time::Duration;
 
-use treekeeper_testkit::proxy::{Counted, Proxy, Script, distant};
+use treekeeper_testkit::proxy::{Counted, Proxy, Script, WaveProxy, distant};
 use treekeeper_testkit::waiting::wait;
 use treekeeper_testkit::wire::CONNECT;
 
@@ -26,6 +26,78 @@ fn requests(fixture: &Fixture) -> usize {
         .run(&["sync", "--zookeeper", &connect])
         .expect(0);
     proxy.counted() - proxy.frames(CONNECT) - proxy.frames(CLOSE)
+}
+
+/// Commits ten configsets of 50 files, one of which has this value.
+fn commit_configsets(fixture: &Fixture, value: usize) {
+    let mut files = vec![(
+        "treekeeper.toml".to_owned(),
+        "[[mount]]\nat = '/configs'\nfrom = 'configs'\nlayout = 'files'\n".to_owned(),
+    )];
+    for set in 0..10 {
+        let size = if set == 0 { value } else { 0 };
+        files.push((
+            format!("configs/c{set}/solrconfig.xml"),
+            format!("<config size='{size}'/>"),
+        ));
+        files
+            .extend((1..50).map(|file| (format!("configs/c{set}/lang/{file}.txt"), format!("{set} {file}"))));
+    }
+    let files: Vec<_> = files.iter().map(|(name, text)| (&**name, &**text)).collect();
+    fixture.repository.commit(&files);
+}
+
+/// Checks that a command waits for exactly this many round trips, including the connection and its close.
+///
+/// A busy machine can split a wave, so a higher count is measured again. `prepare` runs before each attempt.
+fn expect_round_trips(fixture: &Fixture, command: &str, expected: usize, mut prepare: impl FnMut(usize)) {
+    let mut counts = Vec::new();
+    for attempt in 1..=5 {
+        prepare(attempt);
+        let proxy = WaveProxy::start(fixture.connect());
+        let connect = proxy.connect(fixture.connect());
+        fixture
+            .treekeeper
+            .run(&[command, "--zookeeper", &connect])
+            .expect(0);
+        counts.push(proxy.waves());
+        if proxy.waves() <= expected {
+            break;
+        }
+    }
+    assert_eq!(counts.last(), Some(&expected), "{command}: {counts:?}");
+}
+
+#[test]
+fn sync_and_status_wait_for_few_round_trips() {
+    let fixture = Fixture::new();
+    commit_configsets(&fixture, 0);
+    fixture.run("sync").expect(0);
+
+    expect_round_trips(&fixture, "sync", 10, |value| commit_configsets(&fixture, value));
+    expect_round_trips(&fixture, "status", 7, |_| ());
+    expect_round_trips(&fixture, "sync", 4, |_| ());
+}
+
+#[test]
+fn sync_reads_the_tree_only_after_it_has_waited_for_the_lock() {
+    let fixture = Fixture::new();
+    commit_configsets(&fixture, 0);
+    fixture.run("sync").expect(0);
+    let holder = "/ZktoolsLocks/,hosts/holder-lock--0000000000";
+    fixture.session().create(holder, b"");
+
+    commit_configsets(&fixture, 1);
+    let connect = distant(fixture.connect(), Duration::from_millis(20));
+    let sync = fixture
+        .treekeeper
+        .start(&["sync", "--lock-wait", "60s", "--zookeeper", &connect]);
+    wait("the second candidate", || fixture.candidates().len() == 2);
+    fixture.session().create("/configs/c3/lang/extra.txt", b"drift");
+    fixture.session().delete(holder);
+
+    let output = sync.finish().expect(0);
+    assert!(fixture.both(&output).contains("1 changed, 1 deleted"));
 }
 
 #[test]

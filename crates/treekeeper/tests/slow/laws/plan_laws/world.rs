@@ -367,6 +367,7 @@ impl<'a> Cluster<'a> {
             operation,
             repository: Some(source.mirror_first()),
             solr: None,
+            cluster: None,
         };
         let access = ConnectionOptions::new(session, LockStyle::Zktools, "a test");
         let (updates, _) = updates();

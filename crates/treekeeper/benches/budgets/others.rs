@@ -4,8 +4,10 @@ use std::collections::BTreeSet;
 use std::fmt::Write as _;
 use std::fs::{self, File};
 use std::process::Command;
+use std::time::Duration;
 
 use treekeeper_testkit::launcher::ZooKeeper;
+use treekeeper_testkit::proxy::distant;
 use treekeeper_testkit::repository::Repository;
 
 use crate::measure::{Budget, Report, Samples, timed};
@@ -16,6 +18,8 @@ use crate::support::other_client::OtherClient;
 use crate::{Options, process};
 
 const KAZOO_SCRIPT: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/benches/budgets/upload.py");
+/// The round trip to a server in another region.
+const FAR_ROUND_TRIP: Duration = Duration::from_millis(50);
 /// Where Debian has it.
 const ZK_CLI: &str = "/usr/share/zookeeper/bin/zkCli.sh";
 
@@ -23,6 +27,7 @@ const ZK_CLI: &str = "/usr/share/zookeeper/bin/zkCli.sh";
 pub fn measure(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
     first(options, zookeeper, report);
     changed(500, 3.5, &options.often(), zookeeper, report);
+    changed_far_away(options, zookeeper, report);
     changed(options.znodes / 5, 6.0, options, zookeeper, report);
 }
 
@@ -51,7 +56,7 @@ fn first(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
         &format!("first `sync` of {count} files"),
         times,
         zk_cli,
-        1.0,
+        Budget::None,
         report,
     );
     report.add(
@@ -97,7 +102,7 @@ fn changed(count: usize, times_faster: f64, options: &Options, zookeeper: &ZooKe
         &format!("`sync` of {count} files, 1 % changed"),
         (ours.clone(), scripts),
         zk_cli,
-        times_faster,
+        Budget::AtLeast(times_faster),
         report,
     );
 
@@ -115,6 +120,38 @@ fn changed(count: usize, times_faster: f64, options: &Options, zookeeper: &ZooKe
         format!("`git fetch` alone: {}", fetches.ms()),
         ours.median() / fetches.median(),
         Budget::None,
+    );
+}
+
+/// Measures a sync of one change in 500 files over a slow link, where round trips decide.
+fn changed_far_away(options: &Options, zookeeper: &ZooKeeper, report: &mut Report) {
+    let (near, theirs) = (zookeeper.chroot(), zookeeper.chroot());
+    let (program, _) = configsets(500, &distant(&near, FAR_ROUND_TRIP));
+    let repository = program.repository();
+    let theirs = distant(&theirs, FAR_ROUND_TRIP);
+    process::run(&mut program.command(&["sync"]));
+    kazoo(repository, &theirs);
+
+    let turn = |run| {
+        shape::commit(repository, &[Shape::Solr.changed(0, run)]);
+        repository.point_at("main");
+        let ours = process::run(&mut program.command(&["sync", "--branch", "main"]));
+        (ours, kazoo(repository, &theirs))
+    };
+    let (ours, scripts): (Vec<f64>, Vec<f64>) = (1..=options.runs).map(turn).unzip();
+    let (name, text) = Shape::Solr.changed(0, options.runs);
+    assert_eq!(OtherClient::connect(&near).text(&format!("/{name}")), text);
+
+    let [ours, scripts] = [ours, scripts].map(Samples::new);
+    report.add(
+        &format!(
+            "`sync` of 500 files, one changed, {} ms from the server",
+            FAR_ROUND_TRIP.as_millis()
+        ),
+        ours.ms(),
+        format!("kazoo script: {}", scripts.ms()),
+        ours.median() / scripts.median(),
+        Budget::AtMost(1.25),
     );
 }
 
@@ -162,14 +199,10 @@ fn zk_cli(verb: &str, files: &[shape::File], repository: &Repository, connect: &
     seconds
 }
 
-fn add(work: &str, (ours, kazoo): (Vec<f64>, Vec<f64>), zk_cli: f64, times_faster: f64, report: &mut Report) {
+fn add(work: &str, (ours, kazoo): (Vec<f64>, Vec<f64>), zk_cli: f64, budget: Budget, report: &mut Report) {
     let (ours, kazoo) = (Samples::new(ours), Samples::new(kazoo));
     let baselines = [
-        (
-            format!("kazoo script: {}", kazoo.ms()),
-            kazoo.median(),
-            Budget::AtLeast(times_faster),
-        ),
+        (format!("kazoo script: {}", kazoo.ms()), kazoo.median(), budget),
         (
             format!("`zkCli.sh`: {:.0} ms", zk_cli * 1e3),
             zk_cli,

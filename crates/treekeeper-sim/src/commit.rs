@@ -79,7 +79,7 @@ pub fn root_of(path: &str) -> &str {
 
 /// Returns whether `path` is `root` or below it.
 pub fn is_within(path: &str, root: &str) -> bool {
-    let rest = path.strip_prefix(root);
+    let rest = path.strip_prefix(root.trim_end_matches('/'));
     rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 

@@ -406,6 +406,7 @@ fn every_refusal_is_explained_in_its_own_words() {
             allowance: 40,
         }),
         Blocker::NotTakenOver(TakeoverLosses {
+            has_orphan: false,
             roots: vec![ZnodePath::parse("/kafka").unwrap()],
             znodes: 2,
             properties: 0,

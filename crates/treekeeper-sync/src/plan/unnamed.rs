@@ -24,6 +24,8 @@ pub struct TakeoverLosses {
     pub properties: usize,
     /// The first few of these znodes and properties; safe to print.
     pub listed: Vec<String>,
+    /// Whether one of the roots is an orphan, which an earlier sync has managed.
+    pub has_orphan: bool,
 }
 
 impl TakeoverLosses {
@@ -40,6 +42,7 @@ impl TakeoverLosses {
             znodes: 0,
             properties: 0,
             listed: Vec::new(),
+            has_orphan: false,
         };
         for loss in losses {
             found.roots.push(ZnodePath::root().join(&loss.root));
@@ -106,16 +109,16 @@ impl fmt::Display for TakeoverLosses {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let first = self.roots.first().map(|root| escaped(root.as_str()));
         let first = first.unwrap_or_default();
-        match self.roots.len() {
-            1 => write!(formatter, "{first} was never synced by treekeeper, and contains")?,
-            2 => write!(
-                formatter,
-                "{first} and 1 more were never synced by treekeeper, and contain"
-            )?,
+        let (singular, plural) = if self.has_orphan {
+            ("is not managed", "are not managed")
+        } else {
+            ("was never synced", "were never synced")
+        };
+        match self.roots.len().saturating_sub(1) {
+            0 => write!(formatter, "{first} {singular} by treekeeper, and contains")?,
             more => write!(
                 formatter,
-                "{first} and {} more were never synced by treekeeper, and contain",
-                more - 1
+                "{first} and {more} more {plural} by treekeeper, and contain"
             )?,
         }
 

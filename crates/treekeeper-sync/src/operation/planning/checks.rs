@@ -197,7 +197,12 @@ impl Deployment<'_> {
 
         let taken_over = self.policy.overrides.take_over.iter();
         let taken_over = taken_over.filter_map(|root| root.prefixes().next_back());
-        TakeoverLosses::of(plan, &managed.chain(taken_over).collect())
+        let mut losses = TakeoverLosses::of(plan, &managed.chain(taken_over).collect())?;
+        losses.has_orphan = state.is_some_and(|state| {
+            let mut roots = losses.roots.iter();
+            roots.any(|root| state.orphans.contains(&root.as_str()[1..]))
+        });
+        Some(losses)
     }
     /// Warns of rules that check nothing, of the data of written znodes, and of ignored definitions.
     fn warn_of_content(&self, plan: &Plan, run: &mut Run<'_>) {

@@ -174,6 +174,7 @@ fn restored_file_does_not_take_over_another_clients_znodes() {
     push(&fixture, "", &[SHOP, FAX]);
     for command in ["sync", "rollback 1"] {
         let output = said(&fixture, command, 3);
+        assert!(output.contains("/config/fax is not managed by"), "{output}");
         assert!(output.contains("/config/fax/kafka"), "{output}");
         assert!(output.contains("add the znodes to keep to git"), "{output}");
         assert_eq!(znodes(&fixture), "fax fax/kafka shop shop/port");

@@ -55,11 +55,11 @@ pub enum Event {
     Converged,
     /// A host reports an error.
     HostFailed,
-    /// Nothing has succeeded for ten minutes.
+    /// The daemon has had no successful operation for ten minutes.
     Stalled,
     /// Git has been unreachable for 15 minutes.
     GitStale,
-    /// A deployment has failed its reload, its health check, or on a host.
+    /// A deployment has failed in a reload, in a health check or on a host.
     DeploymentFailed,
     /// The cluster has been rolled back from a failed deployment.
     RolledBack,
@@ -69,7 +69,8 @@ pub enum Event {
     AfterSyncFailed,
     /// A deployment has neither passed nor failed by the timeout of its stage.
     VerdictOverdue,
-    /// A commit has not passed a stage within its timeout, although it waits for no approval or window.
+    /// A commit has not passed a stage within the stage's timeout, and is not waiting for an approval or a
+    /// window.
     StageStuck,
     /// ZooKeeper was restored from an older copy, so automatic syncs and self-healing are paused.
     Restored,

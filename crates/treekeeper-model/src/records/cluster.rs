@@ -377,7 +377,7 @@ impl ClusterReading {
     }
 }
 
-/// Which other syncers the lock excludes.
+/// The lock style, for mutual exclusion with other syncers.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize, Deserialize, JsonSchema, Display)]
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase")]

@@ -24,9 +24,10 @@ const WORD_LISTS: [&str; 10] = [
 #[schemars(rename = "SecretKeys")]
 #[serde(deny_unknown_fields, default)]
 pub struct SecretNames {
-    /// Additional substrings that mark a property name as secret, besides built-in ones such as password: ["pin"].
+    /// Additional substrings that mark a property name as secret, such as ["pin"]. The built-in substrings,
+    /// such as password, still apply.
     pub names: Vec<String>,
-    /// Complete names of keys and znodes that are not secrets, although they look like one: ["page_token"].
+    /// Complete names of keys and znodes that look like secrets but are not masked, such as ["page_token"].
     pub not_secret: Vec<String>,
     /// Whether the text is a list of words, in which a word such as "password" is not a key.
     #[serde(skip)]

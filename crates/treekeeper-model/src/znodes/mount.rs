@@ -54,9 +54,9 @@ pub fn run_time_root(at: &ZnodePath) -> Option<&'static str> {
 #[serde(rename_all = "lowercase")]
 #[strum(serialize_all = "lowercase", const_into_str)]
 pub enum Layout {
-    /// Each znode is a file with exactly its bytes, or a directory if it has children.
+    /// Each znode is a file with the znode's raw data, or a directory if it has children.
     Files,
-    /// Each znode is a key of a configuration file, with its text.
+    /// Each znode is a key in a configuration file, and holds the key's value as text.
     Leaves,
 }
 
@@ -82,7 +82,7 @@ impl Separator {
     }
 }
 
-/// A directory or a file of the repository, and the znode that it is mounted at.
+/// A directory or a file of the repository, and the znode at which it is mounted.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(try_from = "Keys", into = "Keys")]
 pub struct Mount {

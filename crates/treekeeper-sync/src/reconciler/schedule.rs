@@ -46,7 +46,7 @@ pub enum Drift {
     /// Report drift.
     #[default]
     Report,
-    /// Revert drift; if it recurs, at most three times an hour.
+    /// Revert drift, at most three times an hour per znode.
     Heal,
 }
 

@@ -43,7 +43,8 @@ impl LockWait {
 /// `--zkdeployment`, with which `agent` and `monitor` read a legacy agent's configuration.
 #[derive(Debug, Args)]
 pub struct LegacyAgentArgs {
-    /// Read host, role, run directory and `after` from a legacy agent's configuration (see docs/adopt/migration.md)
+    /// Read the host, role, run directory and `after` from a legacy agent's configuration (see
+    /// docs/adopt/migration.md)
     #[arg(long, value_name = "FILE")]
     zkdeployment: Option<PathBuf>,
 }

@@ -23,7 +23,7 @@ pub struct Global {
     /// 127.0.0.1:2181]
     #[arg(short, long, global = true, value_name = "HOST:PORT[,HOST:PORT...][/CHROOT]")]
     pub zookeeper: Option<String>,
-    /// Cluster to work on, if the configuration or the daemon has several
+    /// Cluster to use, if the configuration or the daemon has several
     #[arg(long, global = true, value_name = "NAME")]
     pub cluster: Option<String>,
 
@@ -33,8 +33,8 @@ pub struct Global {
     /// Branch to deploy [default: the remote's HEAD]
     #[arg(long, global = true, value_name = "NAME")]
     pub branch: Option<String>,
-    /// Directory of the tree files in the repository, not searched recursively [default: the root]. Repeat it, or
-    /// write BASE:PROD, to layer directories in order
+    /// Directory of the tree files in the repository, not searched recursively [default: the root]. Repeat
+    /// the flag, or write BASE:PROD, to layer directories in order
     #[arg(long, global = true, value_name = "DIR")]
     pub path: Vec<String>,
     /// Directory of the git mirror [default: in the user's state directory]
@@ -47,7 +47,7 @@ pub struct Global {
     /// Whether .zkx overlays merge properties or replace whole znodes
     #[arg(long, global = true, value_name = "MODE", value_parser = choice::<Overlay>())]
     pub overlay: Option<Overlay>,
-    /// Lock style, which determines the other syncers that it excludes
+    /// Lock style, for mutual exclusion with other syncers
     #[arg(long, global = true, value_name = "STYLE", value_parser = choice::<LockStyle>())]
     pub lock: Option<LockStyle>,
     /// Print JSON on standard output

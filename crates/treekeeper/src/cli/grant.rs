@@ -33,14 +33,14 @@ pub struct GrantArgs {
     /// Name of the stage
     stage: String,
 
-    /// Commit id, with at least 7 digits
+    /// Commit ID, at least 7 hex digits
     commit: String,
 
     /// Only show the plans
     #[arg(short, long)]
     dry_run: bool,
 
-    /// Do not ask for a confirmation; that is the default off a terminal, or if CI is set
+    /// Skip the confirmation prompt (the default without a terminal, or if CI is set)
     #[arg(short, long)]
     yes: bool,
 
@@ -51,10 +51,10 @@ pub struct GrantArgs {
 /// The commit of a rejection or a retry.
 #[derive(Debug, Args)]
 pub struct CommitArgs {
-    /// Commit id, with at least 7 digits
+    /// Commit ID, at least 7 hex digits
     commit: String,
 
-    /// Act only in this stage, for which a token that is limited to it suffices
+    /// Act only in this stage; a token limited to the stage is sufficient
     #[arg(long, value_name = "NAME")]
     stage: Option<String>,
 

@@ -13,21 +13,21 @@ use super::SecretPlace;
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct AclKeys {
-    /// "report" only shows existing ACLs that differ from their rules, and "enforce" also changes them. New znodes get
-    /// their rule's ACL in both modes.
+    /// How to handle existing ACLs that differ from their rules: "report" only shows them, and "enforce" also
+    /// changes them. New znodes get their rule's ACL in both modes.
     pub mode: AclMode,
-    /// Globs of znodes, such as ["/hbase/**"], that rules may reach although the commit does not define them, and
-    /// where they may give `anyone` more permissions.
+    /// Globs of znodes, such as ["/hbase/**"], to which rules apply even if the commit does not define them.
+    /// On these znodes, rules may also grant `anyone` more permissions.
     pub scope: Vec<String>,
-    /// The identities that the principals in the rules stand for, usually written as the section [acl.principals]:
-    /// solr = "sasl:solr", { file = "..." }, { env = "NAME" }, or a list of those; a file can have one on each
-    /// line. `self` defaults to the identity of this process.
+    /// Maps each principal in the rules to its identities, usually in an [acl.principals] section, such as
+    /// solr = "sasl:solr". A value can also be { file = "..." }, { env = "NAME" }, or a list. A file can
+    /// contain one identity per line. `self` defaults to the identity of this process.
     pub principals: BTreeMap<String, PrincipalKey>,
     pub hardening: Option<HardeningKeys>,
 }
 
-/// The clients that `treekeeper acl harden` admits to treekeeper's own znodes, the hosts' znode and the locks. Each
-/// key lists names from [acl.principals].
+/// The clients that `treekeeper acl harden` grants access to treekeeper's own znodes, the hosts znode and the
+/// locks. Each key lists names from [acl.principals].
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct HardeningKeys {
@@ -36,7 +36,8 @@ pub struct HardeningKeys {
     pub syncers: Vec<String>,
     /// The principals of the hosts' agents.
     pub agents: Vec<String>,
-    /// The principals that only read, such as for `status`, `plan` and monitoring; "anyone" is every client.
+    /// The principals with read-only access, for example for `status`, `plan` and monitoring; "anyone" means
+    /// every client.
     pub readers: Vec<String>,
 }
 
@@ -51,11 +52,11 @@ pub enum PrincipalKey {
     Several(Vec<IdentityKey>),
 }
 
-/// An identity, or where it is stored.
+/// An identity, or a reference to a file or environment variable that contains it.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum IdentityKey {
-    /// Such as `sasl:solr`.
+    /// An identity, such as `sasl:solr`.
     Written(String),
     Stored(SecretPlace),
 }
@@ -70,18 +71,18 @@ impl PrincipalKey {
     }
 }
 
-/// `[decrypt.NAME]`.
+/// A decryption program, in a `[decrypt.NAME]` section.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct DecryptKeys {
-    /// The program and its arguments; it decrypts standard input to standard output.
+    /// The program and its arguments. The program decrypts standard input to standard output.
     pub run: Vec<String>,
     /// Globs of the znodes that may hold the plaintext.
     pub paths: Vec<String>,
     /// Allows the plaintext in znodes that anyone can read.
     #[serde(default)]
     pub allow_world_readable: bool,
-    /// The timeout for one file; 30s if it is not set.
+    /// The timeout for decrypting one file; 30s by default.
     pub timeout: Option<String>,
     /// Additional environment variables to pass to the program.
     #[serde(default)]

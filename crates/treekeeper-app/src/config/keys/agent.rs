@@ -21,28 +21,28 @@ pub struct AgentKeys {
     /// The directory where the agent stores the deployed version and its status.
     #[default = "/var/lib/treekeeper/agent"]
     pub run_directory: PathBuf,
-    /// The program that deploys a version, with its arguments: ["/usr/local/bin/deploy"]. It receives the version
-    /// in TREEKEEPER_VERSION, and as JSON on standard input.
+    /// The program that deploys a version, with its arguments: ["/usr/local/bin/deploy"]. The program
+    /// receives the version in TREEKEEPER_VERSION, and as JSON on standard input.
     pub deploy: Vec<String>,
     /// A command that runs after each deploy, even a failed one.
     pub after: Vec<String>,
     /// The timeout for each command.
     #[default = "600s"]
     pub timeout: String,
-    /// Hosts with the same lock deploy one at a time.
+    /// The deploy lock. Hosts with the same lock deploy one at a time.
     ///
     /// Not set: hosts do not wait for each other.
     #[schemars(example = &"/shop")]
     pub lock: Option<String>,
     /// The number of retries after a failed deploy.
     pub retries: u32,
-    /// The delay before the first retry, which doubles for each further one.
+    /// The delay before the first retry. The delay doubles with each further retry.
     #[default = "10s"]
     pub retry_pause: String,
     /// The response to a failed deploy: "stop" raises ALL STOP, and "report" only reports it.
     #[default(OnFailure::Stop)]
     pub on_failure: OnFailure,
-    /// How many hosts may deploy at once: a number, or a percentage such as "25%".
+    /// The maximum number of hosts that deploy in parallel: a number, or a percentage such as "25%".
     ///
     /// Not set: all hosts at once.
     #[schemars(example = &"25%")]
@@ -67,7 +67,7 @@ pub enum CountKey {
     Text(String),
 }
 
-/// `[[agent.file]]`.
+/// A file that the agent renders, in an `[[agent.file]]` section.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FileKeys {
@@ -88,7 +88,7 @@ pub struct FileKeys {
     pub mode: Option<String>,
 }
 
-/// `format` of `[[agent.file]]`.
+/// The format of a rendered file.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum FormatKey {
@@ -98,7 +98,7 @@ pub enum FormatKey {
     Template,
 }
 
-/// `on_failure` of `[agent]`.
+/// The response to a failed deploy on a host.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum OnFailure {

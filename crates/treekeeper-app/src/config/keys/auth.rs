@@ -64,7 +64,7 @@ pub struct KerberosKeys {
 pub struct TlsKeys {
     /// The CA file for the servers' certificates.
     ///
-    /// Not set: no TLS, or the system's certificate authorities.
+    /// Not set: the system's certificate authorities, if TLS is enabled.
     #[schemars(example = &"/etc/treekeeper/ca.pem")]
     pub ca: Option<PathBuf>,
     /// The client's certificate chain.
@@ -79,7 +79,7 @@ pub struct TlsKeys {
     pub key: Option<PathBuf>,
 }
 
-/// Where a secret is stored.
+/// A reference to a secret: a file or an environment variable.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase", deny_unknown_fields)]
 pub enum SecretPlace {
@@ -88,7 +88,7 @@ pub enum SecretPlace {
     Env(String),
 }
 
-/// `acl`: a word or a list of entries.
+/// The ACL of new znodes: a keyword or a list of entries.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum AclKey {
@@ -97,7 +97,7 @@ pub enum AclKey {
     Entries(Vec<String>),
 }
 
-/// `acl`, if it is a word.
+/// A keyword for the ACL of new znodes.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum AclWord {
@@ -105,6 +105,6 @@ pub enum AclWord {
     Inherit,
     /// Anyone has all permissions.
     Open,
-    /// Only treekeeper's own identity.
+    /// Only treekeeper's own identity has permissions.
     Creator,
 }

@@ -9,20 +9,20 @@ use treekeeper_core::promotion::OnFailure;
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct HealthKeys {
-    /// A program with its arguments, which exits with 0 if the cluster is healthy.
+    /// The health check program and its arguments. Exit code 0 means that the cluster is healthy.
     ///
-    /// Not set: `url` is checked, or else only the hosts.
+    /// Not set: `url` is checked; without `url`, only the hosts are checked.
     #[schemars(example = ["curl", "--fail", "http://app-1:8080/health"])]
     pub run: Option<Vec<String>>,
     /// A URL that responds to GET with a 2xx status if the cluster is healthy.
     ///
-    /// Not set: `run` is checked, or else only the hosts.
+    /// Not set: `run` is used; without `run`, only the hosts are checked.
     #[schemars(example = &"http://solr-1:8983/solr/admin/info/health")]
     pub url: Option<String>,
     /// The interval between checks.
     #[default = "10s"]
     pub every: String,
-    /// How long one check may take before it counts as failed.
+    /// The timeout for one check. A check that times out counts as failed.
     ///
     /// Not set: `every`, but at least 2s.
     #[schemars(example = &"30s")]
@@ -30,12 +30,12 @@ pub struct HealthKeys {
     /// How long a new deployment must be healthy after its hosts have converged.
     #[default = "2m"]
     pub period: String,
-    /// How many checks in a row must fail for the deployment to fail.
+    /// The number of consecutive failed checks after which the deployment fails.
     #[default = 3]
     pub failures: u32,
-    /// "report" marks a failed commit and notifies, "stop" also raises ALL STOP, and "rollback" returns to the last
-    /// commit that passed. Unless it is set, a commit that Solr or a required [[after_sync]] command refuses is rolled
-    /// back.
+    /// The response to a failed deployment: "report" marks the commit as failed and sends a notification,
+    /// "stop" also raises ALL STOP, and "rollback" returns to the last commit that passed. If this key is not
+    /// set, a commit is rolled back when Solr or a required [[after_sync]] command refuses it.
     #[serde(serialize_with = "or_default")]
     pub on_failure: Option<OnFailure>,
 }
@@ -44,21 +44,21 @@ fn or_default<S: serde::Serializer>(value: &Option<OnFailure>, serializer: S) ->
     value.unwrap_or_default().serialize(serializer)
 }
 
-/// `[[stage]]`.
+/// A promotion stage, in a `[[stage]]` section.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct StageKeys {
     pub name: String,
-    /// How long a commit must stay healthy here before the next stage takes it.
+    /// How long a commit must stay healthy in this stage before it is promoted to the next.
     pub soak: Option<String>,
-    /// How long the stage keeps a commit that neither passes nor fails; by default the soak plus 15 minutes.
+    /// How long the stage waits for a commit to pass or fail; by default, the soak plus 15 minutes.
     pub timeout: Option<String>,
     /// Requires `treekeeper approve` for each commit.
     #[serde(default)]
     pub approve: bool,
-    /// How many clusters deploy a commit at a time.
+    /// The maximum number of clusters that deploy a commit in parallel.
     pub max_parallel: Option<usize>,
-    /// If a commit fails in one cluster, also rolls back the others that have it.
+    /// If a commit fails in one cluster, also rolls back the other clusters that have deployed it.
     #[serde(default)]
     pub rollback_all: bool,
     /// The weekly periods in which a sync may start.
@@ -73,26 +73,26 @@ pub struct StageKeys {
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct WindowKeys {
-    /// Such as ["mon", "tue"]; every day by default.
+    /// The days of the week, such as ["mon", "tue"]; every day by default.
     pub days: Option<Vec<String>>,
-    /// Such as "09:00".
+    /// The start time, such as "09:00".
     #[schemars(with = "String")]
     pub from: toml::Value,
-    /// Such as "16:00"; a time that is not after `from` is on the next day.
+    /// The end time, such as "16:00". If this time is not after `from`, the window ends on the next day.
     #[schemars(with = "String")]
     pub to: toml::Value,
     /// An IANA time zone; UTC by default.
     pub zone: Option<String>,
 }
 
-/// A freeze.
+/// A period in which no sync may start.
 #[derive(Clone, Debug, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields)]
 pub struct FreezeKeys {
-    /// Its first day, such as "2026-12-20", or a date with a time.
+    /// The first day of the freeze, such as "2026-12-20", or a date with a time.
     #[schemars(with = "String")]
     pub from: toml::Value,
-    /// Its last day, or a date with a time.
+    /// The last day of the freeze, or a date with a time.
     #[schemars(with = "String")]
     pub to: toml::Value,
     /// An IANA time zone; UTC by default.

@@ -37,30 +37,31 @@ pub use serve::*;
 pub use solr::*;
 pub use sync::*;
 
-/// The cluster, and how it is synced.
+/// Cluster and sync settings.
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct Config {
-    /// The servers, with an optional chroot: "zk1:2181,zk2:2181/prod".
+    /// The ZooKeeper connection string, with an optional chroot, such as "zk1:2181,zk2:2181/prod".
     #[default(SessionOptions::default().connect)]
     pub zookeeper: String,
     /// How .zkx files overlay .zk files: "merge" keeps the properties that an overlay does not set, and "replace"
     /// replaces whole znodes.
     pub overlay: Overlay,
-    /// The lock style: "zktools", "kazoo" or "both". It only matters alongside a legacy syncer; see
+    /// The lock style: "zktools", "kazoo" or "both". This key matters only alongside a legacy syncer; see
     /// docs/adopt/migration.md.
     pub lock: LockStyle,
     /// How long a sync waits for the lock.
     #[default = "0s"]
     pub lock_wait: String,
-    /// Which commits change the cluster version: "commit" means every commit, and "tree" only those that change the
-    /// tree, so that editing a README triggers no deploy.
+    /// Which commits change the cluster version: "commit" means every commit, and "tree" means only commits
+    /// that change the tree. With "tree", editing a README triggers no deploy.
     pub bump: Bump,
     /// Makes every sync compare the tree, even if the newest commit is already deployed.
     pub repair: bool,
     /// How a sync handles drift: "overwrite" reverts it, "keep" writes only the commit's changes, "refuse"
-    /// blocks a sync that would overwrite it, and "never-overwrite" is like "keep" but blocks a sync with a conflict.
-    /// This key wins over `on_drift` in the repository file, which can only make the default stricter.
+    /// blocks a sync that would overwrite it, and "never-overwrite" is like "keep" but blocks a sync with a
+    /// conflict. This key overrides `on_drift` in the repository file, which can only make the default
+    /// stricter.
     ///
     /// Not set: "overwrite", or "keep" for a daemon that reports drift.
     #[schemars(example = &"keep")]
@@ -69,11 +70,11 @@ pub struct Config {
     pub allow_from_git: Vec<AllowKind>,
     /// Mounts in addition to those in the repository file.
     pub mount: Vec<Mount>,
-    /// Commands that run after a sync, each with `run` and the `paths` whose changes trigger it. With
-    /// `required = true`, the commit passes only if the command succeeds.
+    /// Commands that run after a sync. Each entry has a command in `run`, and the `paths` whose changes
+    /// trigger it. With `required = true`, the commit passes only if the command succeeds.
     pub after_sync: Vec<HookKeys>,
-    /// Commands that receive the plan as JSON before the first write and can block it, each with `run` and optional
-    /// `paths`.
+    /// Commands that receive the plan as JSON before the first write and can block the sync. Each entry has
+    /// `run` and optional `paths`.
     pub before_sync: Vec<HookKeys>,
     /// The cluster's name in notifications, statuses and metrics.
     ///
@@ -83,14 +84,14 @@ pub struct Config {
     /// Recipients of notifications about deployments, blockers, drift and failures, each with a `command`, a `url`
     /// or `slack`.
     pub notify: Vec<NotifyKeys>,
-    /// The programs that decrypt the [[encrypted]] files of the repository, each a section [decrypt.NAME] with `run`
-    /// and the `paths` that may hold the plaintext.
+    /// The programs that decrypt the [[encrypted]] files in the repository. Each [decrypt.NAME] section has
+    /// `run`, and the `paths` that may hold the plaintext.
     pub decrypt: BTreeMap<String, DecryptKeys>,
-    /// The stages through which commits are promoted, in order, each a section [[stage]] with `name` and optional
-    /// `soak`, `timeout`, `approve`, `max_parallel`, `rollback_all`, `windows` and `freezes`.
+    /// The promotion stages, in order. Each [[stage]] section has a `name`, and optionally `soak`, `timeout`,
+    /// `approve`, `max_parallel`, `rollback_all`, `windows` and `freezes`.
     pub stage: Vec<StageKeys>,
-    /// Several clusters, each a section [clusters.NAME] with its `stage` and the keys that differ from the rest of
-    /// this file.
+    /// The clusters of a fleet. Each [clusters.NAME] section sets the cluster's `stage`, and overrides keys
+    /// from the rest of this file.
     #[schemars(with = "BTreeMap<String, serde_json::Map<String, serde_json::Value>>")]
     pub clusters: BTreeMap<String, toml::Table>,
     pub git: GitKeys,

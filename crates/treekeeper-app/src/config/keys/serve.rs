@@ -26,15 +26,15 @@ pub struct ServeKeys {
     /// How often the tree is compared with the deployed commit.
     #[default(seconds(Schedule::default().rescan))]
     pub rescan: String,
-    /// Self-healing is suspended when git has been unreachable for this long.
+    /// How long git may be unreachable before self-healing is suspended.
     #[default(seconds(Schedule::default().stale_max))]
     pub stale_max: String,
     /// The ZooKeeper session timeout, which is also the failover time between replicas.
     #[default = "10s"]
     pub session_timeout: String,
-    /// "auto" deploys each new commit, and "manual" plans it and waits for a sync action.
+    /// The sync policy: "auto" deploys each new commit, and "manual" plans it and waits for a sync action.
     pub sync: Syncing,
-    /// How to handle drift: "off", "report", or "heal", which reverts it.
+    /// How to handle drift: "off" disables drift detection, "report" reports drift, and "heal" reverts it.
     pub drift: Drift,
     /// The file of access tokens; `treekeeper token new` creates its lines.
     ///
@@ -45,12 +45,14 @@ pub struct ServeKeys {
     pub hosts: Vec<String>,
     /// Allows plain HTTP on a non-loopback address, when a proxy terminates TLS.
     pub allow_plaintext: bool,
-    /// The path prefix of the dashboard behind a reverse proxy; without it, the X-Forwarded-Prefix header is used.
+    /// The path prefix of the dashboard behind a reverse proxy.
+    ///
+    /// Not set: the X-Forwarded-Prefix header is used.
     #[schemars(example = &"/treekeeper")]
     pub base_path: Option<String>,
-    /// The URL at which people reach the daemon, for the commands in notifications and on the dashboard.
+    /// The daemon's external URL, used in the commands that notifications and the dashboard suggest.
     ///
-    /// Not set: notifications name no server, and the dashboard names the one in the browser.
+    /// Not set: notifications omit the server, and the dashboard uses the URL in the browser.
     #[schemars(example = &"https://treekeeper.example.com")]
     pub url: Option<String>,
     /// Who can read /metrics: "token" requires a token, and "open" allows anyone.
@@ -69,7 +71,7 @@ pub struct OidcKeys {
     /// Not set: no single sign-on.
     #[schemars(example = &"https://login.example.com/realms/ops")]
     pub issuer: Option<String>,
-    /// The id of the client that is registered with the provider.
+    /// The client ID that is registered with the provider.
     ///
     /// Not set: no single sign-on.
     #[schemars(example = &"treekeeper")]
@@ -79,7 +81,8 @@ pub struct OidcKeys {
     /// Not set: a public client.
     #[schemars(example = SecretPlace::File("/etc/treekeeper/oidc-client".into()))]
     pub client_secret: Option<SecretPlace>,
-    /// The file or environment variable with at least 32 bytes that protect sign-ins; use the same on every replica.
+    /// The file or environment variable with the session secret, which must be at least 32 bytes long. Use
+    /// the same secret on every replica.
     ///
     /// Not set: no single sign-on.
     #[schemars(example = SecretPlace::File("/etc/treekeeper/oidc-session".into()))]
@@ -92,13 +95,13 @@ pub struct OidcKeys {
     /// The scopes to request in addition to openid; Okta and Dex need "groups" to send groups.
     #[default(vec!["profile".to_owned(), "email".to_owned()])]
     pub scopes: Vec<String>,
-    /// The claim that names a user in the audit log.
+    /// The claim that identifies a user in the audit log.
     ///
     /// Not set: the first of email, preferred_username and sub.
     #[schemars(example = &"upn")]
     pub name_claim: Option<String>,
-    /// Rules that grant roles, as [[serve.oidc.rule]] with `claims` and `role`, and for CI `issuer` and `audience`.
-    /// Without a matching rule, access is denied.
+    /// Rules that grant roles. Each [[serve.oidc.rule]] section has `claims` and `role`; a rule for CI also
+    /// has `issuer` and `audience`. Without a matching rule, access is denied.
     pub rule: Vec<OidcRuleKeys>,
 }
 
@@ -109,13 +112,13 @@ pub struct OidcRuleKeys {
     /// The claims that a token must have: { groups = "zk-admins" }.
     pub claims: BTreeMap<String, ClaimKey>,
     pub role: Role,
-    /// Another issuer, whose tokens only the API accepts.
+    /// An additional issuer. Its tokens are accepted only by the API.
     pub issuer: Option<String>,
     /// The audience of the tokens; `client_id` by default.
     pub audience: Option<String>,
     /// Limits the role to the clusters of these stages.
     pub stages: Option<Vec<String>>,
-    /// Lets `email` match although the provider sends no `email_verified`.
+    /// Allows `email` to match even if the provider sends no `email_verified`.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub allow_unverified_email: bool,
 }
@@ -159,7 +162,7 @@ pub struct ServeTlsKeys {
     pub key: Option<PathBuf>,
 }
 
-/// `metrics` of `[serve]`.
+/// The access policy for /metrics.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum MetricsKey {
@@ -173,12 +176,12 @@ pub enum MetricsKey {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct WebhookKeys {
-    /// The file or environment variable with the webhook secret, of at least 16 bytes.
+    /// The file or environment variable with the webhook secret, which must be at least 16 bytes long.
     ///
     /// Not set: all webhooks are rejected.
     #[schemars(example = SecretPlace::File("/etc/treekeeper/webhook".into()))]
     pub secret: Option<SecretPlace>,
-    /// The previous secret, which is still accepted while you rotate it.
+    /// The previous webhook secret, which is still accepted during a rotation.
     #[schemars(example = SecretPlace::File("/etc/treekeeper/webhook.old".into()))]
     pub previous: Option<SecretPlace>,
 }
@@ -210,14 +213,14 @@ pub struct CommitStatusKeys {
     /// Not set: no commit statuses.
     #[schemars(example = &"github")]
     pub forge: Option<ForgeKey>,
-    /// The URL of its API.
+    /// The URL of the code host's API.
     ///
-    /// Not set: the forge's public address.
+    /// Not set: the code host's public address.
     #[schemars(example = &"https://git.example.com")]
     pub url: Option<String>,
     /// The file or environment variable with the API token.
     ///
-    /// Not set: required for commit statuses.
+    /// Not set: commit statuses cannot be sent.
     #[schemars(example = SecretPlace::File("/etc/treekeeper/forge".into()))]
     pub token: Option<SecretPlace>,
     /// The repository, as owner/name.
@@ -232,7 +235,7 @@ pub struct CommitStatusKeys {
     pub link: Option<String>,
 }
 
-/// `forge` of `[commit_status]`.
+/// The code host that receives commit statuses.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum ForgeKey {

@@ -12,18 +12,18 @@ use super::SecretPlace;
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct SolrKeys {
-    /// The base URL of a Solr node, or a list of them. List every node, so that treekeeper sees and revives their
-    /// failed cores.
+    /// The base URL of a Solr node, or a list of URLs. List every node: treekeeper detects and recovers
+    /// failed cores only on the listed nodes.
     ///
-    /// Not set: required in this section.
+    /// Not set: the [solr] section is invalid.
     #[schemars(example = &"https://solr-1:8983/solr")]
     pub url: Option<UrlKey>,
-    /// Where user:password for Basic authentication is stored.
+    /// The file or environment variable with user:password for Basic authentication.
     ///
     /// Not set: `token` is used, or else no authentication.
     #[schemars(example = serde_json::json!({"file": "/etc/treekeeper/solr"}))]
     pub credentials: Option<SecretPlace>,
-    /// Where a bearer token is stored.
+    /// The file or environment variable with a bearer token.
     ///
     /// Not set: `credentials` is used, or else no authentication.
     #[schemars(example = serde_json::json!({"env": "SOLR_TOKEN"}))]
@@ -43,18 +43,19 @@ pub struct SolrKeys {
     /// Not set: no client certificate.
     #[schemars(example = &"/etc/treekeeper/solr-client.key")]
     pub key: Option<PathBuf>,
-    /// How many collections are reloaded at a time.
+    /// The maximum number of collections to reload in parallel.
     #[default = 4]
     pub parallel: usize,
-    /// How long the reload of one collection may take; after that it stays owed.
+    /// The timeout for reloading one collection. After a timeout, the reload stays owed and is retried.
     #[default = "10m"]
     pub timeout: String,
-    /// Whether a change of `solrconfig.xml` or the schema fails if a search handler no longer answers after it.
+    /// Tests the search handlers after a change to `solrconfig.xml` or the schema. The commit fails if the
+    /// change breaks a handler.
     #[default = true]
     pub check_handlers: bool,
 }
 
-/// `url` of `[solr]`.
+/// The base URL of a Solr node, or a list of URLs.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum UrlKey {

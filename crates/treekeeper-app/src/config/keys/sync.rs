@@ -26,23 +26,23 @@ pub struct RootKeys {
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct HostsKeys {
-    /// The top-level znode whose `version` the hosts follow. It is recorded in the cluster.
+    /// The top-level znode whose `version` the hosts follow. The path is recorded in the cluster.
     ///
     /// Not set: the recorded znode, or else /hosts.
     #[schemars(example = &"/hosts")]
     pub path: Option<String>,
-    /// Which hosts a sync waits for: "live" means those online, "seen" all that have ever registered, and "listed"
-    /// those in `list`.
+    /// Which hosts a sync waits for: "live" means the online hosts, "seen" means every host that has ever
+    /// registered, and "listed" means the hosts in `list`.
     #[default(GateKey::Live)]
     pub gate: GateKey,
     /// How long a sync waits for a missing host.
     ///
-    /// Not set: until it returns, or is drained or removed.
+    /// Not set: until the host returns, or is drained or removed.
     #[schemars(example = &"24h")]
     pub missing_after: Option<String>,
     /// The minimum number of hosts that must be online.
     pub min: usize,
-    /// The hosts, for gate = "listed".
+    /// The hosts that a sync waits for with gate = "listed".
     pub list: Vec<String>,
     /// Hosts, or roles, that deploy a version first.
     pub canary: Vec<String>,
@@ -51,7 +51,7 @@ pub struct HostsKeys {
     pub soak: String,
 }
 
-/// `gate` of `[hosts]`.
+/// The hosts that a sync waits for.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "lowercase")]
 pub enum GateKey {
@@ -69,24 +69,25 @@ pub enum GateKey {
 pub struct GitKeys {
     /// The repository: an ssh or https URL, or a local path, such as "git@git.example.com:ops/trees.git".
     ///
-    /// Not set: required by commands that read the repository.
+    /// Not set: commands that read the repository fail.
     #[schemars(example = &"git@git.example.com:ops/trees.git")]
     pub url: Option<String>,
     /// The branch to deploy.
     ///
-    /// Not set: the remote's default branch, or in a clone with a work tree the cluster's.
+    /// Not set: the remote's default branch; if `url` is a non-bare clone, the cluster's recorded branch.
     #[schemars(example = &"main")]
     pub branch: Option<String>,
-    /// The directory of the tree files in the repository, which is not searched recursively. A list of directories
-    /// is layered in order.
+    /// The repository directory that contains the tree files. Subdirectories are not searched. If you list
+    /// several directories, they are layered in order.
     #[default(PathKey::One(".".to_owned()))]
     pub path: PathKey,
     /// The directory of the bare mirror.
     ///
-    /// Not set: in the user's state directory, one for each repository.
+    /// Not set: a per-repository directory in the user's state directory.
     #[schemars(example = &"/var/lib/treekeeper/mirror")]
     pub mirror: Option<PathBuf>,
-    /// "fast-forward" blocks a commit that does not descend from the deployed one, and "any" accepts it.
+    /// The history check: "fast-forward" blocks a commit that does not descend from the deployed commit, and
+    /// "any" accepts every commit.
     #[default(HistoryKey::FastForward)]
     pub history: HistoryKey,
     /// The number of retries after a failed fetch.
@@ -95,11 +96,12 @@ pub struct GitKeys {
     /// The delay before each retry.
     #[default(seconds(git::RETRY_PAUSE))]
     pub retry_pause: String,
-    /// Additional environment variables to pass to git, such as ["GIT_TRACE"]; -v lists those that are withheld.
+    /// Additional environment variables to pass to git, such as ["GIT_TRACE"]; -v lists the variables that
+    /// are withheld.
     pub environment: Vec<String>,
 }
 
-/// `path` of `[git]`.
+/// A directory, or a list of directories that are layered in order.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(untagged)]
 pub enum PathKey {
@@ -117,7 +119,7 @@ impl PathKey {
     }
 }
 
-/// `history`.
+/// The history check for new commits.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize, JsonSchema)]
 #[serde(rename_all = "kebab-case")]
 pub enum HistoryKey {
@@ -132,16 +134,18 @@ pub enum HistoryKey {
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct LimitKeys {
-    /// The maximum size of a tree file.
+    /// The maximum size of a tree file, in bytes.
     #[default(ParseLimits::default().file_bytes)]
     pub file_bytes: usize,
-    /// The maximum total size of a commit's tree files, and of the files that git writes.
+    /// The maximum total size of a commit's tree files, in bytes. The limit also applies to each file that
+    /// git writes, such as a pack.
     #[default(ReadLimits::default().total_bytes_max)]
     pub repository_bytes: u64,
-    /// The maximum total size of the files that several `@"file"` values name, counted once for each value.
+    /// The maximum total size of files that are referenced by several `@"file"` values, in bytes. A file
+    /// counts once per reference.
     #[default(treekeeper_sources::layer::LayerLimits::default().repeated_file_bytes)]
     pub repeated_file_bytes: u64,
-    /// The maximum length of a line.
+    /// The maximum length of a line in a tree file, in bytes.
     #[default(ParseLimits::default().line_bytes)]
     pub line_bytes: usize,
     /// The maximum number of znodes in a tree.
@@ -150,28 +154,29 @@ pub struct LimitKeys {
     /// The maximum depth of a tree.
     #[default(ParseLimits::default().depth)]
     pub depth: usize,
-    /// The maximum length of a path.
+    /// The maximum length of a znode path, in bytes.
     #[default(ParseLimits::default().path_bytes)]
     pub path_bytes: usize,
-    /// The servers' `jute.maxbuffer`, at most 60,000,000. It limits each transaction, and bounds the memory of reads.
+    /// The servers' `jute.maxbuffer`, at most 60,000,000. This value limits the size of each transaction, and
+    /// the memory that reads use.
     #[default(JUTE_MAXBUFFER)]
     pub jute_maxbuffer: usize,
-    /// The maximum size of a znode's data; the default rises and falls with `jute_maxbuffer`.
+    /// The maximum size of a znode's data, in bytes. The default follows `jute_maxbuffer`.
     #[default(ParseLimits::default().node_data_bytes)]
     pub node_data_bytes: usize,
-    /// The maximum total length of the names of a znode's children.
+    /// The maximum total length of a znode's child names, in bytes.
     #[default(ParseLimits::default().child_names_bytes)]
     pub child_names_bytes: usize,
-    /// The maximum size of a transaction; a larger plan is applied in batches.
+    /// The maximum size of a transaction, in bytes. A larger plan is applied in batches.
     #[default(BatchLimits::default().transaction_bytes_max)]
     pub transaction_bytes: usize,
     /// The maximum number of operations in a transaction.
     #[default(BatchLimits::default().transaction_operations_max)]
     pub transaction_operations: usize,
-    /// The maximum size of a batch.
+    /// The maximum size of a batch, in bytes.
     #[default(BatchLimits::default().batch_bytes_max)]
     pub batch_bytes: usize,
-    /// How many errors are shown for each file.
+    /// The maximum number of errors shown per file.
     #[default(ParseLimits::default().diagnostics)]
     pub diagnostics: usize,
     /// The timeout for connecting to ZooKeeper.
@@ -186,7 +191,7 @@ pub struct LimitKeys {
     /// The timeout for a git command.
     #[default(seconds(ProcessLimits::default().wall_max.unwrap_or_default()))]
     pub git_timeout: String,
-    /// The memory limit for a git command or credential helper; 0 means no limit.
+    /// The memory limit for a git command or credential helper, in bytes; 0 means no limit.
     #[default(ProcessLimits::default().memory_bytes_max.unwrap_or_default())]
     pub git_memory_bytes: u64,
 }
@@ -203,23 +208,25 @@ impl LimitKeys {
     }
 }
 
-/// The delete budget: a plan that deletes more is blocked until you pass --allow-delete.
+/// The delete budget: a plan that exceeds it is blocked until you pass --allow-delete.
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct DeleteKeys {
-    /// How many znodes one plan may delete.
+    /// The maximum number of znodes that one plan may delete.
     #[default(DeleteBudget::default().znodes_max)]
     pub znodes_max: usize,
-    /// The percentage of a top-level znode that a plan may delete, if that is more than 20 znodes; the same limit
-    /// applies to properties.
+    /// The maximum percentage of the znodes under one top-level znode that a plan may delete. Deleting up to
+    /// 20 znodes never exceeds this limit. The same limit applies to properties.
     #[default(DeleteBudget::default().percent_max)]
     pub percent_max: usize,
     /// Top-level znodes, such as ["/kafka"], whose first sync may delete descendants that no file defines.
     pub take_over: Vec<String>,
-    /// Globs of znodes that are never deleted, such as ["/roles/**"]: * matches within one name, and ** matches
-    /// zero or more levels. The lists in the repository file of the new and the deployed commit apply too.
+    /// Globs of znodes that are never deleted, such as ["/roles/**"]: * matches within one name, and **
+    /// matches zero or more levels. The repository file's `protect` list also applies, from both the new and
+    /// the deployed commit.
     pub protect: Vec<String>,
-    /// Makes every sync delete the top-level znodes that an earlier commit defined and the current one does not.
+    /// Makes every sync delete the top-level znodes that an earlier commit defined but the current commit
+    /// does not.
     pub prune_roots: bool,
 }
 
@@ -227,7 +234,8 @@ pub struct DeleteKeys {
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct OwnershipKeys {
-    /// Globs of znodes that, with their descendants, are never read, created, changed, deleted or reported.
+    /// Globs of znodes to ignore. These znodes and their descendants are never read, created, changed,
+    /// deleted or reported.
     pub ignore: Vec<String>,
     /// Globs of znodes that are created from git if they are missing, but never changed or deleted.
     pub create_only: Vec<String>,
@@ -237,24 +245,24 @@ pub struct OwnershipKeys {
 #[derive(Clone, Debug, SmartDefault, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct BackupKeys {
-    /// The total size of all backups; the oldest are deleted first, and 0 disables backups. The default rises to twice
-    /// `limits.jute_maxbuffer`.
+    /// The maximum total size of all backups, in bytes; 0 disables backups. The oldest backups are deleted
+    /// first. The default is at least twice `limits.jute_maxbuffer`.
     #[default(BACKUP_BYTES_MAX)]
     pub bytes_max: usize,
 }
 
-/// `[[before_sync]]` and `[[after_sync]]`.
+/// A `[[before_sync]]` or `[[after_sync]]` command.
 #[derive(Clone, Debug, Default, Serialize, Deserialize, JsonSchema)]
 #[serde(deny_unknown_fields, default)]
 pub struct HookKeys {
-    /// Globs of znodes: a sync that changes one of them runs the command.
+    /// Globs of znodes. The command runs when a sync changes a matching znode.
     pub paths: Vec<String>,
     /// The program and its arguments.
     pub run: Vec<String>,
-    /// Such as `60s`.
+    /// The timeout for the command, such as `60s`.
     pub timeout: Option<String>,
-    /// Makes an [[after_sync]] command a condition of the deployment: a nonzero exit fails the commit, and after a
-    /// timeout the command stays owed.
+    /// Makes an [[after_sync]] command a condition of the deployment. A nonzero exit code fails the commit.
+    /// After a timeout, the command stays owed and is retried.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub required: bool,
 }

@@ -26,20 +26,21 @@ pub struct AclArgs {
 /// The commands of `acl`.
 #[derive(Debug, Subcommand)]
 enum AclCommand {
-    /// Report what an anonymous client can change or read
+    /// Report the znodes and secrets exposed to anonymous clients
     ///
-    /// It lists the znodes that anyone can write or delete, the secrets that anyone can read, and the znodes that it
-    /// could not read, and exits with 2 if there are any. It needs no repository and writes nothing.
+    /// This command lists znodes that anyone can write or delete, secrets that anyone can read, and znodes
+    /// that it could not read. It exits with 2 if it finds any. It needs no repository and writes nothing.
     Audit {
         /// Root of the subtree to check
         // The global `--path` already has the id `path`.
         #[arg(id = "znode", value_name = "PATH", default_value = "/")]
         path: String,
     },
-    /// Show or apply the ACLs of treekeeper's own znodes, the hosts' znode and the locks
+    /// Show or apply the ACLs of treekeeper's own znodes, the hosts znode and the locks
     ///
-    /// The section [acl.hardening] of the machine configuration names the syncers, agents and readers. Without --apply it
-    /// writes nothing, and exits with 2 if an ACL differs. It advises on the ACL of `/`, and never changes it.
+    /// The section [acl.hardening] of the machine configuration names the syncers, agents and readers.
+    /// Without --apply, this command writes nothing, and exits with 2 if an ACL differs. It gives advice on
+    /// the ACL of `/`, but never changes that ACL.
     Harden {
         /// Set the ACLs; znodes that are created later inherit them
         #[arg(long)]

@@ -9,7 +9,7 @@ use crate::cli::server::ServerArgs;
 
 /// Show the recent events of `treekeeper serve`
 ///
-/// Without --server, it queries the local daemon at `serve.listen`.
+/// Without --server, this command queries the local daemon at `serve.listen`.
 #[derive(Debug, Args)]
 pub struct ActivityArgs {
     #[command(flatten)]

@@ -31,7 +31,8 @@ const ENDING_MAX: Duration = Duration::from_secs(30);
 /// sync waits until all hosts have converged. If the command fails, the agent reports the error and raises ALL
 /// STOP, so that no other host deploys that version.
 ///
-/// It also repairs the files of [[agent.file]] between deploys. SIGHUP reloads the configuration.
+/// Between deploys, the agent also repairs the files listed in [[agent.file]]. SIGHUP reloads the
+/// configuration.
 #[derive(Debug, Args)]
 pub struct AgentArgs {
     /// Deploy the current version if necessary, and exit

@@ -26,11 +26,12 @@ const EXAMPLES: &str = "Examples:
 
 /// Apply a plan that `plan --out` saved
 ///
-/// It applies exactly the saved operations, and only if nothing has changed since.
+/// This command applies exactly the saved operations, and only if nothing has changed since the plan was
+/// saved.
 ///
-/// It passes the same gates and takes the same lock as a sync. Under the lock, it plans the saved commit again,
-/// which supplies the secrets that the file omits, and compares the two plans. If a znode, /hosts or treekeeper's
-/// state has changed, it lists every change, writes nothing, and exits with 7.
+/// `apply` has the same gates and lock as `sync`. While it holds the lock, it plans the saved commit again
+/// and compares the two plans. The new plan supplies the secrets that the file omits. If a znode, /hosts or
+/// treekeeper's state has changed, `apply` lists every change, writes nothing, and exits with 7.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ApplyArgs {

@@ -17,8 +17,9 @@ const EXAMPLES: &str = "Examples:
 
 /// Approve one commit for a stage
 ///
-/// It shows the plans, asks on a terminal, and stores the approval in every cluster of the stage. The commit must have passed the stage
-/// before, and be newer than the deployed one. With --server, it requires the operator role.
+/// This command shows the plans, prompts for confirmation on a terminal, and stores the approval in every
+/// cluster of the stage. The commit must have passed the previous stage, and be newer than the deployed
+/// commit. With --server, the command requires the operator role.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ApproveArgs {

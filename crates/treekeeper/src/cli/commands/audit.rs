@@ -9,7 +9,7 @@ use crate::cli::client::show;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 
-/// Show who stopped, paused, rolled back or overrode what
+/// Show the audit log of stops, pauses, rollbacks and overrides
 ///
 /// The audit log is stored in ZooKeeper, and records actions from the command line, daemons and agents.
 #[derive(Debug, Args)]

@@ -16,7 +16,7 @@ const EXAMPLES: &str = "Examples:
   # Show the commit that set a property, and the values it overrides
   treekeeper blame /crm threads";
 
-/// Show the file, line and commit behind a znode
+/// Show the file, line and commit that define a znode
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct BlameArgs {

@@ -55,7 +55,7 @@ pub struct CaptureArgs {
     /// Show what would be captured, without writing files
     #[arg(short = 'n', long)]
     dry_run: bool,
-    /// Take the live side of conflicts: replace the working copy's own edits of the drifted znodes
+    /// Resolve conflicts with the live values, discarding the working copy's edits to those znodes
     #[arg(long)]
     take_live: bool,
 }

@@ -24,20 +24,20 @@ use crate::cli::{reply, say};
 
 /// List Solr's collections, or create the missing ones
 ///
-/// It compares the live collections with the [[collection]] entries of the deployed commit. It never changes or deletes a
-/// collection or an alias.
+/// This command compares the live collections with the [[collection]] entries of the deployed commit. It
+/// never changes or deletes a collection or an alias.
 #[derive(Debug, Args)]
 pub struct CollectionsArgs {
-    /// Exit with 2 if a declared collection is missing, not active, or on another configset
+    /// Exit with 2 if a declared collection is missing, is inactive, or uses another configset
     #[arg(long)]
     exit_code: bool,
-    /// Create the missing collections through [solr], up to 200 cores
+    /// Create the missing collections through [solr] (at most 200 cores)
     #[arg(long)]
     create: bool,
-    /// Do not ask; required without a terminal
+    /// Skip the confirmation prompt; required without a terminal
     #[arg(long, requires = "create")]
     yes: bool,
-    /// Only show what would be created
+    /// Only show the collections that would be created
     #[arg(long, requires = "create")]
     dry_run: bool,
     /// Create one shard with one replica, for a single node on a laptop or in CI

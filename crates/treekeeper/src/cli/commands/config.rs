@@ -33,9 +33,9 @@ enum ConfigCommand {
     ///
     /// The output is a valid machine configuration. It contains no secrets, only references to them.
     Show,
-    /// Validate the machine configuration, the environment, and the secrets and certificates that they refer to
+    /// Validate the machine configuration, the environment, and referenced secrets and certificates
     ///
-    /// It connects to nothing. It reports every problem, and exits with 1 if there are any.
+    /// This command opens no connections. It reports every problem, and exits with 1 if it finds any.
     Check,
     /// Print a commented machine configuration with every key and its default
     Example,

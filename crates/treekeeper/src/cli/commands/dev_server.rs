@@ -27,15 +27,15 @@ use crate::cli::{reply, say};
 
 /// Run an in-memory ZooKeeper for development and CI
 ///
-/// Never use it in production.
+/// Never use this server in production.
 ///
-/// It runs in the foreground until Ctrl-C or SIGTERM, then exits with 0 and discards all data. Any ZooKeeper client
-/// can connect: it speaks the protocol of ZooKeeper 3.8, or emulates ClickHouse Keeper (--dialect), without TLS,
-/// SASL or quotas.
+/// The server runs in the foreground until Ctrl-C or SIGTERM, then exits with 0 and discards all data. Any
+/// ZooKeeper client can connect: it speaks the protocol of ZooKeeper 3.8, or emulates ClickHouse Keeper
+/// (--dialect), without TLS, SASL or quotas.
 ///
-/// When it is ready and has loaded --import, it prints one line on standard output for scripts to wait for:
-/// `memkeeper serves at 127.0.0.1:2181 (development and tests only: everything is in memory)`. If an imported file
-/// is invalid, it reports every error and exits with 1.
+/// When the server is ready and has loaded --import, it prints one line on standard output for scripts to
+/// wait for: `memkeeper serves at 127.0.0.1:2181 (development and tests only: everything is in memory)`. If
+/// an imported file is invalid, it reports every error and exits with 1.
 #[derive(Debug, Args)]
 pub struct DevServerArgs {
     /// Address to listen on; port 0 picks a free one

@@ -15,7 +15,8 @@ use crate::cli::server::ServerArgs;
 
 /// Show drift: how the live tree differs from git
 ///
-/// The output is the plan that would repair it: + is missing from ZooKeeper, ~ was changed, - is not in git.
+/// The output is the plan that would repair the drift. A znode is marked + if it is missing from ZooKeeper, ~
+/// if it was changed, and - if it is not in git.
 #[derive(Debug, Args)]
 pub struct DiffArgs {
     /// Compare only this subtree

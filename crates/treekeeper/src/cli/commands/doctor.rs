@@ -17,9 +17,9 @@ use crate::cli::{fold, hints};
 
 /// Check the servers, permissions and repository
 ///
-/// It checks git, the repository, server versions, the session and its latency, permissions, open ACLs, hardening,
-/// quotas, the request size limit, the lock, other syncers, the clock and Solr. It changes nothing, and exits with 1 if a check
-/// fails; warnings are not failures.
+/// This command checks git, the repository, server versions, the session and its latency, permissions, open
+/// ACLs, hardening, quotas, the request size limit, the lock, other syncers, the clock and Solr. It changes
+/// nothing, and exits with 1 if a check fails; warnings are not failures.
 #[derive(Debug, Args)]
 pub struct DoctorArgs {}
 

@@ -27,7 +27,7 @@ const EXAMPLES: &str = "Examples:
 
 /// Explain an error code, such as TK0104
 ///
-/// It also accepts the name of a blocker, such as stopped. Without an argument, it lists all codes.
+/// This command also accepts the name of a blocker, such as stopped. Without an argument, it lists all codes.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct ExplainArgs {

@@ -94,9 +94,9 @@ pub struct ExportArgs {
     /// Write long text and binary values as files in this new directory, referenced as `schema = @"DIR/..."`
     #[arg(long, value_name = "DIR", requires = "output", conflicts_with_all = ["python2", "snapshot"])]
     values: Option<PathBuf>,
-    /// Write a snapshot for `plan --against` instead (- for standard output). It contains the managed tree, PATH's
-    /// top-level znode, hosts and state. Secrets are replaced by keyed hashes, but the key is in the file, so weak
-    /// secrets can be guessed
+    /// Write a snapshot for `plan --against` instead (- for standard output). The file contains the managed
+    /// tree, PATH's top-level znode, hosts and state. Secrets are replaced by keyed hashes, but the key is in
+    /// the file, so weak secrets can be guessed
     #[arg(long, value_name = "FILE", conflicts_with_all = ["ephemeral", "name", "python2", "strict", "all", "output"])]
     snapshot: Option<PathBuf>,
     /// Write the subtree's ACLs as [[acl.rule]] sections for the repository file, instead of its data

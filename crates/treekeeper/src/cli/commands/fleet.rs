@@ -27,24 +27,24 @@ const EXAMPLES: &str = "Examples:
 
 const WAIT_TIMEOUT: Duration = Duration::from_secs(3_600);
 
-/// Show every cluster, and what each stage is waiting for
+/// Show the status of every cluster and stage
 ///
-/// Without --server, it fetches the branch and reads each cluster.
+/// Without --server, this command fetches the branch and reads each cluster.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct FleetArgs {
-    /// Show the verdict or the wait of this commit, tag or branch in each stage instead
+    /// Show the progress of this commit, tag or branch in each stage instead
     #[arg(long, value_name = "REV")]
     commit: Option<String>,
-    /// Wait until the commit has passed this stage; exit with 9 if it fails or is rejected, 5 if a stop holds it, 4 if
-    /// hosts do not converge in time, and 8 without a verdict
+    /// Wait until the commit has passed this stage; exit with 9 if it fails or is rejected, 5 if a stop
+    /// blocks it, 4 if hosts do not converge in time, and 8 if it has no verdict
     #[arg(long, value_name = "STAGE", requires = "commit")]
     wait: Option<String>,
     /// How long to wait [default: 1h]
     #[arg(long, value_name = "DURATION", requires = "wait", value_parser = duration::parse)]
     wait_timeout: Option<Duration>,
-    /// Exit with 5 if a cluster is stopped, 8 if one cannot be judged, 2 if one is behind, drifted or unhealthy, and 4
-    /// if hosts have not converged
+    /// Exit with 5 if a cluster is stopped, 8 if its status or verdict is unknown, 2 if it is behind,
+    /// drifted or unhealthy, and 4 if its hosts have not converged
     #[arg(long, conflicts_with = "commit")]
     exit_code: bool,
     #[command(flatten)]

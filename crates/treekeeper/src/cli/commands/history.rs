@@ -17,8 +17,9 @@ const EXAMPLES: &str = "Examples:
 
 /// List past deployments, heals and edits
 ///
-/// The last 100 deployments and the last 100 other operations are kept, numbered in one sequence. With --json, each
-/// entry also has the previous commit, the time to converge, and a digest of the plan that would undo it.
+/// The last 100 deployments and the last 100 other operations are kept, numbered in one sequence. With
+/// --json, each entry also includes the previous commit, the convergence time, and a digest of the plan that
+/// would undo the operation.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct HistoryArgs {

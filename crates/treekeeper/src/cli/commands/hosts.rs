@@ -23,8 +23,8 @@ const EXAMPLES: &str = "Examples:
 
 /// List the hosts and their versions; drain or remove one
 ///
-/// Agents add their host to the roster in /treekeeper/roster, so a host that is down is listed as missing. `gate`
-/// in [hosts] determines whether a sync waits for it.
+/// Agents add their host to the roster in /treekeeper/roster, so a host that is down is listed as missing.
+/// `gate` in [hosts] determines whether a sync waits for a missing host.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct HostsArgs {

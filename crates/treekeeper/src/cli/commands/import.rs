@@ -17,12 +17,12 @@ use crate::cli::{reply, say};
 
 /// Load one tree file into the cluster, without git
 ///
-/// Each znode in the file gets exactly the properties that the file gives it.
+/// The properties in the file replace all existing properties of each imported znode.
 #[derive(Debug, Args)]
 pub struct ImportArgs {
     /// Tree file, or - for standard input
     file: PathBuf,
-    /// Existing znode to import below
+    /// Existing parent znode for the imported tree
     #[arg(long, value_name = "PATH", default_value = "/")]
     at: String,
     /// Delete descendants of the imported znodes that the file does not define

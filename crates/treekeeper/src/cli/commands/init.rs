@@ -46,7 +46,7 @@ pub struct InitArgs {
     /// Directory of the repository
     #[arg(value_name = "DIR", default_value = ".")]
     directory: PathBuf,
-    /// Manage every subtree that is found, without asking
+    /// Adopt every discovered subtree without prompting
     #[arg(short, long)]
     yes: bool,
     /// Adopt only this subtree, into a new or an existing repository, even if it looks like an application's state

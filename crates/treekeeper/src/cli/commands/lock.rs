@@ -26,7 +26,7 @@ pub struct LockArgs {
 enum LockCommand {
     /// Show the lock holder and the queue, with each entry's znode, session, address (if reported), age and data
     ///
-    /// It shows both the zktools lock and the kazoo lock, regardless of the configuration.
+    /// This command shows both the zktools lock and the kazoo lock, regardless of the configuration.
     Show,
     /// Remove one lock holder or waiter
     ///

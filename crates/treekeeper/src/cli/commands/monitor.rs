@@ -25,10 +25,10 @@ use crate::cli::stdout::{print_json, print_text};
 
 /// Run a Nagios-style health check of this host or the cluster
 ///
-/// It exits with 0 for OK, 1 for a warning and 2 for critical.
+/// This command exits with 0 for OK, 1 for a warning and 2 for critical.
 #[derive(Debug, Args)]
 pub struct MonitorArgs {
-    /// Check all hosts, not only this one; the name selects one of several clusters
+    /// Check all hosts instead of only this host; NAME selects the cluster
     #[arg(long, value_name = "NAME", num_args = 0..=1, default_missing_value = "")]
     cluster: Option<String>,
 

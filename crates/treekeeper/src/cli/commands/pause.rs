@@ -27,12 +27,12 @@ const EXAMPLES: &str = "Examples:
 
 /// Pause host deploys, automatic syncs or self-healing
 ///
-/// By default it pauses host deploys, by setting the version in /hosts to False. The next sync ends the pause, and
-/// does not wait for the hosts to converge.
+/// By default, this command pauses host deploys, by setting the version in /hosts to False. The next sync
+/// ends the pause, and does not wait for the hosts to converge.
 ///
-/// With --sync or --heal, it pauses the automatic work of every `treekeeper serve` on the cluster instead. Such a
-/// pause expires automatically, and does not block `treekeeper sync`. It replaces only your own earlier pause; of
-/// several, the longest holds.
+/// With --sync or --heal, the command instead pauses automatic syncs or self-healing in every daemon that
+/// serves the cluster. Such a pause expires automatically, and does not block `treekeeper sync`. A new pause
+/// replaces only your own earlier pause. If there are several pauses, the longest applies.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct PauseArgs {

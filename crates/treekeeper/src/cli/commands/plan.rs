@@ -44,10 +44,11 @@ pub struct PlanArgs {
     /// is in the file, so weak secrets can be guessed
     #[arg(long, value_name = "FILE", conflicts_with_all = ["against", "server"])]
     out: Option<PathBuf>,
-    /// Check that the server would accept the plan, without writing or taking the lock, and exit as a sync would
+    /// Check that the server would accept the plan, without writing or taking the lock; exit codes are the
+    /// same as for `sync`
     #[arg(long, conflicts_with = "against")]
     check: bool,
-    /// Plan the commit in every cluster, and fold identical plans
+    /// Plan the commit in every cluster, and group identical plans
     #[arg(long, conflicts_with_all = ["out", "check", "worktree", "against", "full", "show_secrets"])]
     fleet: bool,
 
@@ -57,10 +58,10 @@ pub struct PlanArgs {
     /// Plan this commit, tag or branch instead of the newest commit of the branch
     #[arg(long, value_name = "REV")]
     revision: Option<String>,
-    /// Plan the files as they are on disk, committed or not, except those that git ignores
+    /// Plan the files on disk, including uncommitted changes but not ignored files
     #[arg(long, value_name = "DIR", num_args = 0..=1, default_missing_value = ".", conflicts_with_all = ["out", "revision", "server"])]
     worktree: Option<PathBuf>,
-    /// Also delete top-level znodes that earlier commits defined and this one does not
+    /// Also delete top-level znodes that earlier commits defined but this commit does not
     #[arg(long)]
     prune_roots: bool,
     #[command(flatten)]

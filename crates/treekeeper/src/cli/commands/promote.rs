@@ -8,10 +8,10 @@ use treekeeper_sync::action::Action;
 use crate::cli::global::Global;
 use crate::cli::grant::GrantArgs;
 
-/// Send a commit to a stage without waiting
+/// Promote a commit to a stage without waiting
 ///
-/// The stage deploys the commit regardless of earlier stages, earlier failures, approval, windows and freezes. Health
-/// checks and max_parallel still apply. With --server, it requires the admin role.
+/// The stage deploys the commit regardless of earlier stages, earlier failures, approval, windows and
+/// freezes. Health checks and max_parallel still apply. With --server, the command requires the admin role.
 #[derive(Debug, Args)]
 pub struct PromoteArgs {
     #[command(flatten)]

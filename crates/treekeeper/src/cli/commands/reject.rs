@@ -10,8 +10,9 @@ use crate::cli::grant::CommitArgs;
 
 /// Withdraw a commit from promotion
 ///
-/// No further cluster gets the commit, and none is pinned: newer commits move on as usual. Clusters that already have
-/// it keep it. `retry` undoes the rejection. With --server, it requires the operator role.
+/// No further cluster deploys the commit. Clusters that have already deployed the commit keep it. No cluster
+/// is pinned, so newer commits are promoted as usual. `retry` undoes the rejection. With --server, the
+/// command requires the operator role.
 #[derive(Debug, Args)]
 pub struct RejectArgs {
     #[command(flatten)]

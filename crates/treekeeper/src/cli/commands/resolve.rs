@@ -15,7 +15,7 @@ use crate::cli::reply::print_ok;
 use crate::cli::runtime::block_on;
 use crate::cli::stdout::print_bytes;
 
-/// Print the path that a symbolic link leads to
+/// Resolve a symbolic link and print the target path
 #[derive(Debug, Args)]
 pub struct ResolveArgs {
     /// Path to resolve

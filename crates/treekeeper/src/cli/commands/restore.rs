@@ -23,9 +23,9 @@ const EXAMPLES: &str = "Examples:
 
 /// Restore znodes from the backup of an operation
 ///
-/// It shows the plan and applies it under the cluster lock. The znodes get their saved data and ACLs, and any data
-/// that this overwrites is backed up in turn. Self-healing skips the restored paths for an hour; to keep them,
-/// commit them (`treekeeper capture`) or list them in [ownership].
+/// This command shows the plan, and applies it under the cluster lock. It restores each znode's data and ACL,
+/// and backs up any data that it overwrites. Self-healing skips the restored znodes for an hour. To keep them
+/// permanently, commit them (`treekeeper capture`) or list them in [ownership].
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct RestoreArgs {

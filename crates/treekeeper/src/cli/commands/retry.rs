@@ -8,10 +8,11 @@ use treekeeper_sync::action::Action;
 use crate::cli::global::Global;
 use crate::cli::grant::CommitArgs;
 
-/// Give a failed or rejected commit another chance
+/// Retry a failed or rejected commit
 ///
-/// The commit is watched again, and first deployed again if it was rolled back. In a stage it still needs its approval,
-/// its window and the earlier stages. A retry lifts no stop, pause or pin. With --server, it requires the operator role.
+/// The commit's health period starts again. If the commit was rolled back, it is redeployed first. Approvals,
+/// windows and the order of stages still apply. A retry does not lift a stop, pause or pin. With --server,
+/// the command requires the operator role.
 #[derive(Debug, Args)]
 pub struct RetryArgs {
     #[command(flatten)]

@@ -28,9 +28,9 @@ const EXAMPLES: &str = "Examples:
 
 /// Deploy an earlier commit, and pin the cluster to it
 ///
-/// A rollback uses the same plan, gates and lock as a sync, but accepts a commit that is older than the deployed
-/// one. It shows the plan before applying it. The pin then blocks plain syncs, so that the branch does not undo the
-/// rollback; `unpin` removes it.
+/// A rollback uses the same plan, gates and lock as a sync, but accepts a commit that is older than the
+/// deployed one. It shows the plan before applying it. The pin then blocks plain syncs, so that they do not
+/// undo the rollback. `unpin` removes the pin.
 #[derive(Debug, Args)]
 #[command(after_help = EXAMPLES)]
 pub struct RollbackArgs {

@@ -29,19 +29,20 @@ const ENDING_MAX: Duration = Duration::from_secs(10);
 
 /// Deploy every push, watch for drift, and serve the dashboard
 ///
-/// It fetches from git every --poll, and immediately when a webhook arrives at /hooks/git ([webhook] in the machine
-/// configuration). It retries blocked syncs. It reports a ZooKeeper or git error once, and retries indefinitely. On
-/// shutdown, it finishes the transaction in flight and exits with 0.
+/// The daemon fetches from git at the --poll interval, and immediately when a webhook arrives at /hooks/git
+/// ([webhook] in the machine configuration). It retries blocked syncs. It reports a ZooKeeper or git error
+/// once, and retries indefinitely. On shutdown, it finishes the transaction in flight and exits with 0.
 ///
 /// You can run any number of replicas: one is the leader, and the others are on standby.
 ///
-/// With [clusters] in the configuration, it serves all of them, and promotes commits through their stages.
+/// With [clusters] in the configuration, the daemon serves every cluster, and promotes commits through the
+/// stages.
 ///
 /// SIGHUP reloads the configuration; an invalid one is ignored. Only a change to `listen` requires a restart.
 /// Token, secret and certificate files are reloaded whenever they change.
 ///
-/// It serves the dashboard, /livez, /readyz, /metrics and /api/v1 at http://127.0.0.1:7070. Without --tokens,
-/// access is read-only and local; `treekeeper token new` creates tokens.
+/// The daemon serves the dashboard, /livez, /readyz, /metrics and /api/v1 at http://127.0.0.1:7070. Without
+/// --tokens, access is read-only and local; `treekeeper token new` creates tokens.
 #[derive(Debug, Args)]
 pub struct ServeArgs {
     /// Address to listen on; port 0 picks a free one [default: 127.0.0.1:7070]
@@ -91,7 +92,7 @@ pub struct ServeArgs {
     /// Check the configuration and exit
     #[arg(long)]
     check: bool,
-    /// Record that no daemon serves the cluster any more, and exit
+    /// Record that the cluster no longer has a daemon, and exit
     #[arg(long, conflicts_with = "check")]
     retire: bool,
 }

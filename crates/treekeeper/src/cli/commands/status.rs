@@ -9,14 +9,16 @@ use crate::cli::client::show;
 use crate::cli::global::Global;
 use crate::cli::server::ServerArgs;
 
-/// Show the sync status, the health, hosts and the lock
+/// Show the sync status, health, hosts and lock
 ///
-/// It omits the rows that need no attention; -v shows all. `treekeeper help states` explains the states.
+/// Rows that need no attention are omitted; -v shows all rows. `treekeeper help states` explains the states.
 #[derive(Debug, Args)]
 pub struct StatusArgs {
-    /// Exit with 0 only if the cluster is in sync: 2 for drift, a pause, an incomplete sync, a failed or undeployed commit, 4
-    /// if hosts have not converged, 5 if stopped, 8 if ZooKeeper cannot be read, a reload is owed or the drift is unknown
-    /// (which requires the repository)
+    /// Exit with 0 only if the cluster is in sync
+    ///
+    /// The exit code is 2 for drift, a pause, an incomplete sync, or a failed or undeployed commit. It is 4
+    /// if hosts have not converged, and 5 if the cluster is stopped. It is 8 if ZooKeeper cannot be read, a
+    /// reload is owed, or the drift is unknown. Drift detection requires the repository.
     #[arg(long)]
     exit_code: bool,
     /// Fetch the branch first, instead of using the last fetched commit

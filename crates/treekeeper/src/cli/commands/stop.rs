@@ -12,10 +12,10 @@ use crate::cli::several::FleetSelectionArgs;
 
 /// Block all syncs and host deploys (ALL STOP)
 ///
-/// It sets the version in /hosts to None. `treekeeper resume` lifts the stop.
+/// This command sets the version in /hosts to None. `treekeeper resume` lifts the stop.
 ///
-/// With --stage or --all, the stop is also stored in every reachable cluster, so that a daemon applies it to a
-/// cluster that was down before it syncs that cluster.
+/// With --stage or --all, the stop is also stored in every reachable cluster. If a cluster was down, the
+/// daemon applies the stop before that cluster's next sync.
 #[derive(Debug, Args)]
 pub struct StopArgs {
     #[command(flatten)]

@@ -43,7 +43,7 @@ pub struct ValidateArgs {
     #[arg(long, value_name = "FORMAT")]
     format: Option<FormatArg>,
     /// Tree files and the repository file, or their directory; several directories are layered in order
-    /// [default: the current directory, or its nearest parent in the clone that has such files]
+    /// [default: the nearest directory with such files, from the current directory up to the clone's root]
     #[arg(value_name = "PATH")]
     paths: Vec<PathBuf>,
 }

@@ -22,7 +22,7 @@ const BUFFERED_BYTES_MAX: usize = 64 << 20;
 const SLACK_BYTES: usize = 48 << 20;
 
 #[test]
-fn half_open_connections_and_huge_lengths_are_bounded() {
+fn memory_is_bounded_with_idle_connections_and_partial_frames() {
     let server = Server::start(ServerOptions {
         buffered_bytes_max: BUFFERED_BYTES_MAX,
         ..ServerOptions::default()

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn users_have_the_names_of_the_system() {
+    fn user_name_is_looked_up_in_passwd_by_uid() {
         let users = "root:x:0:0:root:/root:/bin/sh\nada:x:1000:1000::/srv/ada:\nbad\n";
         assert_eq!(name_in(users, 1000).as_deref(), Some("ada"));
         assert_eq!(name_in(users, 0).as_deref(), Some("root"));

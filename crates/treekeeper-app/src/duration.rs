@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_end_is_a_time_or_a_duration() {
+    fn end_time_accepts_a_timestamp_or_a_duration() {
         let read = |text| until(text, Timestamp::UNIX_EPOCH).map(|time| time.to_string());
         assert_eq!(read("2h").unwrap(), "1970-01-01T02:00:00Z");
         assert_eq!(read("2026-01-02T18:00Z").unwrap(), "2026-01-02T18:00:00Z");
@@ -68,7 +68,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_have_units() {
+    fn durations_are_parsed_with_optional_units() {
         let ms = |text| parse(text).map(|duration| duration.as_millis()).ok();
         assert_eq!(ms("30s"), Some(30_000));
         assert_eq!(ms("250ms"), Some(250));

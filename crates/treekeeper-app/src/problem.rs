@@ -21,7 +21,7 @@ mod tests {
     use crate::zk::ZkError;
 
     #[test]
-    fn a_lost_reply_is_no_error_and_the_cause_is_found() {
+    fn lost_reply_is_an_unknown_outcome_and_errors_keep_their_source() {
         let problem = Problem::from(ZkError::Ambiguous("writing /hosts".to_owned()));
         assert_eq!(problem.kind, Kind::Unknown);
         assert_eq!(problem.code(), Some(Code::OUTCOME_UNKNOWN));

@@ -260,7 +260,7 @@ mod tests {
     }
 
     #[test]
-    fn a_program_ends_well_with_its_errors_or_at_its_deadline() {
+    fn program_result_reports_success_failure_or_timeout() {
         let long = Duration::from_secs(60);
         assert_eq!(ended("test $(cat) = input", long), "well");
         assert_eq!(ended("true", long), "well");
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn output_that_a_child_process_writes_after_the_exit_is_returned() {
+    fn child_process_output_written_after_exit_is_returned() {
         let words = ["/bin/sh", "-c", "exec 3<&0; (sleep 1; cat) <&3 & printf 'late '"].map(str::to_owned);
         let program = Program {
             words: &words,

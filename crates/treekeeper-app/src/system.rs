@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_line_of_ps_identifies_a_process_in_any_state_but_the_last() {
+    fn ps_output_identifies_a_process_unless_it_is_a_zombie() {
         let parse = |state, time| Process::parse(&format!("  417 {state}   Fri Jan  2 {time} 2026  \n"));
         assert_eq!(parse("Ss", "03:04:05").map(|it| it.id), pid("417"));
         assert_eq!(parse("Ss", "03:04:05"), parse("R+", "03:04:05"));

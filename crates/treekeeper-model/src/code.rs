@@ -397,7 +397,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn codes_are_in_order_and_each_is_one() {
+    fn error_codes_are_sorted_and_unique() {
         assert!(Code::ALL.windows(2).all(|pair| pair[0] < pair[1]));
         assert_eq!(Code::find("TK1001"), Some(Code::STOPPED));
         assert_eq!(Code::find("stopped"), None);

@@ -347,7 +347,7 @@ mod tests {
     }
 
     #[test]
-    fn a_role_may_do_what_the_ones_before_it_may() {
+    fn higher_role_includes_the_permissions_of_lower_roles() {
         let tokens = Tokens::parse(&made("ada", Role::Admin, 7).line).unwrap();
         for &needs in Role::VARIANTS {
             for &has in Role::VARIANTS {
@@ -363,7 +363,7 @@ mod tests {
     }
 
     #[test]
-    fn without_tokens_everybody_may_read_and_nothing_else() {
+    fn access_is_read_only_when_no_tokens_are_configured() {
         for &needs in Role::VARIANTS {
             let allowed = judge(None, needs, &Tokens::default()).is_ok();
             assert_eq!(allowed, needs == Role::Viewer, "{needs:?}");
@@ -371,7 +371,7 @@ mod tests {
     }
 
     #[test]
-    fn a_token_is_known_by_its_line() {
+    fn token_resolves_to_its_holder_in_the_token_file() {
         let ada = made("ada", Role::Admin, 7);
         let ben = made("ben@ci", Role::Viewer, 8);
         insta::assert_snapshot!(ada.token, @"tk_07070707070707070707070707070707");
@@ -386,7 +386,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wrong_line_is_named_and_no_token_is_shown() {
+    fn token_file_errors_report_the_line_without_leaking_the_token() {
         let NewToken { token, line } = made("ada", Role::Admin, 7);
         let wrong = |text: &str| {
             let (number, fault) = Tokens::parse(text).unwrap_err();

@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn another_version_is_deployed_and_nothing_under_a_stop_or_a_pause() {
+    fn agent_deploys_a_new_version_unless_stopped_or_paused() {
         let mut host = Convergence::new(Some(version("a")));
         let next = |host: &Convergence, data: &str| host.next(Some(&hosts(data, 1)));
         assert_eq!(
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn what_failed_is_tried_again_when_it_is_asked_for_again() {
+    fn failed_deploy_is_retried_only_when_requested_again() {
         let mut host = Convergence::default();
         host.failed(version("b"), DataVersion(4), None);
         assert_eq!(
@@ -343,7 +343,7 @@ mod tests {
     }
 
     #[test]
-    fn the_old_version_is_deployed_again_after_half_of_another_one() {
+    fn old_version_is_redeployed_after_a_partial_deploy_fails() {
         let mut host = Convergence::new(Some(version("a")));
         host.begun();
         host.failed(version("b"), DataVersion(4), None);
@@ -354,7 +354,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_is_raised_once_and_only_for_what_is_still_asked_for() {
+    fn stop_is_raised_once_and_only_while_the_failed_version_is_current() {
         let mut host = Convergence::default();
         host.failed(version("b"), DataVersion(4), Some("exit code 3".to_owned()));
         let next = |host: &Convergence, data: &str, at| host.next(Some(&hosts(data, at)));
@@ -381,7 +381,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_has_the_names_of_the_original() {
+    fn host_record_uses_the_legacy_field_names() {
         let record = HostRecord {
             name: "web-1.example.com".to_owned(),
             state: "error",

@@ -210,7 +210,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn several_steps_are_one_sentence() {
+    fn multiple_remedies_are_joined_into_one_sentence() {
         let steps = [Remedy::custom("look at it"), Retry::BySync.into()];
         assert_eq!(sentences(&[], Command::Sync), None);
         assert_eq!(

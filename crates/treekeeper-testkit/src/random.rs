@@ -72,7 +72,7 @@ mod tests {
 
     /// Other implementations of SplitMix64 are tested with the numbers of 1234567.
     #[test]
-    fn a_seed_means_the_same_for_ever() {
+    fn seed_produces_the_reference_splitmix64_sequence() {
         let known = [
             6_457_827_717_110_365_317,
             3_203_168_211_198_807_973,
@@ -84,7 +84,7 @@ mod tests {
     }
 
     #[test]
-    fn streams_of_a_seed_are_apart() {
+    fn streams_are_reproducible_and_differ_by_seed_and_index() {
         let one = first_three(Random::stream(7, 1));
         assert_eq!(one, first_three(Random::stream(7, 1)));
         assert_ne!(one, first_three(Random::stream(7, 2)));

@@ -226,7 +226,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_without_a_fence_checks_what_always_holds() {
+    fn no_fence_bug_replaces_lock_operations_with_trivial_checks() {
         let writes = vec![
             check("/t/ZktoolsLocks/,hosts/c"),
             set("/t/a", ""),
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_without_a_check_of_hosts_takes_any_version() {
+    fn no_hosts_check_bug_accepts_any_hosts_data_version() {
         let spoiled = spoiled(
             Bug::NoHostsCheck,
             vec![check("/t/hosts"), set("/t/hosts", "{}"), set("/t/a", "")],
@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn a_marker_that_comes_too_soon_names_the_commit() {
+    fn version_first_bug_writes_the_commit_instead_of_the_marker() {
         let state = set(
             "/t/treekeeper/state",
             r#"{"phase":"applying","step":0,"to":"c0ffee"}"#,
@@ -280,7 +280,7 @@ mod tests {
     }
 
     #[test]
-    fn deletions_from_the_root_leave_those_of_the_lock_where_they_are() {
+    fn deletes_from_the_root_bug_deletes_parents_before_children() {
         let writes = vec![
             delete("/t/b/c"),
             delete("/t/b"),
@@ -300,7 +300,7 @@ mod tests {
 
     /// A deletion that became a check is answered as the deletion that the client sent.
     #[test]
-    fn a_reply_names_the_operations_that_were_sent() {
+    fn reply_is_rewritten_to_match_the_original_operations() {
         let part = |kind: i32, body: &[u8]| [&kind.to_be_bytes()[..], &[0; 5], body].concat();
         let reply = |kinds: [i32; 2]| {
             let [first, last] = kinds;

@@ -34,7 +34,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_same_change_is_counted_until_another_version() {
+    fn repeated_heals_are_counted_per_change_and_reset_on_a_new_version() {
         let mut heals = Heals::default();
         heals.count("/a", Some(b"1"));
         heals.count("/a", Some(b"2"));

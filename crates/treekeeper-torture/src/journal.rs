@@ -302,7 +302,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_part_of_a_backup_has_the_length_in_its_name() {
+    fn backup_chunk_length_is_taken_from_its_znode_name() {
         let (path, data) = ("/treekeeper/backups/1-0-130", [b'x'; 130]);
         let record = [b"create:\0\0\0\x1b", path.as_bytes(), b"\0\0\0?", &data, &[0; 9]].concat();
         let create = Action::Create {
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn a_dump_is_read_with_every_byte() {
+    fn transaction_log_dump_is_parsed_without_losing_bytes() {
         let mut dump = b"ZooKeeper Transactional Log File with dbid 0 txnlog format version 2\n".to_vec();
         dump.extend(b"1/2/26, 10:00:00 PM UTC session 0xa cxid 0x0 zxid 0x1 createSession 10000\n");
         dump.extend(b"1/2/26, 10:00:00 PM UTC session 0xa cxid 0x1 zxid 0x2 create2 ");

@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn a_judge_sees_what_must_not_be() {
+    fn judge_detects_inconsistent_trees_and_false_reports() {
         let mut tree = Tree::default();
         tree.put("/app/a", "v", 1.into());
         let mut torn = tree.clone();

@@ -489,7 +489,7 @@ mod tests {
     }
 
     #[test]
-    fn only_an_ephemeral_node_that_was_there_when_the_tree_was_read_excuses_its_parent() {
+    fn leftover_znode_is_allowed_only_if_it_had_an_ephemeral_child_when_read() {
         assert_eq!(left_over(7), Vec::<String>::new());
         let blamed = left_over(5).join("\n");
         assert!(

@@ -204,7 +204,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn growth_is_seen_and_a_steady_daemon_is_not_blamed() {
+    fn soak_check_flags_resource_growth_and_passes_a_steady_daemon() {
         let samples = |grows: u64| -> Vec<Sample> {
             let sample = |at: u64| Sample {
                 seconds: at * 10,

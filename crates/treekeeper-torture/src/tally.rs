@@ -139,7 +139,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_summary_is_one_line() {
+    fn summary_reports_all_counts_on_one_line() {
         let tally = Tally::new("faults");
         (0..1234).for_each(|_| tally.case("x", 1, Vec::new()));
         tally.case("y", 2, vec!["torn".to_owned()]);

@@ -50,7 +50,7 @@ mod tests {
     use super::{is_valid, parent, split};
 
     #[test]
-    fn paths_are_judged_as_the_server_does() {
+    fn path_validation_matches_zookeeper() {
         for path in [
             "/",
             "/a",

@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_key_is_described_and_has_a_default_or_an_example_that_the_file_takes() {
+    fn every_key_has_a_description_and_a_valid_default_or_example() {
         assert!(keys().count() > 90 && sections().iter().all(|section| !section.about.is_empty()));
         for key in keys() {
             let line = format!("{} = {}", key.key, key.value);

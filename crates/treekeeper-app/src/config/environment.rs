@@ -141,7 +141,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_key_has_a_variable_of_its_own() {
+    fn every_key_has_a_unique_environment_variable() {
         let names: BTreeSet<String> = keys().map(|key| key.variable.clone()).collect();
         assert_eq!(names.len(), keys().count());
         assert!(names.contains("TREEKEEPER_AUTH_TLS_CA"));
@@ -151,7 +151,7 @@ mod tests {
     }
 
     #[test]
-    fn a_text_is_what_the_key_takes() {
+    fn variable_values_are_parsed_by_the_key_type() {
         let shown = |key: &str, text: &str| match value(key, text) {
             Ok(value) => value.to_string(),
             Err(wrong) => wrong,

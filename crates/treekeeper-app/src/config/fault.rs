@@ -114,7 +114,7 @@ mod tests {
     use crate::config::Config;
 
     #[test]
-    fn no_type_of_rust_is_named() {
+    fn parse_errors_do_not_mention_rust_types() {
         let said = |text: &str, key: &str| {
             let error = toml::from_str::<Config>(text).unwrap_err();
             sentence(error.message(), key)

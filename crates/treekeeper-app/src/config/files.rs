@@ -268,7 +268,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_secret_of_root_may_be_read_through_its_group() {
+    fn group_readable_secret_is_allowed_only_if_owned_by_root() {
         let root = 0;
         let user = 65532;
         assert!(!is_exposed(0o600, user, user));
@@ -287,7 +287,7 @@ mod tests {
     }
 
     #[test]
-    fn a_secret_in_place_of_its_file_is_not_shown() {
+    fn inline_secret_is_not_shown_in_the_error() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("treekeeper.toml");
         let named = |file: &Path| Overrides {
@@ -314,7 +314,7 @@ mod tests {
     }
 
     #[test]
-    fn the_users_file_overrides_the_systems() {
+    fn user_config_overrides_system_config() {
         let mut lower: toml::Table = toml::from_str(
             "lock = 'kazoo'\n[git]\nurl = 'a'\nbranch = 'main'\n[auth]\ndigest = { file = '/a' }",
         )

@@ -365,7 +365,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cluster_is_judged() {
+    fn state_check_reports_unsynced_invalid_and_incomplete_clusters() {
         insta::assert_snapshot!(line(state(&cluster(None, Observed::Known(StateNode::Absent)))), @"Ok: never synced: the first sync creates the znodes it needs");
         insta::assert_snapshot!(line(state(&cluster(Some("{\"version\":1}"), Observed::Known(StateNode::Absent)))), @"Ok: /hosts exists but was never synced by treekeeper: the first sync adopts it");
         insta::assert_snapshot!(line(state(&cluster(Some("raw"), Observed::Known(StateNode::Absent)))), @"Fail: /hosts holds data that is not a JSON object | if it belongs to another program, set `path` in [hosts] to another znode; otherwise run `treekeeper resume VERSION` with the commit that the hosts run");
@@ -378,7 +378,7 @@ mod tests {
     }
 
     #[test]
-    fn access_is_judged() {
+    fn access_checks_report_permissions_open_acls_and_quotas() {
         let path = |text: &str| ZnodePath::parse(text).unwrap();
         let names = |names: &[&str]| names.iter().map(|name| path(name)).collect::<Vec<_>>();
         let mut found = PermissionCheck::default();
@@ -398,7 +398,7 @@ mod tests {
     }
 
     #[test]
-    fn locks_are_judged() {
+    fn lock_checks_report_style_mismatches_and_manual_locks() {
         let recorded = synced(|_| {});
         insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Zktools)), @"Ok: zktools, like earlier syncs");
         insta::assert_snapshot!(line(lock_style(&recorded, LockStyle::Both)), @r#"Fail: earlier syncs took the zktools lock, but this configuration takes both locks | set `lock = "zktools"`, or switch with `treekeeper sync --adopt` once no other syncer uses the old lock"#);

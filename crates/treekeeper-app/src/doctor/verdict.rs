@@ -303,7 +303,7 @@ mod tests {
     }
 
     #[test]
-    fn releases_are_known_by_their_faults() {
+    fn server_check_reports_releases_with_known_bugs() {
         let said = |release: &str| {
             let facts = ServerFacts {
                 release: release.to_owned(),
@@ -332,7 +332,7 @@ mod tests {
     }
 
     #[test]
-    fn an_old_git_fails() {
+    fn git_older_than_2_31_fails_the_check() {
         insta::assert_snapshot!(line(git("2.30.2")), @"Fail: 2.30.2 lacks options that treekeeper uses | install git 2.31 or newer");
         assert_eq!(git("2.31.0").level, Level::Ok);
         assert_eq!(git("2.39.5 (Apple Git-154)").level, Level::Ok);
@@ -340,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn times_and_sizes_are_judged() {
+    fn timeout_size_and_clock_checks_report_problems() {
         let seconds = Duration::from_secs;
         insta::assert_snapshot!(line(session(seconds(0), seconds(20), seconds(20), Product::ZooKeeper)), @"Ok: opened in less than 1 ms, times out after 20 s");
         insta::assert_snapshot!(line(session(seconds(3), seconds(20), seconds(4), Product::ZooKeeper)), @"Warning: opened in 3 s, times out after 4 s, although 20 s were requested | raise maxSessionTimeout (or tickTime) in zoo.cfg: a client that pauses for longer loses its lock");

@@ -335,7 +335,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn files_are_complete_in_whatever_portions_they_arrive() {
+    fn chunked_files_are_reassembled() {
         let mut data = ChunkedFiles::default();
         assert!(data.begin(&[("stale", 1)]));
         data.take(0, b"x");
@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_is_below_a_mount_is_in_it() {
+    fn only_paths_at_or_below_a_mount_belong_to_it() {
         assert_eq!(within(b"a/b/c", b"a/b"), Some(&b"c"[..]));
         assert_eq!(within(b"a/b", b"a/b"), Some(&b""[..]));
         assert_eq!(within(b"a/bc", b"a/b"), None);

@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_of_globs_and_nothing_else() {
+    fn delete_section_accepts_only_a_bounded_list_of_protect_globs() {
         assert_eq!(read(b""), "");
         assert_eq!(read(b"[delete]\n"), "");
         assert_eq!(read(b"[delete]\nprotect = ['/b/**', '/a*']\n"), "/b/** /a*");

@@ -21,7 +21,7 @@ mod tests {
     use crate::config::{SecretPlace, read_text};
 
     #[test]
-    fn secrets_and_configuration_lose_their_byte_order_mark_and_line_endings() {
+    fn byte_order_mark_is_stripped_and_line_endings_are_normalized() {
         let file = tempfile::NamedTempFile::new().unwrap();
         for bytes in [
             &b"ab"[..],

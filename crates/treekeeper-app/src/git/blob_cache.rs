@@ -331,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn files_are_read_once_and_nothing_damaged_is_taken() {
+    fn cached_blobs_are_reused_unless_corrupt() {
         let directory = tempfile::tempdir().unwrap();
         let path = directory.path().join(KEPT_BLOBS);
         let files = files();

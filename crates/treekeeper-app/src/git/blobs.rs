@@ -220,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn blobs_are_taken_apart_wherever_the_output_is_cut() {
+    fn blobs_are_parsed_across_any_chunk_boundary() {
         let output = b"aa blob 3\nx\ny\nbb blob 0\n\ncc blob 1\n\n\n";
         for cut in 1..output.len() {
             let files = [file("aa", 3), file("bb", 0), file("cc", 1)];
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn a_blob_that_is_not_as_expected_ends_the_reading() {
+    fn missing_or_malformed_blob_stops_the_read() {
         for output in [
             "aa missing\nbb blob 1\nx\n",
             "aa blob 2\nxyz",

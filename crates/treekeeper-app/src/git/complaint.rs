@@ -158,7 +158,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_may_pass_is_tried_again() {
+    fn only_transient_errors_are_retried() {
         for lasting in [
             "fatal: '/srv/x' does not appear to be a git repository",
             "remote: Repository not found; fatal: repository 'https://h/x/' not found",
@@ -186,7 +186,7 @@ mod tests {
     }
 
     #[test]
-    fn the_directory_to_trust_is_the_one_that_git_names() {
+    fn safe_directory_hint_uses_the_path_from_the_git_error() {
         let detail = "fatal: detected dubious ownership in repository at '/srv/a b/.git'; To add an exception for \
                       this directory, call:; git config --global --add safe.directory '/srv/a b/.git'; fatal: \
                       Could not read from remote repository";

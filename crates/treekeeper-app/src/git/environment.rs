@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn git_gets_what_the_user_has_but_for_what_changes_what_is_read() {
+    fn git_inherits_only_allowed_environment_variables() {
         let all = [
             "CI_JOB_TOKEN",
             "GIT_ASKPASS",

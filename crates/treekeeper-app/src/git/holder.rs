@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_number_that_is_used_again_is_another_process() {
+    fn reused_pid_is_not_mistaken_for_the_lock_holder() {
         assert!(lives(&owner()));
         if OWN.is_some() {
             assert!(!lives(&format!("{}.1", process::id())));

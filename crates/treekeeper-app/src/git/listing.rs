@@ -140,7 +140,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn directories_lead_down_only() {
+    fn directory_must_be_a_relative_path_inside_the_repository() {
         assert_eq!(checked_directory(".").unwrap(), Vec::<String>::new());
         assert_eq!(checked_directory("./a//b/").unwrap(), ["a", "b"]);
         for path in ["", "/", "/a", "..", "a/../b", "a\nb"] {

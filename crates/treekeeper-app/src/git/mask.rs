@@ -97,7 +97,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn user_information_is_masked_wherever_a_url_is() {
+    fn url_credentials_are_masked_anywhere_in_a_message() {
         for (text, expected) in [
             (
                 "fatal: 'https://me:p@ss@h/x' and https://token@h/y, ssh://git@h/z, http://h/v",
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn of_a_refused_url_only_scheme_and_place_are_shown() {
+    fn rejected_urls_are_shown_with_credentials_masked() {
         for (text, expected) in [
             ("http://me:secret@h/x", "http://***@h/x"),
             ("https:/me:secret@h/x", "https:/***@h/x"),

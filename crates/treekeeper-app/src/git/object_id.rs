@@ -119,7 +119,7 @@ mod tests {
     }
 
     #[test]
-    fn ids_are_those_that_git_computes() {
+    fn object_ids_match_git_hash_object() {
         // From `git hash-object --stdin` in repositories of both formats.
         assert_eq!(id(40, &[b""]), "e69de29bb2d1d6434b8b29ae775ad8c2e48c5391");
         assert_eq!(
@@ -133,7 +133,7 @@ mod tests {
     }
 
     #[test]
-    fn portions_make_no_difference_around_the_block_size() {
+    fn object_id_is_independent_of_chunk_boundaries() {
         for length in 0..260 {
             let bytes: Vec<u8> = (0..length).map(|i| i as u8).collect();
             let (front, back) = bytes.split_at(bytes.len() / 3);

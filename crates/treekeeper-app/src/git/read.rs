@@ -296,7 +296,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn layers_come_after_the_trees_that_they_lie_on() {
+    fn layer_files_sort_after_tree_files() {
         let mut names = ["b.zkx", "b.zk", "a.zkx", ".zk", "B.zk", "a.zk"];
         names.sort_by(|one, other| by_layer(one, other));
         assert_eq!(names, [".zk", "B.zk", "a.zk", "b.zk", "a.zkx", "b.zkx"]);

@@ -242,7 +242,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn names_are_names_and_nothing_else() {
+    fn invalid_ref_names_and_revision_expressions_are_rejected() {
         for name in ["main", "a/b.c", "v1.0", "0defaced", "refs/tags/v1", "größe"] {
             assert!(checked_revision(name).is_ok(), "{name}");
         }
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn a_name_of_a_branch_and_a_tag_is_ambiguous_only_if_they_differ() {
+    fn same_named_branch_and_tag_are_ambiguous_only_if_targets_differ() {
         let refs = Refs::parse(b"11 refs/heads/a\n22 refs/tags/a\n33 refs/heads/beef\n33 refs/tags/beef\n");
         let target = |name: &str| refs.target(name).map_err(|error| error.to_string());
         assert_eq!(
@@ -293,7 +293,7 @@ mod tests {
     }
 
     #[test]
-    fn head_is_read_from_the_remote_s_answer() {
+    fn remote_head_is_parsed_from_ls_remote_output() {
         let id = "1".repeat(40);
         let read = |text: &str| {
             let remote = Remote::parse(text.replace("ID", &id).as_bytes());
@@ -313,7 +313,7 @@ mod tests {
     }
 
     #[test]
-    fn a_loose_ref_replaces_a_packed_one() {
+    fn loose_ref_overrides_a_packed_ref() {
         let mirror = tempfile::tempdir().unwrap();
         fs::create_dir_all(mirror.path().join("refs/heads/a")).unwrap();
         for (name, text) in [

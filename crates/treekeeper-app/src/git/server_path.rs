@@ -39,7 +39,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_page_of_a_commit_has_no_credentials() {
+    fn commit_page_url_omits_credentials() {
         let page = |address| commit_page(address, "c0ffee");
         let expected = Some("https://git.example.com/acme/trees/commit/c0ffee".to_owned());
         assert_eq!(
@@ -53,7 +53,7 @@ mod tests {
     }
 
     #[test]
-    fn an_address_has_one_path_however_it_is_written() {
+    fn all_url_forms_yield_the_same_server_path() {
         for address in [
             "https://git.example.com/acme/trees.git",
             "https://***@git.example.com:8443/acme/trees",

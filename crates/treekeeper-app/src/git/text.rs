@@ -82,7 +82,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn controls_bidi_and_bad_bytes_are_written_out() {
+    fn control_characters_bidi_and_invalid_bytes_are_escaped() {
         assert_eq!(
             escape("a\x1b[2Jb\n\u{202e}c\u{200b}é"),
             "a\\u{1b}[2Jb\\n\\u{202e}c\\u{200b}é"
@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn only_lines_that_say_something_are_kept() {
+    fn progress_and_blank_lines_are_removed_from_git_errors() {
         let stderr = b"remote: Counting objects:  50% (1/2)\rremote: Counting objects: 100% (2/2), done.\n\
             Receiving objects: 1%\rfatal: early EOF\n\nfatal: index-pack failed\n";
         assert_eq!(useful_lines(stderr), "fatal: early EOF; fatal: index-pack failed");

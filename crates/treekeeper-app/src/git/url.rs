@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn allowed_urls_reach_git_as_meant() {
+    fn allowed_urls_are_normalized_for_git() {
         for (text, expected) in [
             (
                 "git+ssh://git.example.com/repos/main",
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn other_transports_and_options_are_refused() {
+    fn unsupported_transports_and_option_like_urls_are_rejected() {
         for text in [
             "",
             "-",
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn passwords_are_neither_argument_nor_text() {
+    fn url_password_is_masked_and_sent_as_a_header() {
         let url = GitUrl::parse("https://me:s%40crit@host/trees.git").unwrap();
         assert_eq!(url.to_string(), "https://***@host/trees.git");
         assert_eq!(format!("{url:?}"), "GitUrl(\"https://***@host/trees.git\")");
@@ -470,7 +470,7 @@ mod tests {
     ];
 
     #[test]
-    fn no_form_of_a_url_shows_its_secret() {
+    fn secrets_are_hidden_in_every_url_form() {
         for text in LEAKY {
             let seen = match GitUrl::parse(text) {
                 // What is no URL is a path, and one that doesn't exist reaches no git.

@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_everybody_can_read_is_known() {
+    fn only_https_and_loopback_addresses_are_private() {
         let private = |text: &str| Address::parse(text).unwrap().is_private();
         assert!(private("https://example.com") && private("http://127.0.0.1:1/") && private("http://[::1]"));
         assert!(!private("http://example.com") && !private("http://10.0.0.1"));

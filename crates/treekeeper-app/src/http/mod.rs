@@ -237,7 +237,7 @@ mod tests {
     const PATIENT: Duration = Duration::from_secs(60);
 
     #[tokio::test]
-    async fn an_answer_is_returned_whatever_its_status_is() {
+    async fn response_is_returned_without_following_redirects() {
         let (address, answering) =
             server("HTTP/1.1 302 Found\r\nLocation: http://127.0.0.1:1/\r\nContent-Length: 2\r\n\r\nno");
         assert_eq!(get(&address, PATIENT).await, Ok((302, "no".to_owned())));
@@ -253,7 +253,7 @@ mod tests {
     }
 
     #[tokio::test]
-    async fn errors_name_the_origin_alone() {
+    async fn errors_show_only_the_origin_of_the_url() {
         let (address, _answering) = server("HTTP/1.1 200 OK\r\nContent-Length: 9\r\n\r\ncut");
         let said = get(&address, PATIENT).await.unwrap_err();
         assert!(said.contains("closed the connection"), "{said}");

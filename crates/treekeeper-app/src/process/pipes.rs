@@ -191,7 +191,7 @@ mod tests {
     }
 
     #[test]
-    fn more_than_a_pipe_holds_goes_in_and_comes_out() {
+    fn data_larger_than_the_pipe_buffer_passes_through() {
         let input: Vec<u8> = (0..1_000_000_u32).flat_map(u32::to_be_bytes).collect();
         assert!(all("cat", input.clone()).0 == input);
         let (stdout, stderr) = all("tee /dev/stderr", input.clone());
@@ -199,13 +199,13 @@ mod tests {
     }
 
     #[test]
-    fn a_child_that_reads_nothing_is_followed_all_the_same() {
+    fn output_is_read_from_a_child_that_closes_stdin() {
         let (stdout, _) = all("exec <&-; echo done", vec![b'x'; 1 << 20]);
         assert_eq!(stdout, b"done\n");
     }
 
     #[test]
-    fn silence_is_reported_and_ends_the_wait() {
+    fn wait_for_output_times_out_while_the_child_is_running() {
         let (mut child, mut pipes) = pipes("read line", Vec::new());
         let event = pipes.next(Duration::ZERO).unwrap();
         assert!(matches!(event, Event::Running));

@@ -377,7 +377,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_pass_or_a_stop_ends_the_wait_for_a_stage() {
+    async fn stage_wait_ends_when_the_stage_passes_or_stops() {
         let progress = |state: &str| -> CommitProgress {
             let stage = json!({"name": "prod", "state": state, "detail": "", "needs_approval": false, "clusters": []});
             serde_json::from_value(json!({"commit": "a".repeat(40), "stages": [stage]})).unwrap()

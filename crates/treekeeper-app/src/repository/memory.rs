@@ -170,7 +170,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn going_back_is_reported_until_a_sync_has_written() {
+    fn generation_rewind_is_reported_until_the_next_sync() {
         let place = tempfile::tempdir().unwrap();
         let mirror = place.path().join("mirror");
         let one = GenerationRecord::beside(&mirror, "zk1/a");

@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn everybody_has_a_name() {
+    fn unnamed_recipients_get_default_names() {
         let text = "
             [[notify]]
             command = ['page', 'ops']
@@ -276,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_can_not_be_sent_is_refused_at_the_start_and_shows_no_secret() {
+    fn invalid_recipients_are_rejected_without_showing_secrets() {
         let refused = |text: &str, secret: &str| {
             let said = names(text, secret);
             assert!(!said.contains("canary"), "{said}");

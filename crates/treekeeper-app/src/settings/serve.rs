@@ -189,7 +189,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_set_has_a_default() {
+    fn unset_schedule_keys_use_defaults() {
         assert_eq!(settings("").unwrap().schedule, Schedule::default());
         let slow = settings("poll = '5m'\nsync = 'manual'").unwrap().schedule;
         assert_eq!(
@@ -199,7 +199,7 @@ mod tests {
     }
 
     #[test]
-    fn strangers_are_kept_out_wherever_they_can_come() {
+    fn public_listen_address_requires_tokens_and_plaintext_opt_in() {
         let line = format!("ada admin {}", "0".repeat(64));
         let tokens = Tokens::parse(&line).unwrap();
         let listens = |text: &str, tokens: &Tokens| {
@@ -215,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_base_path_cannot_lead_elsewhere_or_be_markup() {
+    fn base_path_rejects_other_hosts_traversal_and_markup() {
         assert_eq!(
             ["/a/b/", "/", ""].map(|text| base_path(text).unwrap()),
             ["/a/b", "", ""]
@@ -233,13 +233,13 @@ mod tests {
     }
 
     #[test]
-    fn a_poll_without_a_pause_is_refused() {
+    fn zero_or_invalid_poll_interval_is_rejected() {
         insta::assert_snapshot!(settings("poll = '0s'").unwrap_err(), @"serve.poll and serve.rescan must be at least 1s");
         insta::assert_snapshot!(settings("poll = 'often'").unwrap_err(), @r#"serve.poll = "often" is not a duration such as "30s""#);
     }
 
     #[test]
-    fn a_secret_that_can_be_guessed_is_refused_without_being_shown() {
+    fn short_webhook_secret_is_rejected_without_being_shown() {
         let directory = tempfile::tempdir().unwrap();
         let file = directory.path().join("secret");
         std::fs::write(&file, "hunter2\n").unwrap();

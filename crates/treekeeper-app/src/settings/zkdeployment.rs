@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_of_the_original_overrides_what_both_have() {
+    fn zkdeployment_ini_file_overrides_matching_agent_keys() {
         let place = tempfile::tempdir().unwrap();
         let at = |name: &str| place.path().join(name);
         fs::write(at("id"), "web-7\n").unwrap();

@@ -209,7 +209,7 @@ mod tests {
     }
 
     #[test]
-    fn entries_are_scheme_id_and_permissions() {
+    fn acl_entries_are_parsed_as_scheme_id_and_permissions() {
         let parsed = acls(&[
             "world:anyone:r",
             "auth::cdrwa",
@@ -243,7 +243,7 @@ mod tests {
     }
 
     #[test]
-    fn who_reads_the_root_reads_our_own() {
+    fn readers_of_the_root_can_read_treekeeper_znodes() {
         let given = acls(&["auth::cdrwa"]);
         let own = readable(&given, &acls(&["world:anyone:r", "digest:a:x:cdwa"]));
         assert_eq!(own, acls(&["auth::cdrwa", "world:anyone:r"]));
@@ -251,7 +251,7 @@ mod tests {
     }
 
     #[test]
-    fn a_new_znode_takes_after_the_nearest_one_that_is_there() {
+    fn new_znode_inherits_the_acl_of_its_nearest_existing_ancestor() {
         let path = |text| ZnodePath::parse(text).unwrap();
         let root = acls(&["world:anyone:r"]);
         let app = acls(&["digest:app:x:cdrwa"]);

@@ -99,7 +99,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_session_is_found_in_the_list_of_connections() {
+    fn session_address_is_parsed_from_cons_output() {
         let lines = [
             " /127.0.0.1:1[0](queued=0,recved=1,sent=0)",
             " /192.0.2.7:40312[1](queued=0,recved=9,sent=9,sid=0x1000000abcd0001,lop=PING,est=1,to=20000)",
@@ -117,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn a_line_of_keeper_has_the_address_too() {
+    fn session_address_is_parsed_from_clickhouse_keeper_cons_output() {
         assert_eq!(
             address(&[" [::1]:40312(recved=9,sid=0x000000000000002a,lop=Get)"], 42).as_deref(),
             Some("[::1]:40312")

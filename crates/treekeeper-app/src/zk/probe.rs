@@ -269,7 +269,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_release_is_read_out_of_what_a_server_says() {
+    fn release_and_mode_are_parsed_from_srvr_output() {
         let answer = "Zookeeper version: 3.9.3-c26634f34490bb0ea7a09cc51e05ede3b4e320ee, built on 2024-10-17 23:21 UTC\n\
                       Latency min/avg/max: 0/0.0/0\nMode: follower\nNode count: 5\n";
         let facts = facts(answer).unwrap();

@@ -130,7 +130,7 @@ mod tests {
     }
 
     #[test]
-    fn what_no_server_is_reached_by_is_refused() {
+    fn invalid_connection_strings_are_rejected() {
         let wrong = [
             "/x",
             "a//x",
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn credentials_leave_the_machine_under_tls_only() {
+    fn plaintext_credentials_are_allowed_only_for_loopback_servers() {
         let servers = |list: &[&str]| list.iter().map(|server| (*server).to_owned()).collect::<Vec<_>>();
         assert!(refuse_plaintext(&servers(&["127.0.0.1:1", "[::1]:2", "localhost:3"])).is_ok());
         assert!(refuse_plaintext(&servers(&["127.0.0.1:1", "zk.example.com:2181"])).is_err());

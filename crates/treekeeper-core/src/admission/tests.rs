@@ -251,7 +251,7 @@ fn is_blocked(request: &SyncRequest, clearance: &Clearance) -> bool {
 }
 
 #[test]
-fn each_trigger_meets_the_gates_that_the_manual_lists() {
+fn gates_for_each_trigger_match_the_manual() {
     let mut table = format!("| trigger | {} |\n", SITUATIONS.map(|(name, _)| name).join(" | "));
     table += &format!("|{}\n", " --- |".repeat(SITUATIONS.len() + 1));
     for row in TRIGGERS {
@@ -267,7 +267,7 @@ fn each_trigger_meets_the_gates_that_the_manual_lists() {
 }
 
 #[test]
-fn force_does_not_lift_a_stop_that_has_just_arrived() {
+fn force_does_not_lift_a_newly_applied_stop() {
     let mut evidence = evidence();
     let (request, trigger) = asked("`sync --force`", &evidence);
     for (stop, is_forced) in [(StopResult::Applied, false), (StopResult::Obsolete, true)] {
@@ -284,7 +284,7 @@ fn force_does_not_lift_a_stop_that_has_just_arrived() {
 }
 
 #[test]
-fn a_commit_without_its_turn_is_neither_cleared_nor_recorded_as_admitted() {
+fn commit_without_a_turn_is_blocked_and_not_recorded_as_admitted() {
     let mut evidence = evidence();
     limit_turns(&mut evidence);
     evidence.written.turn = Some(Err(Wait::Turn { limit: 1 }));
@@ -301,7 +301,7 @@ fn a_commit_without_its_turn_is_neither_cleared_nor_recorded_as_admitted() {
 }
 
 #[test]
-fn an_outdated_review_claims_no_turn_but_a_stored_stop_arrives() {
+fn outdated_review_claims_no_turn_but_still_applies_a_stored_stop() {
     let mut evidence = evidence();
     limit_turns(&mut evidence);
     store_stop(&mut evidence);
@@ -315,7 +315,7 @@ fn an_outdated_review_claims_no_turn_but_a_stored_stop_arrives() {
 }
 
 #[test]
-fn a_denied_ledger_may_record_a_stage() {
+fn unreadable_ledger_blocks_sync_but_not_rollback() {
     let denied: Situation = |evidence| {
         leave_fleet(evidence);
         evidence.rules.watch = None;

@@ -94,7 +94,7 @@ mod tests {
     use crate::status::StatusInputs;
 
     #[test]
-    fn a_reader_learns_what_changed_since_it_read() {
+    fn changes_since_a_generation_list_the_changed_topics() {
         let mut changes = Changes::new(Timestamp::constant(1_800_000_000, 0));
         let first = changes.generation();
         assert_eq!(changes.since(0), Topic::VARIANTS);
@@ -110,7 +110,7 @@ mod tests {
     }
 
     #[test]
-    fn a_report_that_is_only_younger_changes_nothing() {
+    fn newer_timestamp_alone_changes_no_topic() {
         let old = ClusterStatus::of(&StatusInputs::default());
         let new = old.amended(|known| known.drift_at = Some(Timestamp::UNIX_EPOCH));
         assert_eq!(Topic::differing(&old, &new), []);

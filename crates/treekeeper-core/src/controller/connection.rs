@@ -166,7 +166,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_look_covers_all_that_was_written() {
+    fn changed_paths_reduce_to_their_common_ancestor() {
         let of = |paths: &[&'static str]| {
             let paths = paths.iter().map(|path| ZnodePath::fixed(path)).collect();
             WatchedChanges {

@@ -205,7 +205,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_small_number_is_steps_and_all_else_a_name() {
+    fn rollback_target_is_a_step_count_from_1_to_99_or_a_revision() {
         assert_eq!(Target::parse("1"), Target::Steps(1));
         assert_eq!(Target::parse("99"), Target::Steps(99));
         for name in ["0", "100", "2815226f0bab", "v1", "+1", ""] {

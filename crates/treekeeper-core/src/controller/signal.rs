@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_wakes_a_receiver_once_and_stays_new_until_it_is_taken() {
+    fn change_wakes_a_receiver_once_and_is_ready_until_taken() {
         let signal = Signal::new(0);
         let wakes = Arc::new(Wakes::default());
         let mut receiver = signal.subscribe();

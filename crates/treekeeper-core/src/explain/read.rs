@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_of_a_text_is_lost() {
+    fn catalog_texts_round_trip_through_the_parser() {
         let all = entries();
         let mut rest = all.iter();
         for text in TEXTS {

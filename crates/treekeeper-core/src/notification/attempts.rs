@@ -115,7 +115,7 @@ mod tests {
     const NOW: Duration = Duration::ZERO;
 
     #[test]
-    fn a_sink_that_fails_is_tried_ever_more_slowly_and_for_ever() {
+    fn unavailable_sink_is_retried_indefinitely_with_backoff() {
         let mut attempts = DeliveryAttempts::default();
         let mut now = NOW;
         let mut pauses = Vec::new();
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn a_sink_can_ask_for_a_pause_of_an_hour_at_most() {
+    fn retry_after_is_capped_at_one_hour() {
         let retry_after = |outcome, seconds| {
             let mut attempts = DeliveryAttempts::default();
             attempts.answered("a", outcome, Duration::from_secs(seconds), NOW, 1.0);
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rejected_message_holds_up_no_other_and_is_dropped_in_the_end() {
+    fn failing_message_blocks_no_other_messages_and_is_eventually_dropped() {
         let mut attempts = DeliveryAttempts::default();
         for _ in 1..FAILURES_MAX {
             assert_eq!(

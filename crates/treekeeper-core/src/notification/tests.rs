@@ -119,7 +119,7 @@ fn said(outbox: &mut Outbox, sink: &Sink, report: &StatusInputs) -> String {
 }
 
 #[test]
-fn every_event_is_said_once_when_it_begins() {
+fn each_event_is_sent_once_when_it_begins() {
     let (mut outbox, sink) = (Outbox::default(), people());
     let mut said = |report: &StatusInputs| {
         let first = said(&mut outbox, &sink, report);
@@ -159,7 +159,7 @@ fn every_event_is_said_once_when_it_begins() {
 }
 
 #[test]
-fn a_refusal_is_said_again_for_another_reason_and_not_for_hosts_that_lag() {
+fn refusal_is_sent_once_per_reason_and_not_for_lagging_hosts() {
     let (mut outbox, sink) = (Outbox::default(), people());
     let mut state = report(OLD);
     said(&mut outbox, &sink, &state);
@@ -184,7 +184,7 @@ fn a_refusal_is_said_again_for_another_reason_and_not_for_hosts_that_lag() {
 }
 
 #[test]
-fn git_may_be_away_for_a_while() {
+fn git_outage_is_reported_only_after_a_grace_period() {
     let (mut outbox, sink) = (Outbox::default(), people());
     let mut state = report(OLD);
     state.git_failure = git_away("2026-01-02T03:05:01Z");
@@ -196,7 +196,7 @@ fn git_may_be_away_for_a_while() {
 }
 
 #[test]
-fn what_is_not_known_is_neither_new_nor_over() {
+fn unknown_status_neither_starts_nor_ends_an_event() {
     let (mut outbox, sink) = (Outbox::default(), people());
     let state = with_hosts(None, Vec::new());
     said(&mut outbox, &sink, &state);
@@ -206,7 +206,7 @@ fn what_is_not_known_is_neither_new_nor_over() {
 }
 
 #[test]
-fn a_commit_has_a_status_until_its_last_word() {
+fn commit_status_is_updated_until_success_or_supersession() {
     let (mut outbox, sink) = (Outbox::default(), forge(Until::Converged));
     let mut said = |report: &StatusInputs| said(&mut outbox, &sink, report);
     let mut state = report(OLD);
@@ -225,14 +225,14 @@ fn a_commit_has_a_status_until_its_last_word() {
 }
 
 #[test]
-fn a_commit_can_be_a_success_before_hosts_have_it() {
+fn until_applied_reports_success_before_hosts_converge() {
     let state = with_hosts(Some(NEW), vec![host("a", OLD, None)]);
     let sink = forge(Until::Applied);
     insta::assert_snapshot!(said(&mut Outbox::default(), &sink, &state), @"feed Success: Deployed.");
 }
 
 #[test]
-fn only_the_newest_status_of_a_commit_waits() {
+fn only_the_newest_status_of_a_commit_is_queued() {
     let (mut outbox, sink) = (Outbox::default(), forge(Until::Converged));
     let mut state = with_hosts(Some(NEW), vec![host("a", OLD, None)]);
     outbox.observe(
@@ -254,7 +254,7 @@ fn only_the_newest_status_of_a_commit_waits() {
 }
 
 #[test]
-fn the_oldest_messages_go_when_too_many_wait() {
+fn full_outbox_drops_the_oldest_messages() {
     let (mut outbox, sinks) = (Outbox::default(), [people(), forge(Until::Converged)]);
     let mut dropped = 0;
     for number in 0..200 {

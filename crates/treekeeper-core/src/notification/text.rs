@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_chat_shows_what_others_wrote_as_text() {
+    fn chat_messages_escape_untrusted_markup() {
         let news = News {
             commands: Vec::new(),
             event: Event::HostFailed,

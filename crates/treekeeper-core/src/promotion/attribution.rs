@@ -257,7 +257,7 @@ mod tests {
     }
 
     #[test]
-    fn each_commit_is_named_with_its_own_znodes() {
+    fn changed_znodes_are_attributed_to_their_commits() {
         let history: [(_, &[_]); 4] = [
             ("/a\n/b\n", &[]),
             ("/a\n  n = 1\n/b\n", &[0]),
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn a_reverted_commit_and_a_clean_merge_are_not_named() {
+    fn reverted_commits_and_clean_merges_are_not_blamed() {
         let history: [(_, &[_]); 5] = [
             ("/a\n", &[]),
             ("/a\n  n = 1\n", &[0]),
@@ -283,7 +283,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_after_an_unreadable_one_is_not_blamed_for_it() {
+    fn changes_after_an_unreadable_commit_are_attributed_to_a_range() {
         let history: [(_, &[_]); 3] = [
             ("/a\n", &[]),
             ("/a\n  n = 1\n/b\n  n =\n", &[0]),

@@ -141,7 +141,7 @@ fn a_stage_keeps_its_commit_until_it_passes_fails_or_times_out() {
 }
 
 #[test]
-fn a_commit_that_has_passed_is_not_suspect_for_a_change_that_failed_elsewhere() {
+fn passed_commit_gets_no_warning_for_a_change_that_failed_elsewhere() {
     let mut facts = fleet('3', &["1+ 2! 1", "1+ 2+ 3+"], &["1+"]);
     let recurrence = Recurrence {
         is_whole: true,
@@ -156,7 +156,7 @@ fn a_commit_that_has_passed_is_not_suspect_for_a_change_that_failed_elsewhere() 
 }
 
 #[test]
-fn a_force_push_does_not_take_a_stage_back_unless_the_branch_went_back() {
+fn force_push_reverts_a_stage_only_if_the_branch_was_rewound() {
     let rewritten = |branch: &str, dev: &str| {
         let mut facts = fleet('1', &[dev], &["1+ 3+"]);
         facts.branch = Arc::new(Branch::new(branch.chars().map(commit).collect()));
@@ -168,14 +168,14 @@ fn a_force_push_does_not_take_a_stage_back_unless_the_branch_went_back() {
 }
 
 #[test]
-fn an_unreachable_cluster_has_not_passed() {
+fn unreachable_cluster_does_not_count_as_passed() {
     let mut facts = fleet('2', &["1+ 2+", "1+ 2+"], &["1+"]);
     facts.members[1].unavailable = Some(Unavailable::Unreachable("down".to_owned()));
     assert_eq!(aims(&facts, 0), "");
 }
 
 #[test]
-fn a_failure_or_a_rollback_keeps_a_commit_from_every_later_cluster() {
+fn failed_or_rolled_back_commit_is_not_promoted_further() {
     assert_eq!(aims(&fleet('2', &["1+ 2+ 1<"], &["1+"]), 0), "");
     assert_eq!(aims(&fleet('3', &["1+ 2+ 3+ 1<"], &["1+"]), 0), "");
     assert_eq!(aims(&fleet('2', &["1+ 2! 1", "1+"], &["1+"]), 0), "");
@@ -191,7 +191,7 @@ fn a_verdict_names_the_target_of_the_last_rollback() {
 }
 
 #[test]
-fn an_approval_admits_one_commit_that_has_passed_and_is_newer() {
+fn approval_admits_only_a_newer_commit_that_passed_the_previous_stage() {
     let mut facts = fleet('5', &["1+ 2+ 3+ 4+ 5"], &["1+ 2+"]);
     assert_eq!(
         grant(&mut facts, Grant::Approve, '3'),
@@ -213,7 +213,7 @@ fn an_approval_admits_one_commit_that_has_passed_and_is_newer() {
 }
 
 #[test]
-fn an_approval_in_another_cluster_admits_nothing() {
+fn approval_stored_in_another_cluster_is_ignored() {
     let mut facts = fleet('2', &["1+ 2+"], &["1+", "1+"]);
     prod(&mut facts).needs_approval = true;
     let approval = facts
@@ -229,7 +229,7 @@ fn an_approval_in_another_cluster_admits_nothing() {
 }
 
 #[test]
-fn a_promotion_skips_the_gates_but_does_not_survive_its_own_failure() {
+fn manual_promotion_skips_gates_until_the_commit_fails() {
     let mut facts = fleet('3', &["1+ 3! 1"], &["1+ 2"]);
     prod(&mut facts).needs_approval = true;
     prod(&mut facts).calendar.freezes = vec![Freeze {
@@ -249,7 +249,7 @@ fn a_promotion_skips_the_gates_but_does_not_survive_its_own_failure() {
 }
 
 #[test]
-fn a_persons_sync_has_the_same_gates() {
+fn manual_sync_is_subject_to_the_promotion_gates() {
     let facts = fleet('4', &["1+ 2+ 3+ 4"], &["1+"]);
     let asked = |digit: Option<char>| {
         let target = facts
@@ -268,7 +268,7 @@ fn a_persons_sync_has_the_same_gates() {
 }
 
 #[test]
-fn max_parallel_counts_busy_clusters_and_skips_those_that_are_down() {
+fn max_parallel_counts_busy_clusters_and_skips_unreachable_clusters() {
     let mut facts = fleet('2', &["1+ 2+"], &["1+", "1+", "1+ 2", "1+ 2+"]);
     prod(&mut facts).max_parallel = Some(2);
     assert!(aims(&facts, 0).starts_with("prod-1: 2; prod-2: 2, but the stage deploys to 2"));
@@ -277,7 +277,7 @@ fn max_parallel_counts_busy_clusters_and_skips_those_that_are_down() {
 }
 
 #[test]
-fn a_cluster_that_gets_an_approval_first_still_waits_for_its_turn() {
+fn cluster_approved_first_still_waits_for_its_turn() {
     let mut facts = fleet('2', &["1+ 2+"], &["1+", "1+"]);
     (prod(&mut facts).needs_approval, prod(&mut facts).max_parallel) = (true, Some(1));
     let unapproved = facts.members[1].clone();
@@ -288,7 +288,7 @@ fn a_cluster_that_gets_an_approval_first_still_waits_for_its_turn() {
 }
 
 #[test]
-fn windows_follow_their_zone_and_freezes_postpone_them() {
+fn windows_use_their_time_zone_and_are_postponed_by_freezes() {
     let zone = TimeZone::fixed(offset(1));
     let window = |days: &[Weekday], from, to| Window {
         days: days.to_vec(),
@@ -329,7 +329,7 @@ fn windows_follow_their_zone_and_freezes_postpone_them() {
 }
 
 #[test]
-fn time_without_checks_does_not_count() {
+fn time_without_health_checks_does_not_count_toward_the_soak() {
     let mut ledger = ledger("1");
     check(&mut ledger, Ok(()), [0, 10, 9_000]);
     assert_eq!(
@@ -344,7 +344,7 @@ fn time_without_checks_does_not_count() {
 }
 
 #[test]
-fn a_commit_without_changes_owes_only_the_rest_of_the_soak() {
+fn commit_without_changes_needs_only_the_remaining_soak() {
     let after = |story: &str, checked: &[i64], has_changed_acls| {
         let mut ledger = ledger(story);
         check(&mut ledger, Ok(()), checked.to_vec());
@@ -362,7 +362,7 @@ fn a_commit_without_changes_owes_only_the_rest_of_the_soak() {
 }
 
 #[test]
-fn a_rollback_goes_to_the_last_pass_and_is_never_rolled_back() {
+fn rollback_targets_the_last_passed_commit_and_is_never_rolled_back() {
     let failed = ledger("1+ 2+ 3 4!");
     assert_eq!(failed.last_good(), Some(&commit('2')));
     assert_eq!(
@@ -383,7 +383,7 @@ fn a_rollback_goes_to_the_last_pass_and_is_never_rolled_back() {
 }
 
 #[test]
-fn a_full_ledger_keeps_the_last_pass() {
+fn full_ledger_keeps_the_last_passed_commit() {
     let mut ledger = ledger("1+");
     for number in 0..300 {
         let mut next = reading('2', '2', false);

@@ -189,7 +189,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_monitor_names_an_unreadable_host() {
+    fn monitor_reports_an_unreadable_host_version() {
         let status = serde_json::json!({ "version": "v1", "hosts": [{ "name": "a", "state": "unknown" }] });
         let cluster = serde_json::from_value::<Published>(status)
             .unwrap()
@@ -205,7 +205,7 @@ mod tests {
     }
 
     #[test]
-    fn the_text_of_a_daemon_is_made_safe() {
+    fn control_characters_in_daemon_status_are_escaped() {
         let published = Published {
             sentence: "a\u{1b}[2J".to_owned(),
             ..Published::default()

@@ -177,7 +177,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_view_ranks_exactly_the_conditions_that_affect_it() {
+    fn each_view_ranks_exactly_its_own_conditions() {
         for kind in Kind::VARIANTS {
             let row = meaning(*kind);
             assert_eq!(

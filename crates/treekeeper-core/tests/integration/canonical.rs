@@ -36,7 +36,7 @@ fn check(text: &str) -> bool {
 }
 
 #[test]
-fn every_case_of_the_parser_keeps_its_meaning() {
+fn formatting_preserves_the_meaning_of_every_parser_case() {
     let cases: Value = serde_json::from_str(include_str!("../data/parse.json")).unwrap();
     let inputs = cases["cases"].as_array().unwrap().iter();
     let (mut formatted, mut wrong) = (0, 0);

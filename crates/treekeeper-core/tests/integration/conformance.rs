@@ -29,12 +29,12 @@ use treekeeper_sources::treefile::{
 type Verdict = Result<(), String>;
 
 #[test]
-fn parse_cases() {
+fn parser_conforms_to_zc_zk() {
     run("parse", include_str!("../data/parse.json"), parse_case);
 }
 
 #[test]
-fn codec_cases() {
+fn encoding_and_decoding_conform_to_zc_zk() {
     run("codec", include_str!("../data/codec.json"), |case| {
         if case.text("kind") == "encode" {
             encode_case(case)
@@ -45,14 +45,14 @@ fn codec_cases() {
 }
 
 #[test]
-fn export_cases() {
+fn export_conforms_to_zc_zk() {
     run("export", include_str!("../data/export.json"), |case| {
         export_case(case)
     });
 }
 
 #[test]
-fn resolve_cases() {
+fn link_resolution_conforms_to_zc_zk() {
     run("resolve", include_str!("../data/resolve.json"), |case| {
         if case.text("kind") == "resolve" {
             resolve_case(case)
@@ -63,7 +63,7 @@ fn resolve_cases() {
 }
 
 #[test]
-fn the_differences_are_few_and_named_once() {
+fn known_differences_are_unique_explained_and_limited() {
     let names: BTreeMap<&str, &str> = DIFFERENT.iter().copied().collect();
     assert_eq!(names.len(), DIFFERENT.len());
     assert!(names.len() <= 60);

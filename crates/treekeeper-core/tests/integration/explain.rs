@@ -33,7 +33,7 @@ use treekeeper_sync::plan::{DeleteBudget, LossKind, Obstacle, OverBudget, Takeov
 use treekeeper_sync::remedies::{Command, sentence};
 
 #[test]
-fn every_entry_is_whole_and_named_once() {
+fn catalog_entries_are_complete_unique_and_sorted() {
     let all = entries();
     let mut words = BTreeSet::new();
     for entry in &all {
@@ -57,7 +57,7 @@ fn every_entry_is_whole_and_named_once() {
 }
 
 #[test]
-fn the_codes_of_the_sources_are_those_of_the_catalogue() {
+fn error_codes_in_the_source_match_the_catalog() {
     let mut named = BTreeSet::new();
     let crates = Path::new(env!("CARGO_MANIFEST_DIR")).join("..");
     for part in ["-model", "-sources", "-sync", "-core", "-app", "-daemon", ""] {
@@ -232,7 +232,7 @@ fn unescaped(text: &[u8]) -> Vec<u8> {
 }
 
 #[test]
-fn wrong_examples_give_their_code_and_right_ones_nothing() {
+fn invalid_examples_produce_their_code_and_valid_examples_pass() {
     let mut faults = Vec::new();
     for entry in entries().iter().filter(|entry| entry.is_diagnostic()) {
         let (wrong, right) = (given(entry, SampleKind::Wrong), given(entry, SampleKind::Right));
@@ -293,7 +293,7 @@ fn example(name: &str) -> String {
 }
 
 #[test]
-fn every_refusal_is_explained_in_its_own_words() {
+fn catalog_examples_match_the_actual_refusal_messages() {
     let blockers = [
         Blocker::Drift(vec![
             ZnodePath::parse("/configs/books/managed-schema.xml").unwrap(),
@@ -440,7 +440,7 @@ fn every_refusal_is_explained_in_its_own_words() {
 }
 
 #[test]
-fn exit_codes_are_found_as_people_type_them() {
+fn exit_code_lookup_accepts_common_spellings() {
     let number = |wanted: &str| exit(wanted).map(|exit| exit.number);
     for wanted in ["6", "exit 6", "exit code 6"] {
         assert_eq!(number(wanted), Some(6), "{wanted}");
@@ -451,7 +451,7 @@ fn exit_codes_are_found_as_people_type_them() {
 }
 
 #[test]
-fn every_exit_code_of_a_title_is_one_of_the_table() {
+fn exit_codes_in_entry_titles_are_listed_in_the_exit_table() {
     let titles = entries();
     let claimed = titles
         .iter()
@@ -461,7 +461,7 @@ fn every_exit_code_of_a_title_is_one_of_the_table() {
 }
 
 #[test]
-fn obstacles_and_changes_that_are_too_large_are_explained_in_their_own_words() {
+fn obstacle_and_too_large_examples_match_the_actual_messages() {
     let path = |path: &str| ZnodePath::parse(path).unwrap();
     let obstacle = Obstacle::BelowEphemeral {
         path: path("/crm/web-1/data"),
@@ -477,7 +477,7 @@ fn obstacles_and_changes_that_are_too_large_are_explained_in_their_own_words() {
 }
 
 #[test]
-fn stale_plans_plan_files_and_checks_are_explained_in_their_own_words() {
+fn stale_plan_plan_file_and_refusal_examples_match_the_actual_messages() {
     let stale = Stale {
         items: vec![StaleItem::new("/crm", "data version 3", "data version 4")],
         is_done: false,
@@ -504,7 +504,7 @@ fn stale_plans_plan_files_and_checks_are_explained_in_their_own_words() {
 }
 
 #[test]
-fn codes_and_names_are_found_as_people_type_them() {
+fn code_lookup_accepts_variant_spellings_and_suggests_similar_names() {
     let code = |wanted: &str| find(wanted).map(|entry| entry.code);
     for wanted in [
         "TK1007",

@@ -131,13 +131,13 @@ fn joined(layers: &[&Bytes]) -> Bytes {
 
 proptest! {
     #[test]
-    fn what_is_exported_plans_to_nothing(znodes in btree_map("[a-c](/[a-c]){0,3}", vec(any::<u8>(), 0..4), 1..12)) {
+    fn exported_files_produce_an_empty_plan(znodes in btree_map("[a-c](/[a-c]){0,3}", vec(any::<u8>(), 0..4), 1..12)) {
         let live = live(&znodes);
         prop_assert_eq!(plan(&desired(&[&exported(&live)]), &live).changes, []);
     }
 
     #[test]
-    fn what_is_applied_reads_back_equal(files in files(), before in files()) {
+    fn applying_a_plan_produces_the_desired_tree(files in files(), before in files()) {
         let (desired, before) = (desired(&[&files]), live(&before));
         let after = applied(&before, &plan(&desired, &before).changes)?;
         prop_assert_eq!(after, data_of(&desired));
@@ -151,7 +151,7 @@ proptest! {
     }
 
     #[test]
-    fn a_renamed_file_is_one_delete_and_one_create(files in files(), place: prop::sample::Index) {
+    fn renaming_a_file_plans_one_delete_and_one_create(files in files(), place: prop::sample::Index) {
         let live = live(&files);
         let mut renamed = files.clone();
         let old = place.get(&files.keys().cloned().collect::<Vec<_>>()).clone();

@@ -179,7 +179,7 @@ fn ambiguous(tree: &LiveTree) -> bool {
 
 proptest! {
     #[test]
-    fn what_is_printed_parses_back_to_the_same_tree(plant in plant(), python2: bool) {
+    fn exported_tree_parses_back_to_the_same_tree(plant in plant(), python2: bool) {
         let mut tree = LiveTree::new(live(Vec::new()));
         let root = tree.root();
         grow(&mut tree, root, &plant);
@@ -205,7 +205,7 @@ proptest! {
     }
 
     #[test]
-    fn what_is_encoded_decodes_to_the_same(properties in properties()) {
+    fn properties_round_trip_through_the_codec(properties in properties()) {
         if let Ok(data) = encode(&properties) {
             prop_assert!(data.is_ascii());
             prop_assert_eq!(decode(&data).into_properties(), properties);
@@ -213,7 +213,7 @@ proptest! {
     }
 
     #[test]
-    fn raw_data_stay_as_they_are(data: Vec<u8>) {
+    fn raw_data_is_preserved_by_the_codec(data: Vec<u8>) {
         let properties = decode(&data).into_properties();
         if let Some(Value::Bytes(bytes)) = properties.get("string_value") {
             prop_assert_eq!(&bytes[..], &data[..]);
@@ -223,24 +223,24 @@ proptest! {
     }
 
     #[test]
-    fn json_that_is_written_reads_back(value in value(any_text().boxed())) {
+    fn json_values_round_trip(value in value(any_text().boxed())) {
         let mut text = Vec::new();
         write_json(&value, &mut text);
         prop_assert_eq!(json_value(&text), Some(value));
     }
 
     #[test]
-    fn no_bytes_make_the_reader_of_json_panic(bytes in "[\\[\\]{}\",:0-9eE.+\\\\uIN a-f-]{0,30}") {
+    fn json_parser_never_panics_on_arbitrary_input(bytes in "[\\[\\]{}\",:0-9eE.+\\\\uIN a-f-]{0,30}") {
         let _ = json_value(bytes.as_bytes());
     }
 
     #[test]
-    fn no_bytes_make_the_parser_panic(bytes: Vec<u8>) {
+    fn parser_never_panics_on_arbitrary_bytes(bytes: Vec<u8>) {
         check_places(bytes)?;
     }
 
     #[test]
-    fn no_lines_make_the_parser_panic(lines in vec("[ \t]{0,4}[/a=:>\u{e9}#'\"\\[(0-9.\u{1}\u{202e}\r -]{0,8}", 0..12)) {
+    fn parser_never_panics_on_arbitrary_lines(lines in vec("[ \t]{0,4}[/a=:>\u{e9}#'\"\\[(0-9.\u{1}\u{202e}\r -]{0,8}", 0..12)) {
         check_places(lines.join("\n").into_bytes())?;
     }
 }

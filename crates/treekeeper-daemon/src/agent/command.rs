@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_gets_its_input_and_little_else() {
+    fn command_receives_stdin_and_a_minimal_environment() {
         let (result, output) = ran(
             "cat; env | grep -v -e ^PWD -e ^SHLVL -e ^_= -e ^PATH -e ^HOME -e ^LANG -e ^OLDPWD",
             LONG,
@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn failures_say_how_it_ended_and_what_it_said() {
+    fn command_failure_reports_the_exit_status_and_output() {
         assert_eq!(
             message("echo disk full >&2; exit 3", LONG),
             "/bin/sh exited with code 3: disk full"
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn output_is_masked_before_it_is_cut() {
+    fn output_is_masked_before_it_is_truncated() {
         let key = "echo '-----BEGIN PRIVATE KEY-----'; yes hunter2hunter2 | head -n 900; echo '-----END PRIVATE KEY-----'";
         let long = "printf password=; yes hunter2 | head -n 300000 | tr -d '\\n'; echo";
         for script in [key, long] {
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn what_takes_too_long_is_ended_with_all_that_it_started() {
+    fn timeout_kills_the_command_and_its_children() {
         // Both ignore the request to end.
         let script = "trap '' TERM; sleep 600 & echo $!; sleep 600";
         let said = message(script, SHORT);
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_a_command_leaves_running_is_no_matter() {
+    fn background_process_survives_a_successful_command() {
         let (result, output) = ran("sleep 600 & echo $!", LONG, &CancellationToken::new());
         assert_eq!(result, Ok(()));
         assert!(lives(&output), "it is a daemon that was deployed");
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn endless_output_needs_little_space() {
+    fn large_command_output_uses_bounded_disk_space() {
         let place = tempfile::tempdir().unwrap();
         let script = "head -c 200000000 /dev/zero; echo; echo the end; exit 1";
         let spec = CommandSpec {

@@ -56,7 +56,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_killed_agent_left_is_ended_once() {
+    fn leftover_command_of_a_killed_agent_is_terminated_once() {
         let place = tempfile::tempdir().unwrap();
         let noted = place.path().join(FILE);
         let mut command = noted_in(place.path(), "sleep");

@@ -238,7 +238,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_has_one_agent_and_remembers_its_version() {
+    fn run_directory_is_exclusive_and_persists_the_version() {
         let place = tempfile::tempdir().unwrap();
         let directory = RunDirectory::open(&place.path().join("run")).unwrap();
         assert_eq!(directory.convergence().own(), None);

@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_way_to_ask_for_a_pause_is_understood() {
+    fn retry_delay_is_parsed_from_retry_after_and_rate_limit_headers() {
         let asked = |headers: &[(&str, &str)]| {
             let reply = headers.iter().fold(Response::builder(), |reply, (name, value)| {
                 reply.header(*name, *value)

@@ -471,7 +471,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_answer_has_as_many_items_as_fit() {
+    fn response_items_are_truncated_to_fit_the_size_limit() {
         let item = "x".repeat(100_000);
         let answer = |items: usize| {
             let shown = std::cell::Cell::new(0);

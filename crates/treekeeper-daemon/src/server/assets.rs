@@ -73,7 +73,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pages_stay_light() {
+    fn stylesheet_and_script_are_within_their_size_limits() {
         let bytes = |asset: &Asset| asset.text.len();
         assert!(bytes(&STYLE) <= 12 * 1024, "{}", bytes(&STYLE));
         assert!(bytes(&SCRIPT) <= 8 * 1024, "{}", bytes(&SCRIPT));

@@ -126,7 +126,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wildcard_stands_for_one_label() {
+    fn host_wildcard_matches_exactly_one_label() {
         let address: SocketAddr = "127.0.0.1:7070".parse().unwrap();
         let names = ["*.example.com".to_owned(), "*.example.org:8443".to_owned()];
         for host in ["tk.example.com", "TK-1.Example.com:443", "tk.example.org:8443"] {
@@ -146,7 +146,7 @@ mod tests {
     }
 
     #[test]
-    fn only_names_of_this_server_are_answered() {
+    fn only_local_and_configured_host_names_are_accepted() {
         let address: SocketAddr = "10.0.0.7:7070".parse().unwrap();
         let names = ["tk.example.com".to_owned(), "other.example.com:8443".to_owned()];
         for host in [
@@ -178,7 +178,7 @@ mod tests {
     }
 
     #[test]
-    fn a_request_means_one_host() {
+    fn request_must_name_exactly_one_host() {
         let uri = |text: &str| text.parse::<Uri>().unwrap();
         let one = headers(&[("host", "a")]);
         assert_eq!(host(&uri("/x"), &one), Some("a"));
@@ -188,7 +188,7 @@ mod tests {
     }
 
     #[test]
-    fn pages_of_others_are_known() {
+    fn cross_origin_requests_are_detected() {
         let is_ours = |lines: &[(&'static str, &str)]| is_from_here(&headers(lines), "tk.example.com");
         assert!(is_ours(&[("sec-fetch-site", "same-origin")]));
         assert!(is_ours(&[("origin", "https://tk.example.com")]));
@@ -211,7 +211,7 @@ mod tests {
     }
 
     #[test]
-    fn the_cookie_is_found_among_others() {
+    fn session_cookie_is_found_among_other_cookies() {
         let found = |line: &str| sessions(&headers(&[("cookie", line)])).next().map(str::to_owned);
         assert_eq!(found("a=b; __Host-treekeeper=x=y; c"), Some("x=y".to_owned()));
         assert_eq!(found("treekeeper=x; a__Host-treekeeper=y"), None);

@@ -78,7 +78,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_busiest_peer_loses_its_oldest_connections() {
+    fn connection_limit_closes_the_oldest_connections_of_the_busiest_peer() {
         let connections = Connections::default();
         let admit = |peer: u8| {
             let close = CancellationToken::new();

@@ -18,7 +18,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_was_filled_in_comes_out() {
+    fn query_fields_round_trip_through_url_encoding() {
         let texts = ["", "a b", "100%", "%zz", "+&=?#", "/a/\u{202e}\u{e9}", "<script>"];
         for text in texts {
             let address = address("/tree", &[("path", text), ("none", "")]);

@@ -444,7 +444,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn a_panic_and_a_hang_are_answers() {
+    async fn handler_panic_returns_500_and_timeout_returns_503() {
         let panics = with_timeout_and_recovery(async { panic!("on purpose") }, ANSWER_MAX, || None).await;
         assert_eq!(panics.status(), StatusCode::INTERNAL_SERVER_ERROR);
         let hangs = with_timeout_and_recovery(std::future::pending(), Duration::ZERO, || None).await;
@@ -462,7 +462,7 @@ mod tests {
     }
 
     #[test]
-    fn only_bearers_show_a_token() {
+    fn token_is_read_only_from_a_bearer_header() {
         let token = |line: &'static str| bearer(&HeaderValue::from_static(line)).map(str::to_owned);
         assert_eq!(token("Bearer tk_1").as_deref(), Some("tk_1"));
         assert_eq!(token("bearer  tk_1 ").as_deref(), Some("tk_1"));

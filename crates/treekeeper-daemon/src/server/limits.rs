@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn a_peer_has_its_own_count_which_is_forgotten() {
+    fn rate_limit_is_per_peer_and_refills_over_time() {
         let limiter = Limiter::new(10, SECOND);
         let now = Instant::now();
         assert_eq!(uses(&limiter, "10.0.0.1", now), 10);
@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_comes_from_everywhere_takes_no_memory() {
+    fn number_of_tracked_peers_is_bounded() {
         let limiter = Limiter::new(10, SECOND);
         let now = Instant::now();
         for number in 0..20_000_u32 {

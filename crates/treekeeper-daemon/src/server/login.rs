@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn signing_in_never_leads_to_another_site() {
+    fn login_never_redirects_to_another_site() {
         let after = |asked: &str| next(&[("next".to_owned(), asked.to_owned())]).to_owned();
         assert_eq!(after("/tree?path=%2Fa"), "/tree?path=%2Fa");
         for asked in [

@@ -399,7 +399,7 @@ mod tests {
     }
 
     #[test]
-    fn metrics_have_bounded_labels_and_an_end() {
+    fn metrics_have_bounded_labels_and_end_with_eof() {
         let text = text(&Snapshot::default());
         assert!(text.ends_with("\n# EOF\n"), "{text}");
         // Samples of one metric are in no order.
@@ -473,7 +473,7 @@ mod tests {
     }
 
     #[test]
-    fn alerts_and_pages_name_the_metrics_that_exist() {
+    fn alerts_and_documentation_reference_only_existing_metrics() {
         let verdict = serde_json::json!({ "commit": "1".repeat(40), "state": "failed", "since": "2026-01-02T03:04:05Z" });
         let snapshot = Snapshot::blocked(vec![String::new()], |reading| {
             reading.verdict = serde_json::from_value(verdict).ok()

@@ -196,7 +196,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_reference_leads_somewhere() {
+    fn every_openapi_reference_resolves() {
         let document = &*DOCUMENT;
         let text = document.to_string();
         let references = text.split("\"$ref\":\"#").skip(1);

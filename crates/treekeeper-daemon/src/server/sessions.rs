@@ -107,7 +107,7 @@ mod tests {
     }
 
     #[test]
-    fn a_login_lasts_twelve_hours_wherever_its_token_is_known() {
+    fn login_lasts_twelve_hours_on_replicas_with_the_same_token() {
         let ((token, tokens), (_, others)) = (token(1), token(2));
         let cookie = seal(&token, 0).unwrap();
         assert_eq!(open(&cookie, &tokens, 43_199).unwrap().holder.name, "ada");

@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[tokio::test]
-    async fn whoever_never_reads_is_left() {
+    async fn write_times_out_when_the_peer_does_not_read() {
         let (ours, mut theirs) = tokio::io::duplex(16);
         let mut ours = WriteTimeout::new(ours, Duration::from_millis(1));
         ours.write_all(&[0; 16]).await.unwrap();

@@ -156,7 +156,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_sentence_begins_with_a_capital_and_a_commit_with_none() {
+    fn sentences_are_capitalized_unless_they_start_with_a_commit_id() {
         let said = |text| sentence(text);
         assert_eq!(said("git is away"), "Git is away.");
         assert_eq!(
@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn the_last_activities_are_kept_and_their_ids_grow() {
+    fn journal_keeps_the_latest_activities_with_increasing_ids() {
         let journal = Journal::new();
         let changes = journal.changes();
         let before = changes.get().generation();

@@ -352,7 +352,7 @@ mod tests {
     }
 
     #[test]
-    fn a_commit_is_followed_from_the_webhook_to_the_hosts() {
+    fn metrics_track_a_commit_from_webhook_to_convergence() {
         let measures = DaemonMetrics::new();
         measures.connected();
         measures.webhook_received();
@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn only_git_is_blamed_for_git() {
+    fn only_git_errors_count_as_failed_fetches() {
         let measures = DaemonMetrics::new();
         let failed = |failure| Receipt {
             outcome: Outcome::Failed(failure),

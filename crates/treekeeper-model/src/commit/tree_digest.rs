@@ -215,7 +215,7 @@ mod tests {
     use crate::{DesiredNode, Tree, ZnodePath};
 
     #[test]
-    fn the_digest_of_a_tree_knows_names_data_places_and_scopes() {
+    fn tree_digest_depends_on_names_data_structure_and_scope() {
         let tree = |scope, nodes: &[(&str, &str)]| {
             let node = |data: &str| DesiredNode {
                 data: data.as_bytes().into(),

@@ -49,7 +49,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_is_in_the_layer_of_its_directory() {
+    fn file_belongs_to_the_layer_of_its_directory() {
         let layers = Layers::of_path(".:./envs//prod/");
         assert_eq!(layers.rank("a.zk"), 0);
         assert_eq!(layers.rank("envs/prod/a.zk"), 1);

@@ -365,7 +365,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn every_znode_reads_back_from_parts_that_have_its_acl(
+        fn backed_up_znodes_are_readable_from_parts_with_the_same_acl(
             znodes in prop::collection::vec((prop::collection::vec(any::<u8>(), 0..9), 0..3_u8), 1..12),
             part_bytes in 1..8_usize,
         ) {
@@ -390,7 +390,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_byte_of_the_acl_or_the_data_is_noticed() {
+    fn corrupt_byte_in_a_backup_part_is_detected() {
         let part = DataPart::encode(&acl("sasl:a:r"), b"x\ny");
         assert_eq!(DataPart::parse(&part).unwrap().bytes, b"x\ny");
         for place in 0..part.len() {
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_is_no_more_open_than_its_original_its_store_or_a_secret() {
+    fn backup_acl_never_widens_access_to_the_data() {
         let open = "world:anyone:cdrwa";
         let hardened = "sasl:tk:cdrwa sasl:reader:r";
         let copy = |original, store, is_secret| {
@@ -417,7 +417,7 @@ mod tests {
     }
 
     #[test]
-    fn entire_backups_are_evicted_oldest_first_and_never_the_own() {
+    fn eviction_removes_whole_backups_oldest_first_and_spares_the_new_backup() {
         let backup = |number| lay_out(number, 0, &[original(1, vec![0; 1_000], 0)], 500);
         let stored: BTreeSet<PartName> = (1..=3).flat_map(backup).map(|part| part.name).collect();
         let size: usize = backup(1).iter().map(|part| part.name.bytes).sum();

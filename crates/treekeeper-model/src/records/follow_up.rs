@@ -432,7 +432,7 @@ mod tests {
     }
 
     #[test]
-    fn a_newer_operation_takes_over_but_cannot_excuse_what_the_older_one_broke() {
+    fn merged_follow_up_does_not_excuse_failures_caused_by_the_older_operation() {
         let mut stored = FollowUps::absent();
         stored.add_record("a".to_owned(), &record("a", Kind::Sync, &[]));
         stored.add_record("b".to_owned(), &record("b", Kind::Heal, &["shop_1"]));
@@ -440,7 +440,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_of_a_later_release_stays_owed() {
+    fn unknown_step_from_a_newer_release_remains_owed() {
         let mut stored = FollowUps::absent();
         stored.add_record("/x".to_owned(), br#"{"steps":[{"step":"restart"}]}"#);
         assert_eq!(
@@ -450,7 +450,7 @@ mod tests {
     }
 
     #[test]
-    fn a_record_with_a_name_that_only_a_server_allows_is_read() {
+    fn record_with_invisible_characters_in_paths_round_trips() {
         let record = String::from_utf8(record("a", Kind::Sync, &[])).unwrap();
         let mut stored = FollowUps::absent();
         let record = record
@@ -461,7 +461,7 @@ mod tests {
     }
 
     #[test]
-    fn too_many_paths_become_their_ancestors() {
+    fn oversized_path_list_is_collapsed_to_ancestors() {
         let deep = (0..10_000).map(|number| ZnodePath::fixed("/app/keys").join(&number.to_string()));
         let paths = bounded(deep.chain([ZnodePath::fixed("/app/one")]).collect());
         assert_eq!(paths, ["/app/keys", "/app/one"].map(ZnodePath::fixed).into());

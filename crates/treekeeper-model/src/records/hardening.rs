@@ -215,14 +215,14 @@ mod tests {
     const MASKED: &str = "digest:tk:x:cdrwa digest:a:x:cdrw";
 
     #[test]
-    fn a_hardened_cluster_never_opens_a_znode() {
+    fn new_znodes_in_a_hardened_cluster_never_get_an_open_acl() {
         let both_passwords = Some("digest:tk:OLD=:cdrwa digest:tk:NEW=:cdrwa digest:a:A=:ra");
         insta::assert_snapshot!(inherited("/hosts/a", MASKED, both_passwords), @"digest:a:cdrw digest:tk:cdrwa digest:tk:cdrwa");
         insta::assert_snapshot!(inherited("/agent-locks/,shop", MASKED, Some("sasl:other:r")), @"digest:a:cdrw");
     }
 
     #[test]
-    fn acls_that_were_set_by_hand_are_inherited_as_far_as_they_can_be_seen() {
+    fn visible_entries_of_manually_set_acls_are_inherited() {
         insta::assert_snapshot!(inherited("/hosts/a", "sasl:tk:cdrwa sasl:a:cdrw", None), @"sasl:a:cdrw sasl:tk:cdrwa");
         insta::assert_snapshot!(inherited("/hosts/a", MASKED, None), @"digest:a:cdrw world:anyone:r");
         insta::assert_snapshot!(inherited("/treekeeper/pauses", MASKED, None), @"digest:a:cdrw");

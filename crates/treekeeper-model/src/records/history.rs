@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn numbers_sort_as_their_names() {
+    fn entry_names_are_zero_padded_numbers() {
         assert_eq!(name(7), "0000000007");
         for wrong in [
             "7",
@@ -274,7 +274,7 @@ mod tests {
     }
 
     #[test]
-    fn the_ring_keeps_a_hundred() {
+    fn history_keeps_the_last_100_entries() {
         let numbers = |range| BTreeSet::from_iter(range);
         let none = BTreeSet::new();
         assert_eq!((next(&none), next(&numbers(1..=4))), (1, 5));
@@ -291,7 +291,7 @@ mod tests {
     }
 
     #[test]
-    fn steps_back_pass_over_repairs_and_what_was_undone() {
+    fn rollback_steps_skip_repairs_and_rolled_back_commits() {
         use Kind::{Forced, Repair, Rollback, Sync};
         let line = [(Sync, "a"), (Repair, "a"), (Sync, "b"), (Forced, "c")];
         let back_from = |entries: &[(Kind, &'static str)], deployed: &'static str, steps| {
@@ -311,7 +311,7 @@ mod tests {
     }
 
     #[test]
-    fn durations_never_mix_two_clocks() {
+    fn entry_duration_never_mixes_client_and_server_clocks() {
         let mut entry = Entry {
             acls: 0,
             interrupted: Default::default(),

@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn zktools_order_is_by_the_text_after_the_last_dash_for_every_child() {
+    fn zktools_queue_sorts_all_children_by_the_suffix_after_the_last_dash() {
         let names = [
             "b-lock--0000000007",
             "a-read--0000000005",
@@ -162,7 +162,7 @@ mod tests {
     }
 
     #[test]
-    fn kazoo_order_counts_only_what_kazoo_counts() {
+    fn kazoo_queue_ignores_children_that_are_not_lock_candidates() {
         let names = [
             "b__lock__0000000002",
             "a__lock__0000000003",

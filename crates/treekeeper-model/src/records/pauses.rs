@@ -344,7 +344,7 @@ mod tests {
     }
 
     #[test]
-    fn pauses_end_by_themselves_and_replace_each_other() {
+    fn pauses_expire_and_replace_earlier_pauses_of_the_same_kind() {
         let heal = |path: Option<&'static str>, until| {
             pause(Hold::Heal {
                 path: path.map(ZnodePath::fixed),
@@ -372,7 +372,7 @@ mod tests {
     }
 
     #[test]
-    fn the_longest_pause_of_several_authors_holds_until_all_are_ended() {
+    fn longest_pause_of_several_authors_applies_until_all_are_lifted() {
         let by = |author: &str, until| Pause {
             by: author.to_owned(),
             ..pause(Hold::Sync { until: at(until) })
@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn any_number_of_restores_stays_paused_and_leaves_room_for_operators() {
+    fn restore_pauses_are_compacted_and_not_counted_as_operator_pauses() {
         let path = |number: i64| {
             ZnodePath::fixed("/app")
                 .join(&format!("{}\u{200b}", number % 7))

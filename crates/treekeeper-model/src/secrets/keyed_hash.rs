@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_hash_is_that_of_rfc_4231() {
+    fn hmac_matches_the_rfc_4231_test_vectors() {
         let reported = |key: &[u8], text: &str| hex(&hmac(key, text.as_bytes()));
         assert_eq!(
             reported(&[0x0b; 20], "Hi There"),
@@ -70,7 +70,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_read_as_they_are_written() {
+    fn hash_key_round_trips_through_hex() {
         let key = HashKey::new([7; 16]);
         assert_eq!(HashKey::parse(&key.hex()), Some(key));
         assert_eq!(key.short(b"x").len(), 16);

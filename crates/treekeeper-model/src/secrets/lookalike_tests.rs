@@ -9,7 +9,7 @@ fn masked(text: &str) -> String {
 }
 
 #[test]
-fn a_frequency_or_a_proportion_is_not_a_secret() {
+fn frequency_and_ratio_settings_are_not_secrets() {
     for name in [
         "minTokenFrequency",
         "secret_threshold",
@@ -30,7 +30,7 @@ fn a_frequency_or_a_proportion_is_not_a_secret() {
 }
 
 #[test]
-fn a_placeholder_in_prose_is_not_an_element() {
+fn placeholder_in_prose_is_not_masked_as_an_xml_element() {
     for text in [
         "# Each line is <phrase>,<token 1> ... <token n>,<tag>\nred shoe,red shoe,noun\n",
         "<a><!-- Write <password hash> here. --></a>",
@@ -82,7 +82,7 @@ fn verdicts(name: &str, value: &str) -> [bool; 7] {
 }
 
 #[test]
-fn the_name_and_the_value_are_judged_together() {
+fn secret_detection_considers_both_name_and_value() {
     for (name, harmless, secret) in [
         ("cors.allow-credentials", "true", "hunter2"),
         ("show_named_collections_secrets", "1", "4711"),
@@ -127,7 +127,7 @@ fn the_name_and_the_value_are_judged_together() {
 }
 
 #[test]
-fn a_place_of_secrets_may_hold_ordinary_settings() {
+fn ordinary_settings_under_a_secret_name_are_not_secrets() {
     assert!(!has("/config/app/credentials/type", "PEM") && has("/config/app/credentials/main", "sunshine"));
     let block = "token:\n  header: Authorization # as usual\n  timeout: 30\n  password: # none yet\n  \
                  log: false\n\
@@ -145,7 +145,7 @@ fn a_place_of_secrets_may_hold_ordinary_settings() {
 }
 
 #[test]
-fn a_key_is_judged_with_its_context() {
+fn key_is_secret_only_in_a_credential_context() {
     assert!(has("/config/app/api/key", "x") && has("/a", "api:\n  url: b\n  key: x\n"));
     assert!(!has("/config/app/cache/key", "x") && !has("/a", "api:\n  cache:\n    key: x\n"));
     assert!(has("/a", "PlainLoginModule required user_admin=\"x\";") && !has("/a", "user_admin=\"x\""));
@@ -155,7 +155,7 @@ fn a_key_is_judged_with_its_context() {
 }
 
 #[test]
-fn words_of_a_dictionary_are_not_keys() {
+fn words_in_dictionary_files_are_not_treated_as_secret_keys() {
     let words = "password => passcode, pin\nsecret service\ntoken\tticket\ntoken:noun\nsecret=2.0\n";
     for path in [
         "/configs/shop/lang/extra.txt",
@@ -174,7 +174,7 @@ fn words_of_a_dictionary_are_not_keys() {
 }
 
 #[test]
-fn a_mask_ends_with_its_value() {
+fn masking_stops_at_the_end_of_the_value() {
     let rest = "\nteapot,tea pot\ncolor=\"red\"\n";
     for (text, shown) in [
         ("password=\"x y", "password=\"[..]"),
@@ -203,7 +203,7 @@ fn a_mask_ends_with_its_value() {
 }
 
 #[test]
-fn listed_names_are_not_secrets() {
+fn names_listed_in_not_secret_are_exempt() {
     let names = SecretNames {
         not_secret: vec!["page_token".to_owned(), "tokens".to_owned()],
         ..SecretNames::default()
@@ -218,7 +218,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(2_000))]
 
     #[test]
-    fn secrets_are_ranges_of_any_text(
+    fn secret_ranges_are_valid_slices_of_arbitrary_text(
         text in r#"(password|token|name|value|key|<|</|>|/>|:|=|\$\{|[\[\]{}()'"\\#,@é -]|://|\n|\n  |'{3}|-----BEGIN |a){0,30}"#
     ) {
         let list = ZnodePath::fixed("/synonyms.txt");
@@ -277,7 +277,7 @@ fn a_credential_is_masked_under_an_ordinary_name() {
 }
 
 #[test]
-fn a_mechanism_or_an_identifier_is_no_credential() {
+fn auth_mechanisms_and_identifiers_are_not_masked() {
     for text in [
         "auth: kerberos",
         "mail.smtp.auth=true",
@@ -297,7 +297,7 @@ fn a_mechanism_or_an_identifier_is_no_credential() {
 }
 
 #[test]
-fn a_setting_near_a_secret_word_is_harmless_only_with_a_value_of_its_shape() {
+fn setting_under_a_secret_prefix_is_exempt_only_with_a_typical_value() {
     for (name, value) in [
         ("credential.jdbc.driver", "org.h2.Driver"),
         ("credential.date.pattern", "yyyy-MM-dd"),
@@ -321,7 +321,7 @@ fn a_setting_near_a_secret_word_is_harmless_only_with_a_value_of_its_shape() {
 }
 
 #[test]
-fn only_strong_patterns_count_in_binary_data() {
+fn only_strong_secret_patterns_match_in_binary_data() {
     let noise: Vec<u8> = (0..=255).collect();
     let is_secret = |name, parts: &[&[u8]]| {
         has_secrets(
@@ -346,7 +346,7 @@ fn only_strong_patterns_count_in_binary_data() {
 }
 
 #[test]
-fn gzip_and_zip_files_are_searched() {
+fn gzip_and_zip_files_are_scanned_for_secrets() {
     let zip = [&b"PK\x03\x04\x14\0\0\0\x08"[..], &[0; 17], b"\x01\0\0\0a"].concat();
     for header in [&b"\x1f\x8b\x08\x08\0\0\0\0\0\x03a.txt\0"[..], &zip] {
         let is_secret = |line: &str| {
@@ -363,7 +363,7 @@ fn gzip_and_zip_files_are_searched() {
 }
 
 #[test]
-fn a_text_in_an_archive_is_judged_like_the_plain_file() {
+fn archived_text_is_scanned_like_a_plain_file() {
     let deflated = |data: &[u8]| miniz_oxide::deflate::compress_to_vec(data, 9);
     let gzip = |data: &[u8]| [&b"\x1f\x8b\x08\0\0\0\0\0\0\x03"[..], &deflated(data), &[0xdc; 8]].concat();
     let zip = |method: u8, name: &str, stream: &[u8]| {

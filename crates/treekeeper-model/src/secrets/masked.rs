@@ -199,7 +199,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn secrets_go_and_everything_else_stays() {
+    fn only_secret_values_are_masked() {
         let shown = |path: &str, data: &str| {
             let masked = masked(
                 &ZnodePath::parse(path).unwrap(),
@@ -218,7 +218,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_beside_a_value_can_make_it_secret() {
+    fn value_is_masked_when_an_adjacent_field_names_a_secret() {
         let path = ZnodePath::parse("/app").unwrap();
         for (data, shown) in [
             (

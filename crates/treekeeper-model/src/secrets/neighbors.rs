@@ -93,7 +93,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_znode_is_secret_by_the_znodes_beside_it() {
+    fn znode_is_secret_when_a_neighboring_znode_names_a_secret() {
         let tree = [
             ("/c/env[0]/name", "API_KEY"),
             ("/c/env[1]/name", "COLOR"),

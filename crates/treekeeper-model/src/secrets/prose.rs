@@ -106,7 +106,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn sentences_in_comments_are_no_secrets_but_assignments_are() {
+    fn comments_are_secret_only_if_they_contain_a_credential() {
         let is_secret = |comment: &str| {
             !secrets_in(
                 &format!("<config>\n  <!-- {comment} -->\n</config>"),

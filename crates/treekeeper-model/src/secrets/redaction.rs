@@ -139,7 +139,7 @@ mod tests {
     }
 
     #[test]
-    fn every_value_is_hashed_and_nothing_else_is_left() {
+    fn redaction_replaces_every_value_with_its_hash() {
         let hash = redaction().key().short(b"\"x\"");
         let hashed = |hash: &str| format!("\\u2022\\u2022\\u2022{hash}");
         assert_eq!(over(r#"{"a":"x"}"#), format!("{{\"a\":\"{}\"}}", hashed(&hash)));
@@ -155,14 +155,14 @@ mod tests {
     }
 
     #[test]
-    fn equal_values_are_equal_and_others_differ() {
+    fn redacted_values_are_equal_only_if_the_originals_are_equal() {
         assert_eq!(over(r#"{"pin": 1}"#), over(r#"{"pin":1}"#));
         assert_ne!(over(r#"{"pin":1}"#), over(r#"{"pin":"1"}"#));
         assert_ne!(over("x"), over(r#"{"string_value":"x"}"#));
     }
 
     #[test]
-    fn what_is_equal_is_clear_beside_clear_data() {
+    fn redacted_values_are_revealed_only_where_they_match_the_new_data() {
         let beside = |old: &str, new: &str| {
             let old = redaction().beside(&redaction().over(old.as_bytes()), new.as_bytes());
             String::from_utf8(old).unwrap()

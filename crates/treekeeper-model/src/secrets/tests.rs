@@ -4,7 +4,7 @@ use super::*;
 
 #[test]
 #[expect(clippy::too_many_lines, reason = "a table of cases")]
-fn names_are_known_in_any_spelling() {
+fn secret_names_are_detected_regardless_of_case_and_separators() {
     for name in [
         "password",
         "DB_PASSWORD",
@@ -123,7 +123,7 @@ fn names_are_known_in_any_spelling() {
 }
 
 #[test]
-fn all_below_a_place_of_secrets_is_secret() {
+fn all_znodes_below_a_secret_path_are_secret() {
     let secret =
         |path: &str| is_secret_place(&ZnodePath::parse(path).unwrap(), &SecretNames::with(&["vault"]));
     for path in [
@@ -153,7 +153,7 @@ fn masked(text: &str) -> String {
 }
 
 #[test]
-fn secrets_are_known_by_their_shape() {
+fn secrets_are_detected_by_their_format() {
     for (text, shown) in [
         ("postgres://app:x@db:5432/a", "postgres://[..]@db:5432/a"),
         (
@@ -231,7 +231,7 @@ fn secrets_are_known_by_their_shape() {
 }
 
 #[test]
-fn keys_inside_of_texts_hide_their_values() {
+fn values_of_secret_keys_are_masked_in_text() {
     for (text, shown) in [
         // Properties, environments and INI.
         ("a=1\npassword=x y\nb=2", "a=1\npassword=[..]\nb=2"),
@@ -340,7 +340,7 @@ fn keys_inside_of_texts_hide_their_values() {
 }
 
 #[test]
-fn any_text_is_looked_at_in_linear_time() {
+fn masking_terminates_with_bounded_output_on_pathological_input() {
     for chunk in [
         "password",
         "password=",
@@ -383,7 +383,7 @@ fn any_text_is_looked_at_in_linear_time() {
 }
 
 #[test]
-fn secrets_behind_words_and_options_are_hidden() {
+fn secrets_after_directives_and_command_options_are_masked() {
     for (text, shown) in [
         // Directives, also when they are all there is.
         ("masterauth x", "masterauth [..]"),
@@ -466,7 +466,7 @@ fn secrets_behind_words_and_options_are_hidden() {
 }
 
 #[test]
-fn places_of_secrets_hide_all_their_values() {
+fn all_values_in_a_secret_section_are_masked() {
     for (text, shown) in [
         (
             "a = 1\n[db.credentials]\nmain = \"x\"\n[web]\nport = 1",
@@ -490,7 +490,7 @@ fn places_of_secrets_hide_all_their_values() {
 }
 
 #[test]
-fn a_key_is_found_before_any_number_of_backslashes() {
+fn secret_key_is_detected_before_any_number_of_backslashes() {
     for count in [1, 199, 200, 1_000] {
         let text = format!("\"password{}\": hunter2", "\\".repeat(count));
         assert!(!masked(&text).contains("hunter2"), "{count}");
@@ -498,7 +498,7 @@ fn a_key_is_found_before_any_number_of_backslashes() {
 }
 
 #[test]
-fn xml_markup_does_not_hide_a_secret() {
+fn secrets_in_xml_markup_are_masked() {
     let elements = [
         "<password>@</password>",
         "<param-name>password</param-name><param-value>@</param-value>",
@@ -538,7 +538,7 @@ fn xml_markup_does_not_hide_a_secret() {
 }
 
 #[test]
-fn secrets_are_found_in_markup_that_is_written_as_entities() {
+fn secrets_in_entity_escaped_markup_are_masked() {
     for embedded in [
         "&lt;password&gt;@&lt;/password&gt;",
         "&lt;db user=&quot;ä&quot; password=&quot;@&quot;/&gt;",

@@ -28,7 +28,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn one_place_has_one_name() {
+    fn equivalent_paths_normalize_to_the_same_name() {
         for (path, name) in [
             ("./a//b/", "a/b"),
             ("", "."),

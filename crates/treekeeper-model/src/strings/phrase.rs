@@ -194,7 +194,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_value_neither_begins_nor_ends_a_command() {
+    fn backticks_in_interpolated_values_do_not_delimit_commands() {
         let phrase = phrase!(
             "{} has it: `treekeeper blame {}`.",
             "`treekeeper stop` {}",

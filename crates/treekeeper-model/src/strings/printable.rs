@@ -110,19 +110,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn escapes_and_bidi_never_reach_a_terminal() {
+    fn control_and_bidi_characters_are_escaped() {
         assert_eq!(printable("a\x1b[31m\u{202E}b\n"), "a\\u{1b}[31m\\u{202e}b\\n");
         assert!(matches!(printable("plain é"), Cow::Borrowed(_)));
     }
 
     #[test]
-    fn quotes_are_not_left_and_nothing_is_escaped_twice() {
+    fn quoting_escapes_quotes_without_double_escaping() {
         assert_eq!(quoted("a\u{3164}\"b"), r#""a\u{3164}\"b""#);
         assert_eq!(quoted(r"a\u{3164}b"), r#""a\u{3164}b""#);
     }
 
     #[test]
-    fn json_means_the_same() {
+    fn escaped_json_parses_to_the_same_value() {
         let json = serde_json::json!({ "a\u{202e}": "b\u{e0001}\u{ad}\u{9b}\n\u{e9}" });
         let text = format!("{json:#}\n");
         let shown = printable_json(&text);
@@ -134,7 +134,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_seen_is_written_out() {
+    fn invisible_characters_are_escaped() {
         let unseen = "\u{ad}\u{34f}\u{61c}\u{115f}\u{1160}\u{17b4}\u{180b}\u{180e}\u{200b}\u{2028}\u{2060}\u{2065}\
                       \u{3164}\u{fe00}\u{fe0f}\u{feff}\u{ffa0}\u{fff9}\u{1bca0}\u{1d173}\u{e0001}\u{e0100}";
         for character in unseen.chars() {
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn invisible_characters_stay_only_within_an_emoji() {
+    fn invisible_characters_are_preserved_only_within_emoji() {
         for emoji in [
             "\u{267b}\u{fe0f}",
             "\u{1f9d1}\u{200d}\u{1f4bb}",

@@ -74,7 +74,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn hexadecimal_digits_are_read_as_written() {
+    fn hex_round_trips_and_rejects_invalid_digits() {
         assert_eq!(
             from_hex(hex(&[0, 9, 0xa5, 0xff]).as_bytes()),
             Some(vec![0, 9, 0xa5, 0xff])
@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn times_are_in_utc() {
+    fn times_are_formatted_in_utc() {
         let time = "2026-12-24T03:02:03.9+02:00".parse().expect("a time");
         assert_eq!(utc(time), "2026-12-24T01:02:03Z");
         for milliseconds in [-1_500, 0, 1_999] {
@@ -96,13 +96,13 @@ mod tests {
     }
 
     #[test]
-    fn a_shell_takes_a_word_as_it_is() {
+    fn shell_words_are_quoted_only_when_needed() {
         let words = ["v1.2/a_b-c", "", "a b", "$(x) 'y'"].map(shell_word);
         assert_eq!(words, ["v1.2/a_b-c", "''", "'a b'", r"'$(x) '\''y'\'''"]);
     }
 
     #[test]
-    fn the_rest_is_counted() {
+    fn truncated_list_shows_the_number_of_omitted_items() {
         assert_eq!(listed(&["a", "b"], 2), "a, b");
         assert_eq!(listed(&["a", "b", "c"], 2), "a, b and 1 more");
         assert_eq!(listed::<&str>(&[], 2), "");

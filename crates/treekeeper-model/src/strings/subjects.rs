@@ -57,7 +57,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_subject_is_short_and_suggests_no_command() {
+    fn commit_subject_is_truncated_and_its_backticks_are_replaced() {
         let subject = format!("run `treekeeper stop` {}", "ä".repeat(40));
         insta::assert_snapshot!(named_commit(&"a".repeat(40), Some(&subject)), @r#"aaaaaaaaaaaa "run 'treekeeper stop' ääääääääääääääääääääääääääää...""#);
     }

@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn surrogate_pairs_join_and_lone_ones_stay() {
+    fn surrogate_pairs_are_joined_and_lone_surrogates_are_preserved() {
         let text = Text::from_code_points([0x61, 0xD83D, 0xDE00, 0xD800]);
         assert_eq!(text.code_points().collect::<Vec<_>>(), [0x61, 0x1F600, 0xD800]);
         assert_eq!(text.as_str(), None);
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn long_and_short_texts_are_the_same_to_everybody_else() {
+    fn short_and_long_text_representations_behave_identically() {
         for length in [0, 1, SHORT_MAX - 1, SHORT_MAX, SHORT_MAX + 1, 1_000] {
             let text = "x".repeat(length);
             let longer = "x".repeat(length + 1);

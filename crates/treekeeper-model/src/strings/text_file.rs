@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_variant_is_the_same_clean_text() {
+    fn all_encodings_and_line_endings_normalize_to_the_same_text() {
         for variant in variants("a\n\né 😀\n") {
             assert_eq!(clean(&variant).trim_ascii_end(), "a\n\né 😀".as_bytes());
         }
@@ -75,7 +75,7 @@ mod tests {
     }
 
     #[test]
-    fn offsets_in_utf8_stay_and_damaged_utf16_is_not_guessed() {
+    fn utf8_offsets_are_preserved_and_invalid_utf16_is_unchanged() {
         assert_eq!(*readable(b"\xef\xbb\xbfa\r\nb\r"), *b"\xef\xbb\xbfa\r\nb\n");
         for damaged in [&b"\xff\xfea"[..], b"\xff\xfe\x00\xd8"] {
             assert_eq!(*readable(damaged), *damaged);

@@ -25,7 +25,7 @@ mod tests {
     }
 
     #[test]
-    fn json_is_read_as_python_2_reads_it() {
+    fn json_parsing_matches_python_2() {
         for (json, canonical) in [
             (
                 "[1, -0, -0.0, 1E3, 1e400, -1e400]",
@@ -55,7 +55,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_json_is_refused() {
+    fn invalid_json_is_rejected() {
         for json in [
             "",
             " ",
@@ -107,12 +107,12 @@ mod tests {
     }
 
     #[test]
-    fn surrogates_in_utf_8_are_kept_as_python_2_keeps_them() {
+    fn utf8_encoded_surrogates_are_preserved_as_in_python_2() {
         assert_eq!(text(&json_value(b"\"\xed\xa0\xbd\"").unwrap()), r#""\ud83d""#);
     }
 
     #[test]
-    fn nesting_is_bounded() {
+    fn json_nesting_depth_is_limited() {
         let nested = |depth| "[".repeat(depth) + &"]".repeat(depth);
         assert!(json_value(nested(JSON_DEPTH_MAX).as_bytes()).is_some());
         assert_eq!(json_value(nested(JSON_DEPTH_MAX + 1).as_bytes()), None);
@@ -127,7 +127,7 @@ mod tests {
     }
 
     #[test]
-    fn blank_data_are_no_properties_and_all_but_objects_are_raw() {
+    fn blank_data_decodes_as_empty_and_non_object_data_as_raw() {
         for blank in ["", " ", "\n\x0b\x0c\r\t", "{}", " {} "] {
             assert_eq!(meaning(blank.as_bytes()), Ok("{}".to_owned()), "{blank:?}");
         }

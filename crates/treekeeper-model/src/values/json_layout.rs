@@ -169,7 +169,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_file_keeps_its_layout() {
+    fn updating_a_json_file_preserves_its_layout() {
         let file = "{\n\t\"z\": 1.50,\n\t\"gone\": 1,\n\t\"a\" : {\"y\": \"é\", \"x\": [1, 2]}\n}\n";
         let live = br#"{"a":{"x":[1,2,3],"y":"\u00e9"},"new":{"n":123456789012345678901234567890},"z":1.5}"#;
         let expected = "{\n\t\"z\": 1.50,\n\t\"a\" : {\"y\": \"é\", \"x\": [1, 2, 3]},\n\t\"new\" : {\n\t\t\"n\": \

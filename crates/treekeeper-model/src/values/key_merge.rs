@@ -99,7 +99,7 @@ mod tests {
     use crate::json_object;
 
     #[test]
-    fn only_the_keys_that_the_commits_change_are_written() {
+    fn merge_writes_only_the_keys_changed_by_commits() {
         let object = |text: &str| json_object(text.replace('\'', "\"").as_bytes()).unwrap();
         for [old, new, live, expected, overwritten, left_removed] in [
             [

@@ -213,7 +213,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn floats_are_spelled_as_python_2_spells_them() {
+    fn float_formatting_matches_python_2() {
         for (number, text) in [
             (1.0, "1.0"),
             (-0.0, "-0.0"),
@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn text_and_bytes_are_quoted_as_python_2_quotes_them() {
+    fn text_and_bytes_quoting_matches_python_2() {
         assert_eq!(repr_text(&Text::from("it's")), "u\"it's\"");
         assert_eq!(repr_text(&Text::from("both ' and \"")), "u'both \\' and \"'");
         assert_eq!(

@@ -164,7 +164,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn parts_of_a_chunk_are_what_was_put_there() {
+    fn chunk_parts_return_the_stored_bytes() {
         let mut builder = ChunkBuilder::with_capacity(8);
         let places = [builder.push(b"one"), builder.push(b""), builder.push(b"two")];
         let chunk = builder.finish();

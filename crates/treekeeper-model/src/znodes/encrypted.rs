@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_list_grows_wider_and_forgets_nothing() {
+    fn compacted_secret_paths_still_cover_every_path() {
         let keys = (0..5_000).map(|key| format!("/config/app/secret-{key}"));
         let all: BTreeSet<String> = keys.chain(["/security.json".to_owned()]).collect();
         let mut paths = SecretPaths(all.clone());

@@ -370,7 +370,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dots_go_by_their_text() {
+    fn dot_segments_are_resolved_lexically() {
         for (path, without) in [
             ("/a/b/../c", "/a/c"),
             ("/a/./b", "/a/b"),
@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_missing_on_the_way_is_named() {
+    fn unresolved_link_error_names_the_missing_znode() {
         let mut known = KnownZnodes::default();
         let link = |name: &str, target: &str| {
             (
@@ -419,7 +419,7 @@ mod tests {
     }
 
     #[test]
-    fn endless_links_end() {
+    fn link_loops_are_detected() {
         let mut known = KnownZnodes::default();
         let link = Value::String(Text::from("a/a"));
         known.learn(

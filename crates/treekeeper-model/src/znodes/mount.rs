@@ -415,7 +415,7 @@ mod tests {
     }
 
     #[test]
-    fn a_mount_is_written_as_it_was_read() {
+    fn mount_round_trips_through_json() {
         for json in [
             r#"{"at":"/configs/shop","from":"solr/shop","layout":"files"}"#,
             r#"{"at":"/a","from":".","layout":"files","ignore":["*.md","/b/"],"trim":false,"i_know":true}"#,
@@ -429,7 +429,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_mount_is_refused_with_the_reason() {
+    fn invalid_mounts_are_rejected_with_a_reason() {
         let refused = |at: &str, from: &str, more: &str| {
             read(&format!(
                 r#"{{"at":"{at}","from":"{from}","layout":"files"{more}}}"#
@@ -464,7 +464,7 @@ mod tests {
     }
 
     #[test]
-    fn patterns_leave_out_what_gitignore_would() {
+    fn ignore_patterns_match_like_gitignore() {
         let files = ["a.md", "b/a.md", "b/a.mdx", "md/x", "x/md/y/z", ".git", "b/.k/x"];
         assert_eq!(ignored("*.md", &files), "a.md b/a.md");
         assert_eq!(ignored("/*.md", &files), "a.md");

@@ -398,7 +398,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_trie_agrees_with_each_glob_on_a_path_or_its_ancestors(
+        fn ownership_trie_agrees_with_matching_each_glob(
             globs in prop::collection::vec(("(/(a|b|\\*|a\\*|\\*b|\\*\\*)){1,4}", any::<bool>()), 0..6),
             path in "(/(a|b|ab|c)){1,5}",
         ) {

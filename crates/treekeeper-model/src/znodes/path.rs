@@ -236,7 +236,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_path_may_be_managed_under_each_of_its_prefixes() {
+    fn prefixes_lists_each_ancestor_and_the_path_itself() {
         let of = |text| {
             let path = ZnodePath::parse(text).unwrap();
             path.prefixes().collect::<Vec<_>>().join(" ")
@@ -247,7 +247,7 @@ mod tests {
     }
 
     #[test]
-    fn paths_are_ordered_name_by_name() {
+    fn paths_are_ordered_by_component() {
         let names = [
             "", "/a", "/a/b", "/a/b/c", "/a-b", "/a!", "/a/!", "/aa", "/b", "/a/é", "/é/a", "/a0/b",
         ];
@@ -261,7 +261,7 @@ mod tests {
     }
 
     #[test]
-    fn names_that_servers_refuse_are_refused() {
+    fn names_that_zookeeper_forbids_are_rejected() {
         for name in [
             "",
             ".",
@@ -284,7 +284,7 @@ mod tests {
     }
 
     #[test]
-    fn paths_sort_as_a_walk_meets_them() {
+    fn paths_sort_in_depth_first_order() {
         let mut paths: Vec<_> = ["/a.b", "/a", "/a/b", "/a b"]
             .map(|text| ZnodePath::parse(text).unwrap())
             .into();
@@ -296,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn within_asks_for_whole_names() {
+    fn is_within_compares_whole_path_components() {
         let path = |text| ZnodePath::parse(text).unwrap();
         assert!(path("/a/b").is_within(&path("/a")));
         assert!(!path("/ab").is_within(&path("/a")));

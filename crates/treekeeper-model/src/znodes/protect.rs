@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn two_stars_are_any_number_of_names() {
+    fn double_star_matches_any_number_of_components() {
         let paths = [
             "/roles",
             "/roles/a",
@@ -250,7 +250,7 @@ mod tests {
     }
 
     #[test]
-    fn one_star_stays_within_a_name() {
+    fn single_star_matches_within_one_component() {
         let paths = ["/a", "/ab", "/abc", "/a/b", "/b", "/aXbXc", "/abb"];
         assert_eq!(matched("/a*", &paths), ["/a", "/ab", "/abc", "/aXbXc", "/abb"]);
         assert_eq!(
@@ -264,7 +264,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_glob_is_refused() {
+    fn invalid_globs_are_rejected() {
         let wrong = |text: &str| Glob::parse(text).unwrap_err();
         assert_eq!(wrong("roles/**"), GlobError::NotAbsolute);
         assert_eq!(wrong(""), GlobError::NotAbsolute);
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn many_stars_cost_little() {
+    fn glob_with_many_stars_avoids_exponential_backtracking() {
         let glob = Glob::parse(&format!("/{}b", "a*".repeat(200))).unwrap();
         let path = ZnodePath::parse(&format!("/{}", "a".repeat(900))).unwrap();
         assert!(!glob.matches(&path));

@@ -3,7 +3,7 @@
 use treekeeper_sim::acl_phase::{AclBug, run};
 
 #[test]
-fn no_data_are_ever_readable_through_the_acl_of_other_data() {
+fn data_is_never_exposed_under_the_wrong_acl() {
     let runs: usize = (0..25)
         .map(|seed| run(seed, None).unwrap_or_else(|violation| panic!("{violation}")))
         .sum();
@@ -11,7 +11,7 @@ fn no_data_are_ever_readable_through_the_acl_of_other_data() {
 }
 
 #[test]
-fn every_deliberate_bug_is_found() {
+fn every_planted_acl_bug_is_detected() {
     for (bug, words) in [
         (AclBug::NewAclFirst, " reads "),
         (AclBug::DataFirst, " reads "),

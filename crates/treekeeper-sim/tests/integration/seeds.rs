@@ -93,7 +93,7 @@ fn seeds() -> u64 {
 }
 
 #[test]
-fn seeds_hold_every_invariant() {
+fn invariants_hold_for_every_seed() {
     let seeds = seeds();
     let played = programme::play(0..seeds, &Options::default(), false);
     if let Some(violation) = played.violations.first() {
@@ -120,7 +120,7 @@ fn seeds_hold_every_invariant() {
 }
 
 #[test]
-fn following_the_first_step_is_safe_and_ends() {
+fn following_the_suggested_next_step_is_safe_and_terminates() {
     let options = Options {
         is_on_call: true,
         ..Options::default()
@@ -151,7 +151,7 @@ fn following_the_first_step_is_safe_and_ends() {
 }
 
 #[test]
-fn a_seed_is_always_the_same_run() {
+fn same_seed_produces_the_same_run() {
     let options = Options::default();
     for seed in 0..seeds().div_ceil(8).min(20) {
         let once = treekeeper_sim::run(seed, &options).map_err(|violation| violation.to_string());
@@ -179,7 +179,7 @@ fn a_superseded_sync_reports_what_it_overwrote_without_a_backup() {
 }
 
 #[test]
-fn seeds_that_have_found_a_fault_hold_every_invariant() {
+fn invariants_hold_for_regression_seeds() {
     for seed in [
         2_266, 3_230, 3_281, 3_684, 4_591, 6_552, 7_177, 11_816, 14_948, 15_769, 19_307, 20_036,
     ] {

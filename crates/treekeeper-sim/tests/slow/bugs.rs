@@ -46,7 +46,7 @@ fn find(bug: Bug) -> Option<Violation> {
 }
 
 #[test]
-fn every_bug_on_purpose_is_found() {
+fn every_planted_bug_is_detected() {
     let (all, mut missed) = (Bug::value_variants(), Vec::new());
     for &bug in all {
         match find(bug) {
@@ -60,7 +60,7 @@ fn every_bug_on_purpose_is_found() {
 
 /// This bug writes to the clusters itself, so a fault can strike the task that ends the run.
 #[test]
-fn a_run_ends_when_a_fault_strikes_the_planted_bug() {
+fn run_terminates_when_a_fault_interrupts_the_planted_bug() {
     let options = Options {
         bug: Some(Bug::FailureForgotten),
         has_stages: true,

@@ -65,7 +65,7 @@ fn explore_all(models: &[Options]) -> Vec<Explored> {
 }
 
 #[test]
-fn every_model_holds_in_every_state() {
+fn protocol_properties_hold_in_every_state() {
     let mut models = gate();
     if std::env::var("TREEKEEPER_PROTOCOL").is_ok_and(|form| form == "long") {
         models.extend(long());
@@ -80,7 +80,7 @@ fn every_model_holds_in_every_state() {
 }
 
 #[test]
-fn every_flaw_breaks_the_property_that_it_should() {
+fn each_planted_flaw_violates_its_expected_property() {
     let models = with_flaws();
     for (options, property) in &models {
         let expected = HasDiscoveries::AnyOf(BTreeSet::from([*property]));
@@ -108,7 +108,7 @@ fn the_watch_cache_is_exact_in_every_state() {
 }
 
 #[test]
-fn every_flaw_of_the_watch_cache_is_found() {
+fn every_planted_watch_cache_flaw_is_detected() {
     for flaw in WatchFlaw::ALL {
         let expected = HasDiscoveries::AnyOf(BTreeSet::from([EXACT]));
         let model = WatchModel::new(Some(flaw));
@@ -127,7 +127,7 @@ fn draw(seed: &mut u64, below: usize) -> usize {
 }
 
 #[test]
-fn renumbered_worlds_go_on_as_the_worlds_that_they_stand_for() {
+fn renumbering_a_model_state_preserves_its_behavior() {
     const WALKS: u64 = 200;
     const STEPS_MAX: usize = 60;
     for (index, options) in gate().into_iter().enumerate() {

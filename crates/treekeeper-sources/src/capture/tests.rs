@@ -97,7 +97,7 @@ fn captured(files: &[(&str, &str)], changes: &[Change<'_>]) -> String {
 }
 
 #[test]
-fn tree_files_keep_comments_order_and_untouched_lines() {
+fn capture_preserves_comments_order_and_untouched_lines_in_tree_files() {
     let file = "# Top\n/crm : jvm app\n    zeta=60*60   # an hour\n    url = 'a#b'  # where\n    old = 1  # why\n\n    \
                 main -> /db\n    /gone : x\n        n = 1\n    # Last\n/db : sql\n";
     let changes = [
@@ -131,7 +131,7 @@ fn tree_files_keep_comments_order_and_untouched_lines() {
 }
 
 #[test]
-fn a_property_is_changed_in_the_layer_that_defines_it_and_removed_from_all() {
+fn property_is_edited_in_its_defining_layer_and_removed_from_all_layers() {
     let files = [
         (
             "base/a.zk",
@@ -159,7 +159,7 @@ fn a_property_is_changed_in_the_layer_that_defines_it_and_removed_from_all() {
 }
 
 #[test]
-fn texts_and_files_as_values_keep_their_form() {
+fn capture_preserves_the_form_of_text_and_file_values() {
     let tree = "/a\r\n  xml = @'a.xml'\r\n  /json\r\n    string_value = @'a.json'\r\n  /text\r\n    string_value = 'x'\r\n  \
                 /empty\r\n    string_value = ''\r\n  /n\r\n    n = 1";
     let files = [
@@ -198,7 +198,7 @@ fn texts_and_files_as_values_keep_their_form() {
 }
 
 #[test]
-fn files_and_directories_turn_into_each_other() {
+fn capture_converts_between_files_and_directories() {
     let files = [
         ("base/m/both", "1"),
         ("base/m/dir/last", "1"),
@@ -250,7 +250,7 @@ fn files_and_directories_turn_into_each_other() {
 }
 
 #[test]
-fn yaml_keeps_comments_and_styles() {
+fn capture_preserves_yaml_comments_and_styles() {
     let file = "# Top\nserver:\n    port: 8080   # http\n    name: 'it''s'\n    host: \"h\" # quoted\n    gone: 1 # why\n    none:\n\n\
                 # Lists\nusers:\n- a\n- name: b\n  role: c\nflow: {a: 1, b: [x, y], c: 3}\nempty: {}\n\
                 text: | # block\n  one\n  two\nlast: é\n";
@@ -304,7 +304,7 @@ fn yaml_keeps_comments_and_styles() {
 }
 
 #[test]
-fn json_stays_json() {
+fn capture_preserves_json_syntax_and_layout() {
     let file = "{\n\t\"port\": 80,\n\t\"on\": true,\n\t\"list\": [\"a\"],\n\t\"map\": {\n\t\t\"x\": null\n\t},\n\t\"last\": 1\n}";
     let changes = [
         ("/m/port", Some("81")),
@@ -328,7 +328,7 @@ fn json_stays_json() {
 }
 
 #[test]
-fn properties_keep_separators_and_line_ends() {
+fn capture_preserves_properties_separators_and_line_endings() {
     let file = "# Top\r\na.one = 1\r\na.two: long \\\r\n   value\r\nb.only=1\nflag\r\nz=1";
     let changes = [
         ("/m/a/two", Some(" é\\\n")),
@@ -352,7 +352,7 @@ fn properties_keep_separators_and_line_ends() {
 }
 
 #[test]
-fn keys_go_to_their_layer() {
+fn keys_are_captured_into_their_defining_layer() {
     let files = [
         (
             "base/flat.yaml",
@@ -385,7 +385,7 @@ fn keys_go_to_their_layer() {
 }
 
 #[test]
-fn changes_of_the_working_copy_are_never_lost() {
+fn capture_never_overwrites_working_copy_changes() {
     let deployed = [
         (
             "base/a.zk",
@@ -439,7 +439,7 @@ fn changes_of_the_working_copy_are_never_lost() {
 }
 
 #[test]
-fn a_hidden_definition_is_removed_unless_the_working_copy_has_changed_it() {
+fn overridden_definition_is_removed_unless_changed_in_the_working_copy() {
     let files = |tree, keys| {
         copy(&[
             ("base/a.zk", tree),
@@ -458,7 +458,7 @@ fn a_hidden_definition_is_removed_unless_the_working_copy_has_changed_it() {
 }
 
 #[test]
-fn line_ends_that_git_converts_are_no_change_of_the_working_copy() {
+fn line_ending_conversion_is_not_a_working_copy_change() {
     let (deployed, ours) = (copy(&[("base/m/a", "1\n")]), copy(&[("base/m/a", "1\r\n")]));
     assert_eq!(
         shown(&run(&deployed, &ours, &[("/m/a", Some("2\n"))]).0),
@@ -467,7 +467,7 @@ fn line_ends_that_git_converts_are_no_change_of_the_working_copy() {
 }
 
 #[test]
-fn a_change_that_would_spoil_another_znode_is_left_out_alone() {
+fn only_the_change_that_would_affect_another_znode_is_skipped() {
     let files = [
         ("base/a.zk", "/a\n  x = @'v'\n  /b\n    x = @'v'\n  /c\n"),
         ("base/v", "1"),

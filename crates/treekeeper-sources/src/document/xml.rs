@@ -249,7 +249,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn entities_may_expand_only_to_the_limit() {
+    fn entity_expansion_is_limited() {
         let document = |uses: usize| {
             let value = "x".repeat(50_000);
             let uses = "&outer;".repeat(uses);
@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn an_external_dtd_may_declare_entities() {
+    fn undeclared_entities_are_allowed_only_with_an_external_dtd() {
         for good in [
             r#"<!DOCTYPE c SYSTEM "c.dtd"><c a="&eacute;">&nbsp;&copy;</c>"#,
             r#"<!DOCTYPE c [<!ENTITY % p SYSTEM "p.ent">%p;]><c>&q;</c>"#,

@@ -58,7 +58,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn dates_addresses_and_ranges_look_like_text() {
+    fn dates_addresses_and_ranges_are_flagged_as_accidental_arithmetic() {
         for text in [
             "2026-01-02",
             "2026-1-2",
@@ -89,7 +89,7 @@ mod tests {
     }
 
     #[test]
-    fn computations_do_not() {
+    fn intentional_arithmetic_and_strings_are_not_flagged() {
         for text in [
             "60 * 5",
             "1024*1024",

@@ -255,7 +255,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn plain_values_are_those_of_the_evaluator() {
+    fn fast_path_agrees_with_the_full_evaluator() {
         let plain = [
             "0",
             "7",

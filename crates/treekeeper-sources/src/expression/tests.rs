@@ -18,7 +18,7 @@ fn refusal(expression: &str) -> String {
 }
 
 #[test]
-fn values_are_those_of_python_2() {
+fn expressions_evaluate_as_in_python_2() {
     for (expression, expected) in [
         ("1/2", "0"),
         ("-7/2", "-4"),
@@ -71,7 +71,7 @@ fn values_are_those_of_python_2() {
 }
 
 #[test]
-fn refusals_say_what_to_write_instead() {
+fn invalid_expressions_are_rejected_with_a_suggestion() {
     let shown: Vec<String> = [
         "foo",
         "yes",
@@ -138,7 +138,7 @@ fn refusals_say_what_to_write_instead() {
 }
 
 #[test]
-fn limits_are_checked_before_the_work() {
+fn oversized_expressions_are_rejected_before_evaluation() {
     let brackets = "[".repeat(100_000);
     let signs = "-".repeat(60_000) + "1";
     let chain = "1".to_owned() + &"+1".repeat(20_000);
@@ -165,7 +165,7 @@ fn limits_are_checked_before_the_work() {
 }
 
 #[test]
-fn what_a_committer_tried_is_refused_in_time() {
+fn pathological_expressions_are_rejected_or_evaluated_within_limits() {
     let conversions = "%(a).0s".repeat(9_000);
     for expression in [
         format!("'{conversions}' % {{'a': [0]*9000}}"),
@@ -184,7 +184,7 @@ fn what_a_committer_tried_is_refused_in_time() {
 }
 
 #[test]
-fn a_file_shares_its_steps() {
+fn expressions_in_a_file_share_one_step_budget() {
     let mut steps = 1_000;
     assert!(evaluate_within("'a'*60000", &mut steps).is_ok());
     assert!(evaluate_within("'a'*60000", &mut steps).is_ok_and(|_| true) || steps == 0);
@@ -193,7 +193,7 @@ fn a_file_shares_its_steps() {
 }
 
 #[test]
-fn limits_allow_what_they_say() {
+fn limits_are_enforced_at_their_exact_boundaries() {
     assert_eq!(
         evaluate(&format!("{}1{}", "[".repeat(64), "]".repeat(64))).map(|value| value.size().0),
         Ok(65)
@@ -209,7 +209,7 @@ fn limits_allow_what_they_say() {
 
 /// A literal may have any length: only `limits.line_bytes` and `limits.node_data_bytes` bound it.
 #[test]
-fn what_is_written_out_has_no_limit_of_its_own() {
+fn literals_are_exempt_from_expression_size_limits() {
     for text in [
         format!("'{}'", "a".repeat(3 << 20)),
         format!("u'{}'", "\\xe9".repeat(1 << 20)),
@@ -223,14 +223,14 @@ fn what_is_written_out_has_no_limit_of_its_own() {
 }
 
 #[test]
-fn what_is_computed_has_limits() {
+fn oversized_computed_lists_are_rejected() {
     assert!(evaluate("[0]*10001").is_err());
     assert!(evaluate("[[0]*10000]*10000").is_err());
 }
 
 /// Python itself, over every single-expression case of the corpus.
 #[test]
-fn reprs_are_those_of_python_2_in_the_whole_corpus() {
+fn reprs_match_python_2_across_the_corpus() {
     let corpus: serde_json::Value =
         serde_json::from_str(include_str!("../../../treekeeper-core/tests/data/parse.json")).unwrap();
     let mut compared = 0;
@@ -257,12 +257,12 @@ fn reprs_are_those_of_python_2_in_the_whole_corpus() {
 
 proptest::proptest! {
     #[test]
-    fn nothing_panics(text in "\\PC{0,200}") {
+    fn evaluator_never_panics_on_arbitrary_text(text in "\\PC{0,200}") {
         let _ = evaluate(&text);
     }
 
     #[test]
-    fn no_soup_of_tokens_panics(
+    fn evaluator_never_panics_on_random_token_sequences(
         tokens in proptest::collection::vec(proptest::sample::select(SOUP.to_vec()), 0..40)
     ) {
         if let Ok(value) = evaluate(&tokens.join(" ")) {

@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn links_that_lead_nowhere_or_in_a_circle_are_found() {
+    fn dangling_and_circular_links_produce_warnings() {
         insta::assert_snapshot!(warned(&[
             ("a.zk", "/a\n  b -> /c/d\n  x -> y\n  y -> x\n  up -> ../c\n  n => /c n\n  m => /c/d/e m\n"),
             ("c.zk", "/c\n  k = 1\n  l -> /a/b\n"),
@@ -194,7 +194,7 @@ mod tests {
     }
 
     #[test]
-    fn right_links_and_those_to_reserved_znodes_are_left_alone() {
+    fn valid_links_and_links_to_reserved_znodes_produce_no_warnings() {
         let files = [
             (
                 "a.zk",

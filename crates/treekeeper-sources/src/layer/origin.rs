@@ -188,7 +188,7 @@ mod tests {
     ];
 
     #[test]
-    fn overlays_take_the_place_of_properties_and_their_places_are_kept() {
+    fn origin_lists_the_effective_and_overridden_definitions() {
         insta::assert_snapshot!(reported(&FILES, Overlay::Merge, "/crm"), @r"
         node a.zk:2 b.zkx:1 c.zkx:3
         n a.zk:4 over []
@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_that_are_written_as_paths_are_found() {
+    fn origin_is_found_for_znodes_written_as_paths() {
         insta::assert_snapshot!(reported(&FILES, Overlay::Merge, "/crm/db/x"), @r"
         node a.zk:5
         m a.zk:6 over []

@@ -108,7 +108,7 @@ fn merged(overlay: Overlay, files: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn files_join_and_overlays_add_without_trimming() {
+fn tree_files_are_combined_and_overlays_add_without_trimming() {
     insta::assert_snapshot!(merged(Overlay::Merge, &[
         ("x.zkx", "/foo\n  /beep\n    a = 1\n/only\n"),
         ("foo.zk", "/foo\n  b = 2\n  a = 1\n  /bar\n"),
@@ -126,7 +126,7 @@ fn files_join_and_overlays_add_without_trimming() {
 const BASE: (&str, &str) = ("a.zk", "/foo\n  a = 1\n  b = 2\n  /bar\n    c = 3\n");
 
 #[test]
-fn merge_sets_property_by_property_and_a_bare_node_changes_nothing() {
+fn merge_overlay_changes_only_the_properties_it_sets() {
     insta::assert_snapshot!(merged(Overlay::Merge, &[
         BASE,
         ("x.zkx", "/foo\n  /bar\n    c = 4\n    d = 5\n"),
@@ -139,7 +139,7 @@ fn merge_sets_property_by_property_and_a_bare_node_changes_nothing() {
 }
 
 #[test]
-fn replace_takes_all_properties_of_the_last_file_even_none() {
+fn replace_overlay_replaces_all_properties_even_when_empty() {
     insta::assert_snapshot!(merged(Overlay::Replace, &[
         BASE,
         ("y.zkx", "/foo\n  b = 9\n"),
@@ -152,7 +152,7 @@ fn replace_takes_all_properties_of_the_last_file_even_none() {
 }
 
 #[test]
-fn overlays_that_differ_are_refused_with_both_places() {
+fn conflicting_overlays_are_rejected_with_both_locations() {
     insta::assert_snapshot!(merged(Overlay::Merge, &[
         BASE,
         ("x.zkx", "/foo\n  a = 1\n  n = 1\n  l -> = \"/x\"\n"),
@@ -174,7 +174,7 @@ fn overlays_that_differ_are_refused_with_both_places() {
 }
 
 #[test]
-fn every_mistake_of_every_file_is_reported() {
+fn all_errors_in_all_files_are_reported() {
     insta::assert_snapshot!(merged(Overlay::Merge, &[
         ("a.zk", "/foo\n/hosts\n  /x\n/treekeeper/x\n/role-locks\n  /db\n"),
         ("b.zk", "/bar\n/foo\n  /quux\n/p/q\n"),
@@ -206,7 +206,7 @@ fn every_mistake_of_every_file_is_reported() {
 }
 
 #[test]
-fn a_path_as_a_name_is_below_its_parent_wherever_that_is_written() {
+fn path_name_is_attached_to_its_parent_wherever_the_parent_is_defined() {
     insta::assert_snapshot!(merged(Overlay::Merge, &[
         ("a.zk", "/b/c/d\n  /e/f\n/b/c\n  /d/e\n"),
         ("b.zk", "/b\n  x = 1\n"),
@@ -222,7 +222,7 @@ fn a_path_as_a_name_is_below_its_parent_wherever_that_is_written() {
 }
 
 #[test]
-fn duplicates_through_paths_are_refused() {
+fn duplicate_znodes_written_as_paths_are_rejected() {
     insta::assert_snapshot!(merged(Overlay::Merge, &[
         ("a.zk", "/a\n  /b\n/a/b\n//\n"),
         ("x.zkx", "/c\n  /d\n/c/d\n  p = 1\n"),
@@ -242,7 +242,7 @@ fn duplicates_through_paths_are_refused() {
 }
 
 #[test]
-fn at_a_base_parents_may_live_and_names_are_free() {
+fn merge_at_a_base_path_allows_live_parents_and_reserved_names() {
     let base = ZnodePath::parse("/base").unwrap();
     let files = || vec![file("-", "/a/b/c\n  p = 1\n/hosts\n/a/b/d\n")];
     let graft = merge_at(files(), Overlay::Merge, &LayerLimits::default(), &base).unwrap();
@@ -267,7 +267,7 @@ fn at_a_base_parents_may_live_and_names_are_free() {
 }
 
 #[test]
-fn each_limit_holds_to_the_last_byte() {
+fn limits_are_enforced_at_their_exact_boundaries() {
     let text = "/ab\n  p = 1\n  /cd\n    /ef\n  /gh\n";
     let exact = LayerLimits {
         znodes: 4,
@@ -321,7 +321,7 @@ fn each_limit_holds_to_the_last_byte() {
 }
 
 #[test]
-fn bytes_that_are_no_text_are_refused_where_json_needs_text() {
+fn non_utf8_bytes_in_json_properties_are_rejected() {
     insta::assert_snapshot!(merged(Overlay::Merge, &[
         ("a.zk", "/a\n  string_value = BAD\n"),
         ("x.zkx", "/a\n  other = 1\n"),
@@ -368,7 +368,7 @@ fn written(name: &str, nodes: &std::collections::BTreeMap<Vec<u8>, Vec<(u8, u8)>
 
 proptest! {
     #[test]
-    fn overlays_give_what_laying_maps_over_maps_gives(
+    fn overlay_result_matches_a_map_merging_model(
         base in definitions(),
         first in definitions(),
         second in definitions(),

@@ -83,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_value_has_a_place_of_its_own_or_stays() {
+    fn long_or_binary_value_gets_a_unique_file_or_remains_inline() {
         let mut filed = ValueFiles::default();
         let long = Value::String(Text::from("line\n".repeat(20)));
         let mut add = |znode: &str, has_children: bool, key: &str| {

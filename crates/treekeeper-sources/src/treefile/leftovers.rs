@@ -81,7 +81,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn pointers_of_every_version_are_recognized() {
+    fn lfs_pointers_of_every_version_are_recognized() {
         for version in [
             "https://git-lfs.github.com/spec/v1",
             "https://hawser.github.com/spec/v1",
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn markers_stand_alone_or_before_a_blank() {
+    fn conflict_markers_are_recognized_only_alone_or_before_a_space() {
         for line in [
             "<<<<<<< HEAD",
             "||||||| 1a2b3c4",

@@ -380,7 +380,7 @@ mod tests {
     }
 
     #[test]
-    fn special_bytes_are_found_among_eight() {
+    fn word_wise_scan_finds_the_first_special_byte() {
         let is_special = |byte: u8| CLASSES[byte as usize] != 0 || byte < b' ';
         for byte in 0..=u8::MAX {
             for place in 0..8 {
@@ -401,7 +401,7 @@ mod tests {
     }
 
     #[test]
-    fn names_are_greedy_as_the_original_is() {
+    fn names_are_matched_greedily_as_in_zc_zk() {
         for (content, meaning) in [
             ("a='x=y'", "a='x|=|y'"),
             ("a='x = 1'", "a='x|=|1'"),

@@ -88,7 +88,7 @@ mod tests {
     }
 
     #[test]
-    fn nodes_nest_and_own_nodes_are_hidden() {
+    fn json_nests_children_and_hides_reserved_znodes() {
         let mut tree: LiveTree = Tree::new(node(b"root", None));
         let root = tree.root();
         let first = tree.add(root, "a", node(b"{\"n\":1}", None));
@@ -101,7 +101,7 @@ mod tests {
     }
 
     #[test]
-    fn a_tree_as_deep_as_a_server_allows_is_no_matter() {
+    fn very_deep_tree_is_serialized_without_stack_overflow() {
         let mut tree: LiveTree = Tree::new(node(b"", None));
         let mut at = tree.root();
         for _ in 0..100_000 {

@@ -235,7 +235,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_found_in_the_files_that_set_them() {
+    fn secrets_in_tree_file_text_are_masked() {
         for (text, shown) in [
             (
                 "/a\n  x = {'token': 'y', 'n': z}\n",
@@ -286,7 +286,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_of_several_lines_are_found_in_each() {
+    fn multiline_secrets_are_masked_on_every_line() {
         let pem = "/a\n  tls = \'\'\'-----BEGIN PRIVATE KEY-----\nx\n/y\n-----END PRIVATE KEY-----\n\'\'\'\n  b = 1\n";
         let (lines, whole) = masked(pem);
         for text in [lines, whole] {

@@ -66,7 +66,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_second_of_two_equal_names_is_found_in_any_order() {
+    fn duplicate_name_is_detected_in_any_insertion_order() {
         for step in [1_usize, 7, 99] {
             let mut siblings = Siblings::new();
             for place in 0..100 {

@@ -233,7 +233,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn keys_are_ordered_as_they_are_stored() {
+    fn keys_sort_in_the_order_of_their_encoded_text() {
         let names = [
             "",
             "a",

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn names_with_a_slash_and_computed_dates_are_warned_of() {
+    fn names_with_a_slash_and_unquoted_dates_produce_warnings() {
         insta::assert_snapshot!(warned("/t\n  /ds=2026-01-01\n  /a -> /b\n  since = [1, 2026-01-02]\n"), @"
         warning[TK0501]: this is a property called /ds, not a znode
          --> t.zk:2:3
@@ -171,7 +171,7 @@ mod tests {
     }
 
     #[test]
-    fn both_sides_of_a_conflict_in_a_text_are_warned_of() {
+    fn merge_conflict_markers_in_a_string_produce_a_warning() {
         let text = "/t\n  x = '''\\\n<<<<<<< HEAD\na\n=======\nb\n>>>>>>> topic\n'''\n";
         insta::assert_snapshot!(warned(text), @"
         warning[TK0504]: the string contains both sides of a merge conflict
@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn values_of_secrets_are_not_shown() {
+    fn secret_values_are_masked_in_warnings() {
         insta::assert_snapshot!(warned("/t\n  password = 2026-01-02\n"), @"
         warning[TK0502]: this is evaluated as arithmetic
          --> t.zk:2:14

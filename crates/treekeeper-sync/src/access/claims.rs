@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn the_highest_role_of_the_rules_that_match_entirely_is_granted() {
+    fn highest_role_among_fully_matching_rules_is_granted() {
         let rules = [
             rule("i", &[("groups", "ops")], Role::Operator),
             rule("i", &[("realm.roles", "root"), ("level", "7")], Role::Admin),
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn a_gitlab_ref_is_a_branch_unless_the_rule_says_otherwise() {
+    fn gitlab_ref_rule_matches_only_branches_by_default() {
         let admits = |claims: &[(&str, &str)], kind: &str| {
             let job = json!({"project_id": "7", "ref": "main", "ref_type": kind});
             rule(
@@ -297,7 +297,7 @@ mod tests {
     }
 
     #[test]
-    fn gitlab_as_the_main_issuer_admits_users_and_no_job_of_a_stranger() {
+    fn gitlab_user_rule_accepts_users_and_rejects_ci_jobs() {
         let check = |claims| rule(GITLAB, claims, Role::Admin).check(false);
         for of_jobs in [
             &[("project_path", "a/b")],
@@ -321,7 +321,7 @@ mod tests {
     }
 
     #[test]
-    fn google_has_two_spellings_and_no_scope_for_groups() {
+    fn google_issuer_accepts_both_spellings_and_omits_the_groups_scope() {
         let rule = rule(GOOGLE, &[("hd", "example.com")], Role::Viewer);
         let admits = |issuer| rule.matches(&token(issuer, json!({"hd": "example.com"})));
         assert!(admits(GOOGLE) && admits("accounts.google.com") && !admits("http://accounts.google.com"));
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn a_refusal_names_missing_groups_and_an_unverified_address() {
+    fn denial_explains_missing_groups_and_unverified_email() {
         let mut rules = [
             rule("i", &[("groups", "ops")], Role::Admin),
             rule("i", &[("email", "a@b")], Role::Viewer),

@@ -335,7 +335,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_is_parsed_strictly_and_written_without_defaults() {
+    fn action_body_is_parsed_strictly_and_serialized_without_defaults() {
         let parse = |kind: ActionKind, body: &Value| kind.parse(body.as_object().unwrap().clone(), "jim");
         for (kind, body) in [
             (ActionKind::Stop, json!({"reason": "why"})),

@@ -138,7 +138,7 @@ mod tests {
     use crate::action::ActionRequest;
 
     #[test]
-    fn the_forms_of_earlier_releases_are_read_and_written() {
+    fn queued_actions_from_earlier_releases_round_trip() {
         let commit = "0defaced0defaced0defaced0defaced0defaced";
         let overrides = json!({
             "force": false, "no_backup": false, "allow_delete": 3, "take_over": [], "allow_rewind": false, "adopt": false,

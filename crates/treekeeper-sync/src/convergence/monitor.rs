@@ -270,7 +270,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_is_judged_in_the_words_of_the_original() {
+    fn host_monitor_output_matches_zkdeployment_wording() {
         let thresholds = DeployThresholds {
             warning: 200.0,
             critical: 600.0,
@@ -319,7 +319,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cluster_is_as_late_as_its_slowest_host() {
+    fn cluster_severity_rises_with_the_delay_of_the_slowest_host() {
         let said = |version, minutes: i64| {
             let found = judged(&reading(r#"{"version":"a"}"#, version), at(60 + minutes * 60));
             format!("{} {}", found.level as u8, found.text)
@@ -339,7 +339,7 @@ mod tests {
     }
 
     #[test]
-    fn nagios_gets_the_level_and_what_was_measured() {
+    fn nagios_output_includes_severity_and_performance_data() {
         let late = judged(&reading(r#"{"version":"a|b"}"#, Some("a")), at(60 + 16 * 60));
         assert_eq!(
             late.to_nagios(),

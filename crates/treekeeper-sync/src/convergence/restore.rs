@@ -86,7 +86,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_chosen_version_ends_the_hold() {
+    fn restore_hold_ends_only_when_a_new_version_is_set() {
         let copy = (1, 1, 10, None);
         let resumed = (1, 5, 50, Some((1, 10)));
         assert_eq!(outdated(&[copy, resumed, (1, 6, 60, None)]), [true, true, false]);
@@ -95,14 +95,14 @@ mod tests {
     }
 
     #[test]
-    fn a_lost_stop_holds_but_a_lagging_server_does_not() {
+    fn lost_stop_triggers_a_restore_hold_but_a_lagging_server_does_not() {
         let before_stop = (1, 2, 20, None);
         assert_eq!(outdated(&[before_stop, (1, 4, 50, Some((2, 20)))]), [true, true]);
         assert_eq!(outdated(&[before_stop, (1, 3, 30, Some((2, 20)))]), [true, false]);
     }
 
     #[test]
-    fn another_cluster_and_a_slow_clock_are_no_restore() {
+    fn different_cluster_or_slow_clock_is_not_treated_as_a_restore() {
         assert_eq!(outdated(&[(2, 1, 10, None)]), [false]);
         assert_eq!(outdated(&[(1, 4, 15, None)]), [false]);
     }

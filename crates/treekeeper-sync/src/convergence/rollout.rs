@@ -245,7 +245,7 @@ mod tests {
     }
 
     #[test]
-    fn the_others_wait_until_every_canary_has_run_the_version_for_the_soak() {
+    fn remaining_hosts_wait_until_every_canary_has_soaked() {
         let at = |canaries: &[Canary], now_ms| stage(&rollout(60), canaries, now_ms);
         let a = canary("a", "new", 5_000);
         let pending =
@@ -275,7 +275,7 @@ mod tests {
     }
 
     #[test]
-    fn a_version_was_open_if_a_host_has_it_that_would_have_waited() {
+    fn rollout_counts_as_open_once_a_non_canary_host_has_deployed() {
         let host = |name: &str, state: Option<&str>, version: &str| Host {
             state: state.map(str::to_owned),
             ..Host::new(
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_percentage_is_of_the_hosts_in_service_and_at_least_one() {
+    fn parallel_percentage_excludes_drained_hosts_and_allows_at_least_one_slot() {
         let known = |number: usize| {
             let drained = (number == 0).then(Default::default);
             let known = RosterEntry {

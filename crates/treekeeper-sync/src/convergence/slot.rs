@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_slot_is_held_as_long_as_its_deploy_may_take() {
+    fn slot_expires_after_its_deploy_timeout() {
         let slot = |data: &str| Held {
             name: "0".to_owned(),
             holder: Holder::new(data.as_bytes()),
@@ -106,7 +106,7 @@ mod tests {
     }
 
     #[test]
-    fn a_slot_without_a_node_is_free() {
+    fn slot_without_a_znode_is_free() {
         let names = ["0", "2"].map(str::to_owned);
         assert_eq!(free(&names, 3), Some("1".to_owned()));
         assert_eq!([free(&names, 1), free(&[], 0)], [None, None]);

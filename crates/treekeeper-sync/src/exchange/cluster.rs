@@ -454,7 +454,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_error_of_a_host_is_shown_without_its_secrets() {
+    fn secrets_are_masked_in_host_errors() {
         let error = |text: &str| shown(&Value::String(Text::from(text)));
         assert_eq!(
             error("exit 1: psql --token=canary amqp://a:canary@h\u{1b}"),

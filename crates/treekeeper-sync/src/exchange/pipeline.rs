@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn a_wider_window_than_the_commitments_is_noticed() {
+    fn exceeding_the_commitment_window_fails_an_assertion() {
         let transaction = || Transaction {
             head: Vec::new(),
             changes: 0..0,

@@ -81,7 +81,7 @@ fn id() -> String {
 const SECOND: Duration = Duration::from_secs(1);
 
 #[test]
-fn a_commitment_is_in_order_whole_chained_and_fenced() {
+fn commitment_asserts_ordering_completeness_and_fencing() {
     let said = [
         broken(|| drop(Commitment::fenced(&[], &plan(Vec::new()), Vec::new(), 1))),
         broken(|| {
@@ -145,7 +145,7 @@ fn a_commitment_is_in_order_whole_chained_and_fenced() {
 }
 
 #[test]
-fn the_first_transaction_goes_alone_and_the_others_in_a_window() {
+fn first_transaction_is_sent_alone_and_the_rest_are_pipelined() {
     let mut pipeline = Pipeline::new(three());
     let place = |multi: Option<Multi>| multi.map(|multi| multi.place().unwrap().1);
     assert_eq!(place(pipeline.send()), Some(0));
@@ -162,7 +162,7 @@ fn the_first_transaction_goes_alone_and_the_others_in_a_window() {
 }
 
 #[test]
-fn behind_bad_news_nothing_more_is_sent() {
+fn pipeline_stops_sending_after_a_rejected_transaction() {
     let mut pipeline = Pipeline::new(three());
     pipeline.send();
     pipeline.record_reply(ZkReply::Applied(None));
@@ -186,7 +186,7 @@ fn behind_bad_news_nothing_more_is_sent() {
 }
 
 #[test]
-fn what_is_halted_says_how_much_was_applied() {
+fn halted_pipeline_reports_the_number_of_applied_transactions() {
     let mut pipeline = Pipeline::new(three());
     pipeline.send();
     pipeline.record_reply(ZkReply::Applied(None));
@@ -202,7 +202,7 @@ fn what_is_halted_says_how_much_was_applied() {
 }
 
 #[test]
-fn exchanges_hold_what_they_rest_on() {
+fn exchanges_panic_when_their_preconditions_are_violated() {
     let small = || {
         Arc::new(Commitment::fenced(
             &[candidate()],
@@ -280,7 +280,7 @@ fn exchanges_hold_what_they_rest_on() {
 }
 
 #[test]
-fn a_reader_is_finished_when_all_is_read_and_every_guess_decided() {
+fn reader_panics_on_pending_reads_or_inconsistent_guesses() {
     let scope = crate::operation::Scope::new(vec![path("/a")], Vec::new());
     let reader = || {
         let tree = Tree::new(LiveNode::unread());

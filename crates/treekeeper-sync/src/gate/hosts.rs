@@ -302,7 +302,7 @@ mod tests {
     }
 
     #[test]
-    fn a_host_that_was_seen_is_missed_until_a_person_or_the_time_says_otherwise() {
+    fn known_offline_host_is_reported_missing_until_drained_or_expired() {
         let reading = cluster(
             &[("a", "web")],
             &[
@@ -334,7 +334,7 @@ mod tests {
     }
 
     #[test]
-    fn offline_canaries_are_named_and_drained_ones_block_nothing() {
+    fn offline_canaries_are_reported_and_drained_canaries_do_not_block() {
         let rules = |canaries: &[&str]| HostRules {
             canaries: canaries.iter().map(|name| (*name).to_owned()).collect(),
             ..HostRules::default()
@@ -358,7 +358,7 @@ mod tests {
     }
 
     #[test]
-    fn fewer_hosts_than_there_must_be_and_no_canary_hold_a_sync_up() {
+    fn too_few_hosts_or_no_online_canary_blocks_a_sync() {
         let rules = HostRules {
             min: 2,
             canaries: vec!["db".to_owned(), "a".to_owned()],

@@ -51,7 +51,7 @@ fn configsets(shop: &str, logs: &str) -> DesiredTree {
 }
 
 #[test]
-fn a_missing_deployed_commit_means_a_rewrite_only_on_the_followed_remote_branch() {
+fn missing_deployed_commit_is_reported_as_a_rewrite_only_on_the_tracked_branch() {
     let found = |name: &str, is_of_clone| {
         let branch = TargetBranch {
             name: name.to_owned(),
@@ -77,7 +77,7 @@ fn a_missing_deployed_commit_means_a_rewrite_only_on_the_followed_remote_branch(
 }
 
 #[test]
-fn a_heal_needs_its_commit_in_the_state_in_the_version_or_in_an_incomplete_sync() {
+fn heal_requires_its_commit_to_be_deployed_or_partially_applied() {
     let cluster = cluster('2', Some('3'));
     for digit in ['1', '2', '3'] {
         assert_eq!(replaced_before_heal(&cluster, &target(digit)), None);
@@ -110,7 +110,7 @@ fn a_pause_of_automatic_syncs_does_not_stop_a_heal() {
 }
 
 #[test]
-fn a_change_of_another_configset_in_the_same_root_is_no_fix() {
+fn changing_an_unrelated_configset_does_not_count_as_a_fix() {
     let change = UndoneChange::between(&commit('1'), &commit('2'));
     let since = configsets("good", "old");
     let failed = configsets("bad", "old");

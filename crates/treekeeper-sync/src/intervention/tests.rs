@@ -164,7 +164,7 @@ fn ending(ending: &Ending) -> String {
 }
 
 #[test]
-fn a_stop_is_noted_with_what_it_replaced() {
+fn stop_records_the_version_it_replaced() {
     let said = conversation(
         stop(Some("fire")),
         &[Cluster::at("\"v1\"").answer(), Answer::Written],
@@ -186,7 +186,7 @@ fn a_stop_is_noted_with_what_it_replaced() {
 }
 
 #[test]
-fn a_second_stop_writes_only_a_reason_that_it_adds() {
+fn repeated_stop_writes_only_when_it_adds_a_reason() {
     let stopped = Cluster::at("null").stopped_by("jim@web", "\"v1\"", 9);
     assert_snapshot!(conversation(stop(None), &[stopped.answer()]), @"
     read Versions
@@ -206,7 +206,7 @@ fn a_second_stop_writes_only_a_reason_that_it_adds() {
 }
 
 #[test]
-fn a_lost_reply_of_a_stop_is_decided_by_reading() {
+fn lost_stop_reply_is_resolved_by_rereading_the_cluster() {
     let running = Cluster::at("\"v1\"").answer();
     let ours = Cluster::at("null")
         .stopped_by("ops@bastion", "\"v1\"", 8)
@@ -268,7 +268,7 @@ fn a_lost_reply_of_a_stop_is_decided_by_reading() {
 }
 
 #[test]
-fn whoever_was_faster_is_read_again_but_not_for_ever() {
+fn version_conflicts_are_retried_a_bounded_number_of_times() {
     let running = Cluster::at("\"v1\"").answer();
     let refused = || Answer::Refused(OpFault::BadVersion);
     let mut answers = Vec::new();
@@ -290,7 +290,7 @@ fn whoever_was_faster_is_read_again_but_not_for_ever() {
 }
 
 #[test]
-fn a_resume_puts_back_what_the_stop_replaced() {
+fn resume_restores_the_version_from_before_the_stop() {
     let stopped = Cluster::at("null").stopped_by("jim@web", "\"v1\"", 9);
     let said = conversation(RESUME, &[stopped.answer(), Answer::Written]);
     assert_snapshot!(said, @r#"
@@ -334,7 +334,7 @@ fn a_resume_puts_back_what_the_stop_replaced() {
 }
 
 #[test]
-fn what_can_not_be_resumed_or_paused_is_refused() {
+fn resume_and_pause_are_refused_in_invalid_states() {
     assert_snapshot!(conversation(RESUME, &[Cluster::at("\"v1\"").answer()]), @"
     read Versions
     refused[TK1117]: the hosts are not stopped or paused: their version is v1
@@ -363,7 +363,7 @@ fn what_can_not_be_resumed_or_paused_is_refused() {
 }
 
 #[test]
-fn an_unpin_leaves_the_version_alone() {
+fn unpin_does_not_change_the_version() {
     let pinned = Cluster::at("\"v1\"").with_state(|state| {
         state.pinned = Some(Pin {
             reason: None,

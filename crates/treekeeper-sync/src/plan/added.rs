@@ -24,7 +24,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn properties_are_added_to_properties_only() {
+    fn overlay_merges_only_when_both_sides_are_properties() {
         let of = |live: &str, wanted: &str| {
             let data = added(live.as_bytes(), &SharedBytes::from(wanted.as_bytes().to_vec()));
             String::from_utf8(data.to_vec()).unwrap()

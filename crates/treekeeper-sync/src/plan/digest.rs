@@ -125,7 +125,7 @@ mod tests {
     const NONE: Secrets<'static> = Secrets::Masked(SecretNames::built_in());
 
     #[test]
-    fn the_inverse_of_a_plan_is_the_plan_that_undoes_it() {
+    fn inverse_digest_equals_the_digest_of_the_undo_plan() {
         let mut live: LiveTree = Tree::new(LiveNode::unread());
         let gone = LiveNode {
             data: b"{\"n\": 2}".as_slice().into(),
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn a_digest_is_that_of_its_lines() {
+    fn plan_digest_is_the_sha256_of_its_json_lines() {
         let plan = plan(vec![
             create("/b", b"{\"password\":\"canary\",\"n\":[1,null]}"),
             delete("/a", 7),
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_are_not_in_a_digest() {
+    fn secret_values_do_not_affect_the_plan_digest() {
         let of = |secret: &str, other: &str| {
             let data = format!("{{\"password\":\"{secret}\",\"pin\":\"{secret}\",\"n\":\"{other}\"}}");
             let names = SecretNames::with(&["pin"]);

@@ -107,7 +107,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_depends_on_a_change_that_is_left_out_is_left_out_too() {
+    fn skipping_a_change_also_skips_its_dependent_changes() {
         let path = ZnodePath::fixed;
         let data = SharedBytes::default();
         let version = DataVersion(0);
@@ -148,7 +148,7 @@ mod tests {
     }
 
     #[test]
-    fn what_has_changed_again_since_it_was_seen_is_not_reverted() {
+    fn znodes_modified_since_they_were_observed_are_not_reverted() {
         let set = |name, old: &str| Change::Set {
             path: ZnodePath::fixed(name),
             data: SharedBytes::default(),

@@ -279,7 +279,7 @@ mod tests {
     }
 
     #[test]
-    fn one_changed_line_of_many_is_found_with_its_neighbours() {
+    fn single_changed_line_in_a_long_text_is_shown_with_context() {
         let lines = |changed: &str| {
             (0..5_000)
                 .map(|it| format!("<a>{it}</a>\n"))
@@ -295,7 +295,7 @@ mod tests {
     }
 
     #[test]
-    fn secrets_of_many_lines_are_one_and_numbers_stay_right() {
+    fn multiline_secret_collapses_to_one_line_and_preserves_line_numbers() {
         let old = "a: 1\nkey: 2\ntls_key: |\n  x\n  y\nhost: h1\n";
         let new = old.replace("  y", "  z").replace("h1", "h2");
         insta::assert_snapshot!(text(old, &new), @"
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_changed_line_knows_the_one_it_replaces() {
+    fn changed_line_is_paired_with_the_line_it_replaces() {
         let masked = |text| MaskedText::new(text, Secrets::Shown);
         let found = line_diff(&masked("a "), &masked("a\na b"), Equality::Exact, 0);
         assert_eq!(found.lines[0].other.as_deref(), Some("a"));
@@ -329,7 +329,7 @@ mod tests {
     }
 
     #[test]
-    fn blanks_and_line_ends_are_found_apart_from_words() {
+    fn whitespace_and_line_ending_changes_are_tracked_separately() {
         let masked = |text| MaskedText::new(text, Secrets::Shown);
         let old = masked("a:\n b: 1\n c: 1\n");
         let new = masked("a:\r\n   b: 1\r\n\tc: 2");

@@ -184,7 +184,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn links_are_shown_and_all_else_goes_by_its_name() {
+    fn properties_are_masked_by_name_except_for_links() {
         let secrets = Secrets::Masked(SecretNames::built_in());
         assert!(secrets.mask(&Text::from("DB_Password"), &Value::String(Text::from("x"))));
         assert!(!secrets.mask(&Text::from("password =>"), &Value::String(Text::from("x"))));
@@ -197,7 +197,7 @@ mod tests {
     }
 
     #[test]
-    fn a_znode_called_a_secret_shows_no_value() {
+    fn values_of_a_znode_with_a_secret_name_are_masked() {
         let path = ZnodePath::parse("/app/db/password").unwrap();
         let secrets = Secrets::Masked(SecretNames::built_in()).at(&path, &[b"x"]);
         assert!(secrets.mask(&Text::from("string_value"), &Value::String(Text::from("x"))));

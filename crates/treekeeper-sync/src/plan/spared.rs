@@ -63,7 +63,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn few_are_named_and_many_are_counted() {
+    fn spared_znodes_are_listed_when_few_and_counted_when_many() {
         let of = |path: &str, reason| Spared {
             path: ZnodePath::parse(path).unwrap(),
             reason,

@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn values_are_spelled_as_a_file_would_write_them() {
+    fn values_are_printed_in_tree_file_syntax() {
         let string = |text: &str| Value::String(Text::from(text));
         assert_eq!(text(string("caf\u{e9}")), "'caf\u{e9}'");
         assert_eq!(text(string("it's")), "\"it's\"");
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_hidden_is_ever_written() {
+    fn invisible_characters_are_always_escaped() {
         for character in (0..=0x10FFFF).filter_map(char::from_u32).filter(|it| hidden(*it)) {
             let inside = format!("a{character}b");
             let texts = [

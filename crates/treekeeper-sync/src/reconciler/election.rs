@@ -46,7 +46,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_candidate_leads_whatever_else_is_there() {
+    fn lowest_numbered_candidate_leads_and_other_znodes_are_ignored() {
         let name = |session, number: &str| format!("{}{number}", candidate(session));
         let names = [
             name(1, "0000000012"),

@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn the_next_leader_goes_on_counting() {
+    fn new_leader_inherits_the_heal_counts() {
         let mut heals = Heals::default();
         let found = [("/a", "theirs"), ("/b", "x")];
         assert_eq!(turn(&mut heals, &found, 0), (2, 0, 0, None));
@@ -294,7 +294,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_that_comes_back_is_healed_three_times_an_hour() {
+    fn recurring_drift_is_healed_at_most_three_times_an_hour() {
         let mut heals = Heals::default();
         let found = [("/a", "theirs")];
         assert_eq!(turn(&mut heals, &found, 0), (1, 0, 0, None));
@@ -308,7 +308,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fight_with_changing_values_ends_after_three_heals() {
+    fn drift_with_changing_values_is_healed_at_most_three_times() {
         let mut heals = Heals::default();
         for (now, value) in [(0, "a"), (1, "b"), (2, "c")] {
             assert_eq!(turn(&mut heals, &[("/a", value)], now), (1, 0, 0, None));
@@ -317,7 +317,7 @@ mod tests {
     }
 
     #[test]
-    fn other_changes_and_other_commits_are_healed_at_once() {
+    fn new_drift_or_a_new_commit_is_healed_without_backoff() {
         let mut heals = Heals::default();
         assert_eq!(turn(&mut heals, &[("/a", "theirs")], 0), (1, 0, 0, None));
         assert_eq!(
@@ -338,7 +338,7 @@ mod tests {
     }
 
     #[test]
-    fn a_person_lifts_what_is_contested_and_holds_what_is_not() {
+    fn operator_can_reset_the_heal_limit_and_restrict_healing_by_path() {
         let mut heals = Heals::default();
         let found = [("/a/b", "theirs"), ("/c", "theirs")];
         for now in [0, 30, 330] {

@@ -217,7 +217,7 @@ fn pick<'a, T>(jitter: &mut Jitter, all: &'a [T]) -> &'a T {
 }
 
 #[test]
-fn whatever_happens_there_is_a_next_step_that_this_replica_may_do() {
+fn reconciler_invariants_hold_for_random_event_sequences() {
     for seed in 0..SEEDS {
         Trial::new(seed).run();
     }

@@ -74,7 +74,7 @@ mod tests {
     use crate::action::Action;
 
     #[test]
-    fn requests_are_known_by_their_names_and_orders_expire() {
+    fn requests_are_parsed_by_znode_name_and_old_actions_expire() {
         let order = ActionRequest {
             action: Action::Unpin,
             by: "jim".to_owned(),

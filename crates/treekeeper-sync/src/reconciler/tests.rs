@@ -52,7 +52,7 @@ fn looks(begun: &[(Moment, Work)]) -> Vec<Moment> {
 }
 
 #[test]
-fn it_looks_at_once_and_then_at_every_poll() {
+fn leader_fetches_at_startup_and_at_every_poll_interval() {
     let looks = looks(&played(Schedule::default(), &[], s(600), Ending::Succeeded));
     assert_eq!(looks[0], s(0));
     let pauses = looks.windows(2).map(|pair| pair[1] - pair[0]);
@@ -61,14 +61,14 @@ fn it_looks_at_once_and_then_at_every_poll() {
 }
 
 #[test]
-fn the_first_hook_is_answered_at_once_and_a_burst_once_more() {
+fn first_webhook_fetches_immediately_and_a_burst_is_coalesced() {
     let burst: Vec<Moment> = (0..20).map(|n| s(20) + Duration::from_millis(n * 100)).collect();
     let looks = looks(&played(Schedule::default(), &burst, s(50), Ending::Succeeded));
     assert_eq!(looks, [s(0), s(20), s(20) + Duration::from_millis(2900)]);
 }
 
 #[test]
-fn a_steady_stream_of_hooks_neither_starves_looks_nor_floods() {
+fn continuous_webhooks_trigger_fetches_at_a_bounded_rate() {
     let storm: Vec<Moment> = (0..1200).map(|n| s(1) + Duration::from_millis(n * 100)).collect();
     let looks = looks(&played(Schedule::default(), &storm, s(121), Ending::Succeeded));
     assert!((24..=62).contains(&looks.len()), "{} looks", looks.len());
@@ -76,7 +76,7 @@ fn a_steady_stream_of_hooks_neither_starves_looks_nor_floods() {
 }
 
 #[test]
-fn a_hook_while_work_runs_makes_one_more_look() {
+fn webhook_during_a_sync_triggers_another_fetch() {
     let mut daemon = leader(Schedule::default());
     assert_eq!(daemon.next(s(0)), ReconcilerStep::Begin(Work::Deploy));
     daemon.handle_event(Event::Hook, s(3));
@@ -85,7 +85,7 @@ fn a_hook_while_work_runs_makes_one_more_look() {
 }
 
 #[test]
-fn failures_are_retried_for_ever_and_more_slowly_up_to_the_poll() {
+fn failures_are_retried_indefinitely_with_backoff_capped_at_the_poll_interval() {
     let looks = looks(&played(Schedule::default(), &[], s(7200), Ending::Failed));
     assert!(looks[1] <= s(1), "{:?}", looks[1]);
     let late: Vec<Duration> = looks.windows(2).skip(12).map(|pair| pair[1] - pair[0]).collect();
@@ -93,13 +93,13 @@ fn failures_are_retried_for_ever_and_more_slowly_up_to_the_poll() {
 }
 
 #[test]
-fn what_is_blocked_is_looked_at_again_at_every_poll_at_the_latest() {
+fn blocked_sync_is_retried_at_least_once_per_poll_interval() {
     let looks = looks(&played(Schedule::default(), &[], s(3600), Ending::Blocked));
     assert!(looks.windows(2).all(|pair| pair[1] - pair[0] <= s(66)));
 }
 
 #[test]
-fn the_tree_is_compared_after_the_first_look_and_at_every_rescan() {
+fn drift_check_runs_after_the_first_fetch_and_at_every_rescan() {
     let begun = played(Schedule::default(), &[], s(3600), Ending::Succeeded);
     assert_eq!(begun[..2], [(s(0), Work::Deploy), (s(0), Work::Compare)]);
     let compared = begun.iter().filter(|(_, work)| *work == Work::Compare).count();
@@ -114,7 +114,7 @@ fn the_tree_is_compared_after_the_first_look_and_at_every_rescan() {
 }
 
 #[test]
-fn looks_that_never_cease_leave_room_for_a_comparison() {
+fn continuous_fetches_do_not_starve_drift_detection() {
     let mut daemon = leader(Schedule::default());
     let works = (0..30).map(|turn| {
         daemon.handle_event(Event::Hook, s(turn * 5));
@@ -128,7 +128,7 @@ fn looks_that_never_cease_leave_room_for_a_comparison() {
 }
 
 #[test]
-fn what_others_write_is_looked_at_soon_and_not_all_the_time() {
+fn external_writes_trigger_a_prompt_but_rate_limited_check() {
     let mut daemon = leader(Schedule::default());
     does(&mut daemon, &[Work::Deploy, Work::Compare], s(0));
     let at = |milliseconds| Duration::from_millis(milliseconds);
@@ -143,7 +143,7 @@ fn what_others_write_is_looked_at_soon_and_not_all_the_time() {
 }
 
 #[test]
-fn hosts_that_report_end_a_pause_and_nothing_else() {
+fn host_report_triggers_a_retry_only_when_the_sync_is_blocked() {
     let mut daemon = leader(Schedule::default());
     does(&mut daemon, &[Work::Deploy, Work::Compare], s(1));
     daemon.handle_event(Event::HostsReported, s(2));
@@ -157,7 +157,7 @@ fn hosts_that_report_end_a_pause_and_nothing_else() {
 }
 
 #[test]
-fn a_daemon_without_success_says_so_until_it_has_one() {
+fn daemon_is_reported_as_stalled_until_an_attempt_does_not_fail() {
     let mut daemon = leader(Schedule::default());
     daemon.ended(Work::Deploy, Ending::Failed, s(601));
     assert!(daemon.is_stalled(s(601)));
@@ -166,7 +166,7 @@ fn a_daemon_without_success_says_so_until_it_has_one() {
 }
 
 #[test]
-fn without_a_session_nothing_is_done_but_to_open_one() {
+fn disconnected_daemon_only_retries_connecting() {
     let mut daemon = leader(Schedule::default());
     does(&mut daemon, &[Work::Deploy, Work::Compare], s(0));
     daemon.handle_event(Event::Disconnected, s(100));
@@ -187,7 +187,7 @@ fn without_a_session_nothing_is_done_but_to_open_one() {
 }
 
 #[test]
-fn a_standby_plans_and_passes_hooks_on_until_it_leads() {
+fn standby_plans_and_forwards_webhooks_until_it_is_elected() {
     let healing = Schedule {
         drift: Drift::Heal,
         ..Schedule::default()
@@ -207,7 +207,7 @@ fn a_standby_plans_and_passes_hooks_on_until_it_leads() {
 }
 
 #[test]
-fn what_is_held_waits_and_is_due_at_the_end() {
+fn paused_sync_and_heal_run_when_their_holds_end() {
     let healing = Schedule {
         drift: Drift::Heal,
         ..Schedule::default()
@@ -229,7 +229,7 @@ fn what_is_held_waits_and_is_due_at_the_end() {
 }
 
 #[test]
-fn nothing_is_healed_while_git_is_silent() {
+fn self_healing_is_suspended_while_git_is_unreachable() {
     let healing = Schedule {
         drift: Drift::Heal,
         syncing: Syncing::Manual,
@@ -246,7 +246,7 @@ fn nothing_is_healed_while_git_is_silent() {
 }
 
 #[test]
-fn an_aborted_look_and_a_commit_that_is_wrong_wait_for_the_next_poll() {
+fn aborted_or_rejected_sync_waits_for_the_next_poll() {
     for ending in [Ending::Aborted, Ending::Rejected] {
         let looks = looks(&played(Schedule::default(), &[], s(600), ending));
         assert!(
@@ -257,7 +257,7 @@ fn an_aborted_look_and_a_commit_that_is_wrong_wait_for_the_next_poll() {
 }
 
 #[test]
-fn hosts_that_a_person_holds_are_not_released_by_a_daemon() {
+fn daemon_does_not_deploy_while_an_operator_holds_the_hosts() {
     let healing = Schedule {
         drift: Drift::Heal,
         ..Schedule::default()
@@ -277,7 +277,7 @@ fn hosts_that_a_person_holds_are_not_released_by_a_daemon() {
 }
 
 #[test]
-fn what_happens_while_work_runs_is_due_after_it() {
+fn events_during_a_task_are_handled_after_it_ends() {
     let mut daemon = leader(Schedule::default());
     daemon.handle_event(Event::Elected(Role::Standby), s(0));
     assert_eq!(daemon.next(s(0)), ReconcilerStep::Begin(Work::Plan));

@@ -85,7 +85,7 @@ fn snapshot() -> Snapshot {
 }
 
 #[test]
-fn a_snapshot_holds_what_a_plan_needs_and_no_secret() {
+fn snapshot_contains_plan_inputs_and_no_secrets() {
     let text = snapshot().to_text();
     assert!(!text.contains(CANARY), "{text}");
     assert!(text.is_ascii());
@@ -113,7 +113,7 @@ fn a_snapshot_holds_what_a_plan_needs_and_no_secret() {
 }
 
 #[test]
-fn what_was_written_is_read() {
+fn snapshot_round_trips() {
     let text = snapshot().to_text();
     let read = Snapshot::parse(text.as_bytes()).unwrap();
     assert_eq!(read.to_text(), text);
@@ -145,7 +145,7 @@ fn what_was_written_is_read() {
 }
 
 #[test]
-fn files_that_are_none_are_refused_at_the_place_that_is_wrong() {
+fn invalid_files_are_rejected_with_their_position() {
     let text = snapshot().to_text();
     let said = |old: &str, new: &str| {
         let wrong = text.replacen(old, new, 1);
@@ -189,7 +189,7 @@ fn files_that_are_none_are_refused_at_the_place_that_is_wrong() {
 }
 
 #[test]
-fn what_is_asked_for_is_observed_and_nothing_else() {
+fn observing_a_snapshot_returns_only_the_requested_subtrees() {
     let snapshot = snapshot();
     let path = |path: &str| ZnodePath::parse(path).unwrap();
     let paths = |paths: &[&str]| {
@@ -228,7 +228,7 @@ fn desired(data: &str) -> DesiredTree {
 }
 
 #[test]
-fn plans_over_a_snapshot_change_what_live_plans_change() {
+fn plan_against_a_snapshot_matches_the_live_plan() {
     let snapshot = snapshot();
     let read = Snapshot::parse(snapshot.to_text().as_bytes()).unwrap();
     let observed = read.observe(&[ZnodePath::parse("/crm").unwrap()], &[]).unwrap();

@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_a_known_limit_refuses_and_only_all_nodes_together_accept() {
+    fn large_file_is_refused_by_a_known_limit_and_warns_unless_all_nodes_allow_it() {
         let file = LargeFile {
             path: ZnodePath::fixed("/configs/shop/a.txt"),
             needed_before: 100,

@@ -60,7 +60,7 @@ fn judge(replicas: &[Replica], response: &Response, cause: Option<&str>, was_bro
 }
 
 #[test]
-fn a_refusal_has_the_status_of_a_success() {
+fn refused_reload_is_detected_despite_http_status_200() {
     let (replicas, refused) = ([replica(CORE, NODE, "active")], recorded!(200, "refused"));
     assert!(refused.body().is_ok());
     assert_snapshot!(judge(&replicas, &recorded!(200, "reloaded"), None, false), @"Some(Done) []");
@@ -70,7 +70,7 @@ fn a_refusal_has_the_status_of_a_success() {
 }
 
 #[test]
-fn missing_evidence_is_no_verdict() {
+fn inconclusive_responses_yield_no_verdict() {
     let active = [replica(CORE, NODE, "active")];
     let nothing = recorded!(200, "no-active-replica");
     let cases = [
@@ -94,13 +94,13 @@ fn missing_evidence_is_no_verdict() {
 }
 
 #[test]
-fn a_replica_on_a_node_that_is_not_live_is_skipped_and_named() {
+fn replica_on_a_dead_node_is_skipped_with_a_warning() {
     let replicas = [replica(CORE, NODE, "active"), replica("shop_2", "gone", "active")];
     assert_snapshot!(judge(&replicas, &recorded!(200, "reloaded"), None, false), @r#"Some(Done) ["the reload of shop skipped shop_2 on gone, whose node is not live"]"#);
 }
 
 #[test]
-fn an_asynchronous_request_ends_as_a_synchronous_one_does() {
+fn async_reload_yields_the_same_result_as_a_synchronous_reload() {
     let ended = |response: Response| match response.request() {
         Ok(Request::Ended(ended)) => ended,
         other => panic!("{other:?}"),
@@ -120,7 +120,7 @@ fn an_asynchronous_request_ends_as_a_synchronous_one_does() {
 }
 
 #[test]
-fn the_root_cause_is_one_line_that_names_the_place() {
+fn root_cause_is_extracted_as_one_line_with_its_location() {
     assert_eq!(recorded!(200, "status").failed_cores(), Ok(BTreeMap::new()));
     assert_snapshot!(recorded!(200, "status-refused").failed_cores().unwrap()[CORE], @"Error loading class 'solr.SerchHandler'");
     assert_snapshot!(recorded!(500, "core-class").root_cause().unwrap(), @"Error loading class 'solr.SerchHandler'");
@@ -137,7 +137,7 @@ fn results(succeeded: &[&str], failed: &[&str]) -> Response {
 }
 
 #[test]
-fn a_result_is_keyed_by_node_or_by_node_and_replica() {
+fn reload_results_are_matched_by_node_or_replica_key() {
     let replicas = [replica("a", "n1", "active"), replica("b", "n1", "active")];
     let judged =
         |succeeded: &[&str], failed: &[&str]| judge(&replicas, &results(succeeded, failed), None, false);

@@ -155,7 +155,7 @@ mod tests {
     }
 
     #[test]
-    fn a_frame_shows_its_number_and_its_operation() {
+    fn frame_exposes_its_xid_and_opcode() {
         let ping = request(&Request::Ping);
         assert_eq!((ping.xid(), ping.opcode()), (Some(7), PING));
         let first = Frame {
@@ -166,7 +166,7 @@ mod tests {
     }
 
     #[test]
-    fn a_transaction_that_was_read_is_encoded_the_same() {
+    fn transaction_frame_round_trips() {
         let frame = request(&Request::Multi(writes()));
         let read = frame.transaction().expect("a transaction");
         assert_eq!(read, writes());
@@ -174,7 +174,7 @@ mod tests {
     }
 
     #[test]
-    fn a_cut_frame_is_no_transaction() {
+    fn truncated_frame_does_not_parse_as_a_transaction() {
         let bytes = encode_request(7, &Request::Multi(writes()));
         for length in LENGTH_BYTES..bytes.len() {
             assert_eq!(frame(&bytes[..length]).transaction(), None, "{length} bytes");
@@ -182,7 +182,7 @@ mod tests {
     }
 
     #[test]
-    fn checks_alone_write_nothing_and_what_cannot_be_read_may() {
+    fn unparsable_transactions_count_as_writes_but_checks_do_not() {
         assert!(!request(&Request::Ping).is_writing());
         assert!(!request(&Request::Multi(checks())).is_writing());
         assert!(request(&Request::Multi(writes())).is_writing());

@@ -22,7 +22,7 @@ fn is_alive(process: &str) -> bool {
 }
 
 #[test]
-fn a_dropped_server_is_gone() {
+fn dropping_a_server_kills_its_process() {
     let server = start(1);
     let process = server.members[0].process_id().to_string();
     assert!(is_alive(&process));
@@ -31,7 +31,7 @@ fn a_dropped_server_is_gone() {
 }
 
 #[test]
-fn a_killed_server_comes_back_with_what_it_had() {
+fn killed_server_restarts_with_its_data() {
     let mut server = start(1);
     let connect = server.chroot("test");
     assert_eq!(connect, format!("{}/test", server.members[0].address()));
@@ -51,7 +51,7 @@ fn a_killed_server_comes_back_with_what_it_had() {
 }
 
 #[test]
-fn a_paused_server_says_nothing_until_it_runs_on() {
+fn paused_server_does_not_respond_until_resumed() {
     let server = start(1);
     let member = &server.members[0];
     assert_eq!(member.role().as_deref(), Some("standalone"));
@@ -62,7 +62,7 @@ fn a_paused_server_says_nothing_until_it_runs_on() {
 }
 
 #[test]
-fn an_ensemble_elects_another_leader() {
+fn ensemble_elects_a_new_leader_after_the_leader_is_killed() {
     let mut ensemble = start(3);
     let connect = ensemble.chroot("test");
     let first = ensemble.leader().expect("a leader");
@@ -127,7 +127,7 @@ impl Restored {
 }
 
 #[test]
-fn a_server_that_was_restored_refuses_clients_that_have_seen_more() {
+fn restored_server_refuses_clients_with_a_newer_zxid() {
     let restored = Restored::start(1);
     restored
         .greets(restored.seen)
@@ -137,7 +137,7 @@ fn a_server_that_was_restored_refuses_clients_that_have_seen_more() {
 }
 
 #[test]
-fn an_ensemble_that_was_restored_takes_old_sessions_back() {
+fn restored_ensemble_accepts_existing_sessions() {
     let restored = Restored::start(3);
     let greeting = restored
         .greets(restored.seen)

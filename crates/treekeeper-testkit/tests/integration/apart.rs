@@ -32,7 +32,7 @@ const APART: &[(&str, &[&str])] = &[
 ];
 
 #[test]
-fn crates_for_tests_are_apart() {
+fn crates_have_no_forbidden_dependencies() {
     let mut faults = Vec::new();
     for (krate, forbidden) in APART {
         let file = Path::new(env!("CARGO_MANIFEST_DIR"))
@@ -65,7 +65,7 @@ fn dependencies(manifest: &str) -> BTreeSet<&str> {
 }
 
 #[test]
-fn only_the_dependencies_of_a_release_count() {
+fn manifest_parser_ignores_dev_dependencies() {
     let manifest = "[lints]\nworkspace = true\n[dependencies]\na.workspace = true\nb = \"1\"\n\n\
                     [dev-dependencies]\nc = \"1\"\n";
     assert_eq!(dependencies(manifest), BTreeSet::from(["a", "b"]));

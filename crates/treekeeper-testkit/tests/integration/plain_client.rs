@@ -23,7 +23,7 @@ fn code<T: std::fmt::Debug>(answer: Answer<T>) -> i32 {
 }
 
 #[test]
-fn what_is_written_is_read_below_the_chroot() {
+fn writes_and_reads_are_relative_to_the_chroot() {
     let chroot = Server::shared().chroot();
     let mut client = connect(&chroot);
     let path = client.create("/a", b"one", Kind::Persistent);
@@ -46,7 +46,7 @@ fn what_is_written_is_read_below_the_chroot() {
 }
 
 #[test]
-fn what_is_absent_is_none_and_what_is_refused_has_its_code() {
+fn missing_znode_returns_none_and_rejected_writes_return_error_codes() {
     let mut client = connect(&Server::shared().chroot());
     assert!(client.get("/a").expect("an answer").is_none());
     assert!(client.children("/a").expect("an answer").is_empty());
@@ -61,7 +61,7 @@ fn what_is_absent_is_none_and_what_is_refused_has_its_code() {
 }
 
 #[test]
-fn many_nodes_are_created_together_or_not_at_all() {
+fn create_all_is_atomic() {
     let mut client = connect(&Server::shared().chroot());
     let nodes = |paths: &[&str]| -> Vec<(String, Vec<u8>)> {
         let node = |path: &&str| ((*path).to_owned(), path.as_bytes().to_vec());
@@ -75,7 +75,7 @@ fn many_nodes_are_created_together_or_not_at_all() {
 }
 
 #[test]
-fn an_ephemeral_node_ends_with_its_session() {
+fn ephemeral_znode_is_deleted_when_its_session_closes() {
     let connect_string = Server::shared().chroot();
     let (mut owner, mut other) = (connect(&connect_string), connect(&connect_string));
     owner.create("/e", b"", Kind::Ephemeral).expect("it is new");
@@ -86,7 +86,7 @@ fn an_ephemeral_node_ends_with_its_session() {
 }
 
 #[test]
-fn the_first_server_that_takes_a_session_is_taken() {
+fn client_connects_to_the_first_reachable_server() {
     let chroot = Server::shared().chroot();
     let mut client = connect(&format!("127.0.0.1:1,{chroot}"));
     client.create("/a", b"", Kind::Persistent).expect("it is new");

@@ -81,7 +81,7 @@ fn play(fate: Fate) -> String {
 }
 
 #[test]
-fn every_fate_is_what_it_says() {
+fn each_injected_fault_has_the_expected_effect_on_client_and_server() {
     let fates = [
         Fate::Before,
         Fate::BeforeAndDark,
@@ -109,7 +109,7 @@ fn every_fate_is_what_it_says() {
 
 /// Only the socket shows the difference: the client treats a reset like a close.
 #[test]
-fn a_reset_is_seen_as_one() {
+fn reset_faults_cause_a_connection_reset_instead_of_a_close() {
     for (fate, is_reset, is_applied) in [
         (Fate::Before, false, false),
         (Fate::BeforeReset, true, false),
@@ -134,7 +134,7 @@ fn a_reset_is_seen_as_one() {
 }
 
 #[test]
-fn a_stalled_frame_goes_through_later() {
+fn stalled_frame_is_delivered_after_a_delay() {
     let server = server();
     let script = Script {
         fates: BTreeMap::from([(0, Fate::Stall)]),
@@ -149,7 +149,7 @@ fn a_stalled_frame_goes_through_later() {
 }
 
 #[test]
-fn a_held_frame_waits_for_the_test() {
+fn held_frame_is_delivered_only_when_the_test_releases_it() {
     let server = server();
     let proxy = Proxy::start(&server.connect_string());
     proxy.hold(1);
@@ -164,7 +164,7 @@ fn a_held_frame_waits_for_the_test() {
 }
 
 #[test]
-fn no_connection_comes_through_the_dark() {
+fn new_connections_fail_during_a_simulated_outage() {
     let server = server();
     let proxy = Proxy::start(&server.connect_string());
     let connect = proxy.connect(&server.connect_string());
@@ -179,7 +179,7 @@ fn no_connection_comes_through_the_dark() {
 }
 
 #[test]
-fn what_is_counted_is_what_was_asked_for() {
+fn proxy_counts_writes_or_all_frames_as_configured() {
     let server = server();
     for (counted, expected) in [(Counted::Writes, 1), (Counted::Frames, 5)] {
         let script = Script {
@@ -205,7 +205,7 @@ fn what_is_counted_is_what_was_asked_for() {
 }
 
 #[test]
-fn a_hook_is_done_at_every_fault_before_it() {
+fn hook_runs_before_every_injected_fault() {
     let server = server();
     let count = Arc::new(AtomicUsize::new(0));
     let counting = count.clone();
@@ -228,7 +228,7 @@ fn a_hook_is_done_at_every_fault_before_it() {
 }
 
 #[test]
-fn a_dropped_proxy_cuts_its_connections() {
+fn dropping_the_proxy_closes_its_connections() {
     let server = server();
     let proxy = Proxy::start(&server.connect_string());
     let mut client = client(&proxy.connect(&server.connect_string()));
@@ -237,7 +237,7 @@ fn a_dropped_proxy_cuts_its_connections() {
 }
 
 #[test]
-fn a_relay_takes_the_first_server_that_is_there_and_what_it_is_given_instead() {
+fn relay_uses_the_first_reachable_server_and_forwards_rewritten_frames() {
     let server = server();
     let servers = format!("127.0.0.1:1,{}/chroot", server.connect_string());
     let relay = Relay::start(&servers, |pair| {

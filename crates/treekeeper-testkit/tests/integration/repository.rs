@@ -3,7 +3,7 @@
 use treekeeper_testkit::repository::Repository;
 
 #[test]
-fn a_repository_holds_exactly_the_files_of_its_commit() {
+fn commit_contains_exactly_the_given_files() {
     let repository = Repository::new();
     let first = repository.commit(&[("a.zk", "/a\n"), ("sub/b.zk", "/b\n")]);
     let second = repository.commit(&[("c.zk", "/c\n")]);
@@ -18,7 +18,7 @@ fn a_repository_holds_exactly_the_files_of_its_commit() {
 }
 
 #[test]
-fn nothing_of_the_machine_is_in_a_commit() {
+fn commits_use_a_fixed_author_and_date() {
     let repository = Repository::new();
     let commit = repository.commit(&[("a.zk", "/a\n")]);
     let said = repository.git(&["show", "--no-patch", "--format=%an %ae %aI %cn %ce %cI", &commit]);
@@ -29,7 +29,7 @@ fn nothing_of_the_machine_is_in_a_commit() {
 }
 
 #[test]
-fn a_git_before_the_real_one_runs_first() {
+fn git_wrapper_script_runs_before_the_real_git() {
     let repository = Repository::new();
     let path = repository.path_with_git("echo first");
     let output = std::process::Command::new("git")

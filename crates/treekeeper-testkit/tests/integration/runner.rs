@@ -10,7 +10,7 @@ fn shell() -> Runner {
 }
 
 #[test]
-fn nothing_of_the_callers_environment_but_the_path_reaches_it() {
+fn child_process_inherits_only_the_path_variable() {
     let runner = Runner::new("/usr/bin/env").with_environment("MORE", "1");
     let mut lines: Vec<String> = runner.stdout(&[]).lines().map(str::to_owned).collect();
     lines.sort();
@@ -28,7 +28,7 @@ fn nothing_of_the_callers_environment_but_the_path_reaches_it() {
 }
 
 #[test]
-fn a_run_leaves_its_exit_code_and_both_streams() {
+fn runner_captures_exit_code_stdout_and_stderr() {
     let output = shell().run(&["echo data; echo 'INFO one\ntalk\nERROR two' >&2; exit 3"]);
     let output = output.expect(3);
     assert_eq!(output.stdout, "data\n");
@@ -36,7 +36,7 @@ fn a_run_leaves_its_exit_code_and_both_streams() {
 }
 
 #[test]
-fn a_run_has_ended_though_a_child_of_it_has_not() {
+fn runner_does_not_wait_for_background_child_processes() {
     let child = shell().stdout(&["sleep 600 & echo $!"]);
     let killed = treekeeper_testkit::runner::kill().arg(child.trim()).status();
     assert!(
@@ -46,7 +46,7 @@ fn a_run_has_ended_though_a_child_of_it_has_not() {
 }
 
 #[test]
-fn a_file_is_written_where_the_run_looks() {
+fn file_is_written_to_the_working_directory_of_the_process() {
     let runner = shell();
     let file = runner.file("a.txt", "text");
     assert_eq!(file.parent(), Some(runner.home()));
@@ -54,7 +54,7 @@ fn a_file_is_written_where_the_run_looks() {
 }
 
 #[test]
-fn a_killed_run_ends_by_a_signal_and_is_killed_once() {
+fn killed_process_exits_by_signal_and_cannot_be_signaled_again() {
     let mut running = shell().start(&["echo begun; exec sleep 600"]);
     assert!(running.is_running());
     assert!(running.process().kill());
@@ -66,7 +66,7 @@ fn a_killed_run_ends_by_a_signal_and_is_killed_once() {
 /// The state of a process is the third field of its `stat`: T when it is stopped.
 #[cfg(target_os = "linux")]
 #[test]
-fn a_stopped_run_runs_on_later() {
+fn stopped_process_resumes_on_sigcont() {
     let runner = shell();
     let running = runner.start(&["echo $$ > id; while [ ! -e end ]; do sleep 0.01; done; echo done"]);
     let id = || std::fs::read_to_string(runner.home().join("id")).unwrap_or_default();
@@ -81,7 +81,7 @@ fn a_stopped_run_runs_on_later() {
 }
 
 #[test]
-fn a_dropped_run_is_gone() {
+fn dropping_a_running_process_kills_it() {
     let runner = shell();
     let running = runner.start(&["exec sleep 600"]);
     let process = running.process().clone();

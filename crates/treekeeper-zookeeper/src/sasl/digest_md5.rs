@@ -152,7 +152,7 @@ mod tests {
     }
 
     #[test]
-    fn both_sides_prove_that_they_know_the_password() {
+    fn client_and_server_authenticate_each_other() {
         let (mut login, response) = challenged("gr\u{fc}n");
         assert!(
             response.contains("nonce=\"a,b=\",")

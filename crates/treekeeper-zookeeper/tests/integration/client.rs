@@ -63,7 +63,7 @@ async fn requests_work_below_a_chroot() {
 }
 
 #[tokio::test]
-async fn the_session_and_its_watches_outlast_a_cut() {
+async fn session_and_watches_survive_a_connection_loss() {
     let (server, _, client) = start(Dialect::ZooKeeper).await;
     let (sender, events) = mpsc::channel();
     let listener = move |event| sender.send(event).unwrap();
@@ -85,7 +85,7 @@ async fn the_session_and_its_watches_outlast_a_cut() {
 }
 
 #[tokio::test]
-async fn a_transaction_for_one_connection_is_not_sent_on_the_next() {
+async fn connection_bound_transaction_is_not_sent_after_a_reconnect() {
     let (server, _, client) = start(Dialect::ZooKeeper).await;
     let create_on = |connection| {
         let mut writer = MultiWrite::new(&client);
@@ -102,7 +102,7 @@ async fn a_transaction_for_one_connection_is_not_sent_on_the_next() {
 }
 
 #[tokio::test]
-async fn a_session_is_resumed_until_it_is_closed() {
+async fn session_can_be_resumed_until_it_is_closed() {
     let (server, options, client) = start(Dialect::ZooKeeper).await;
     let resume = |password: Vec<u8>| {
         let mut key = client.key().clone();
@@ -140,7 +140,7 @@ async fn a_session_is_resumed_until_it_is_closed() {
 }
 
 #[tokio::test]
-async fn keeper_is_sent_nothing_that_would_end_the_session_and_a_cut_ends_it() {
+async fn keeper_gets_no_unsupported_requests_and_a_disconnect_expires_the_session() {
     for dialect in [Dialect::Keeper, Dialect::OldKeeper] {
         let (server, _, client) = start(dialect).await;
         let unimplemented = Error::Server(ErrorCode::Unimplemented);
@@ -164,7 +164,7 @@ async fn keeper_is_sent_nothing_that_would_end_the_session_and_a_cut_ends_it() {
 }
 
 #[tokio::test]
-async fn silent_servers_do_not_use_up_the_timeout() {
+async fn unresponsive_servers_do_not_exhaust_the_connect_timeout() {
     let (_server, mut options, _) = start(Dialect::ZooKeeper).await;
     let silent = [(); 8].map(|()| TcpListener::bind("127.0.0.1:0").unwrap());
     options.servers.extend(

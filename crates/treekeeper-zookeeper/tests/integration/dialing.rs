@@ -26,7 +26,7 @@ fn answering(answer: impl Fn() -> Vec<u8> + Send + 'static) -> String {
 }
 
 #[tokio::test]
-async fn a_keeper_without_a_leader_is_passed_over() {
+async fn keeper_without_a_leader_is_skipped() {
     let leaderless = answering(|| {
         let head = [36_i32, 42, 10_000].map(i32::to_be_bytes).concat();
         [&head[..], &[0; 8], &16_i32.to_be_bytes(), &[0; 16]].concat()
@@ -45,7 +45,7 @@ async fn a_keeper_without_a_leader_is_passed_over() {
 }
 
 #[tokio::test]
-async fn one_handshake_at_a_time_resumes_a_session() {
+async fn session_resume_never_runs_concurrent_handshakes() {
     let server = memkeeper_as(Dialect::ZooKeeper);
     let mut options = Options::new(&server.connect_string());
     let client = Client::connect(options.clone()).await.unwrap();

@@ -219,7 +219,7 @@ fn check_the_end(world: &mut World, caller: &mut Caller) {
 }
 
 #[test]
-fn the_guarantees_hold_wherever_the_connection_is_lost() {
+fn session_guarantees_hold_after_a_connection_loss_at_any_frame() {
     let seeds = std::env::var("TREEKEEPER_SEEDS").map_or(SEEDS, |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
         let frames = play(seed, Vec::new());

@@ -80,7 +80,7 @@ fn log_in(session: &mut Session<u8>, second: SaslStep, last_body: &[u8]) {
 const NULL: &[u8] = &[0xff; 4];
 
 #[test]
-fn a_login_that_fails_silently_ends_the_session_also_after_a_reconnect() {
+fn silent_sasl_failure_after_a_reconnect_ends_the_session() {
     let mut session = greeted(&with_sasl(), &GREETING);
     log_in(&mut session, SaslStep::Respond(vec![1]), b"\0\0\0\x01p");
     session.respond(Ok(SaslStep::Done), NOW);
@@ -106,14 +106,14 @@ fn a_login_that_fails_silently_ends_the_session_also_after_a_reconnect() {
 }
 
 #[test]
-fn a_last_response_needs_no_challenge() {
+fn final_sasl_response_completes_the_login_without_a_challenge() {
     let mut session = greeted(&with_sasl(), &GREETING);
     log_in(&mut session, SaslStep::Finish(vec![1]), NULL);
     assert_eq!(outputs(&mut session), [Output::State(State::Connected)]);
 }
 
 #[test]
-fn a_mechanism_that_is_unavailable_costs_only_the_connection() {
+fn unavailable_sasl_mechanism_drops_the_connection_but_keeps_the_session() {
     let mut session = greeted(&with_sasl(), &GREETING);
     session.respond(Err(SaslError::Unavailable(String::new())), NOW);
     assert!(!session.has_connection() && !session.has_ended());
@@ -123,7 +123,7 @@ fn a_mechanism_that_is_unavailable_costs_only_the_connection() {
 }
 
 #[test]
-fn a_session_that_cannot_log_in_for_its_whole_timeout_is_closed() {
+fn session_is_closed_when_login_fails_for_the_whole_timeout() {
     let mut session = greeted(&with_sasl(), &GREETING);
     session.respond(Err(SaslError::Unavailable(String::new())), NOW);
     let later = NOW + session.timeout();
@@ -134,7 +134,7 @@ fn a_session_that_cannot_log_in_for_its_whole_timeout_is_closed() {
 }
 
 #[test]
-fn silence_brings_a_ping_then_a_reconnect_then_expiry() {
+fn unresponsive_server_triggers_ping_then_reconnect_then_expiry() {
     let mut session = connected();
     let mut next = || {
         let deadline = session.deadline().unwrap();
@@ -151,7 +151,7 @@ fn silence_brings_a_ping_then_a_reconnect_then_expiry() {
 }
 
 #[test]
-fn an_old_server_is_sent_nothing_new_after_its_first_refusal() {
+fn newer_operations_are_not_sent_after_an_unimplemented_error() {
     let mut session = connected();
     let watch = |id| Call::add_watch(WatchId(id), "/a".to_owned(), AddWatchMode::Persistent);
     let unimplemented = || Err(Error::Server(ErrorCode::Unimplemented));
@@ -176,7 +176,7 @@ fn an_old_server_is_sent_nothing_new_after_its_first_refusal() {
 }
 
 #[test]
-fn every_error_code_has_a_type_and_no_unknown_one_is_definite() {
+fn error_codes_map_to_typed_errors_and_unknown_codes_are_indefinite() {
     for code in (-130..0).chain([1, i32::MIN]) {
         let mut session = connected();
         session.submit(read(), 1, NOW);
@@ -199,7 +199,7 @@ fn every_error_code_has_a_type_and_no_unknown_one_is_definite() {
 }
 
 #[test]
-fn a_reply_is_refused_by_its_announced_length() {
+fn oversized_reply_is_rejected_by_its_length_prefix() {
     let mut session = connected();
     session.submit(read(), 1, NOW);
     session.receive(&i32::MAX.to_be_bytes(), NOW);
@@ -211,7 +211,7 @@ fn a_reply_is_refused_by_its_announced_length() {
 }
 
 #[test]
-fn a_request_that_was_given_up_is_never_sent() {
+fn abandoned_request_is_never_sent() {
     let mut session = connected();
     session.disconnected();
     session.submit(read(), 1, NOW);
@@ -222,7 +222,7 @@ fn a_request_that_was_given_up_is_never_sent() {
 }
 
 #[test]
-fn many_watches_are_restored_in_requests_that_a_server_takes() {
+fn many_watches_are_restored_in_size_limited_requests() {
     let mut session = connected();
     for number in 0..3_000 {
         let path = format!("/{number:0500}");

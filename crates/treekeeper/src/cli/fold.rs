@@ -129,7 +129,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_lines_are_folded_at_blanks_and_colours_take_no_room() {
+    fn long_lines_wrap_at_spaces_and_color_codes_have_no_width() {
         assert_eq!(fold("one two", 7, 4), ["one two"]);
         assert_eq!(fold("\u{1b}[1mone\u{1b}[0m two", 7, 4).len(), 1);
         assert_eq!(fold("one two three", 9, 4), ["one two", "    three"]);
@@ -138,7 +138,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_continue_below_their_text() {
+    fn continuation_lines_are_indented() {
         assert_eq!(
             fold_lines("deployed  one two three\nshort\n", 16),
             "deployed  one\n          two\n          three\nshort\n"
@@ -147,7 +147,7 @@ mod tests {
     }
 
     #[test]
-    fn only_sentences_of_a_plan_are_folded() {
+    fn plan_output_wraps_only_prose_lines() {
         let mut text = String::new();
         let mut out = FoldedSentences::new(&mut text, 12);
         fmt::Write::write_str(&mut out, "~ /a/long/path x\n\u{1b}[31m! /a is pro").unwrap();
@@ -159,7 +159,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_is_never_folded() {
+    fn quoted_command_is_never_wrapped() {
         assert_eq!(
             fold("hint: run `treekeeper sync --force`, or wait", 20, 2),
             ["hint: run", "  `treekeeper sync --force`,", "  or wait"]

@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn every_everyday_flag_exists() {
+    fn all_flags_listed_as_common_exist() {
         let program = Arguments::command();
         for (name, flags) in EVERYDAY_FLAGS {
             // A build without the daemon has no `serve`.
@@ -224,7 +224,7 @@ mod tests {
     }
 
     #[test]
-    fn every_command_is_in_one_group_on_a_short_line() {
+    fn every_command_has_one_help_group_and_a_short_description() {
         let program = Arguments::command();
         for command in program.get_subcommands() {
             let names = GROUPS.iter().flat_map(|(_, names)| names.split(' '));

@@ -43,7 +43,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_first_variable_that_says_something_counts() {
+    fn first_nonempty_locale_variable_takes_precedence() {
         let locale = |pairs: &[(&str, &str)]| {
             is_utf8(|name| {
                 let found = pairs.iter().find(|(known, _)| *known == name);
@@ -58,7 +58,7 @@ mod tests {
     }
 
     #[test]
-    fn signs_have_a_likeness_and_letters_a_number() {
+    fn ascii_fallback_transliterates_symbols_and_escapes_letters() {
         assert_eq!(
             in_ascii("\u{2022}\u{2022}\u{2022} a\u{2026} \u{2192} caf\u{e9}"),
             "*** a... -> caf\\u{e9}"

@@ -89,7 +89,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_line_has_its_time() {
+    fn every_log_line_has_a_timestamp() {
         let render =
             |format: LogFormat, code, message| format.render(Timestamp::UNIX_EPOCH, "ERROR", code, message);
         insta::assert_snapshot!(render(LogFormat::Text, Some(Code::STOPPED), "a\nb\n"), @"

@@ -167,7 +167,7 @@ mod tests {
     }
 
     #[test]
-    fn every_flag_is_printed_as_it_was_typed() {
+    fn override_flags_round_trip_to_their_command_line_form() {
         for ((option, typed), kind) in samples().into_iter().zip(OverrideKind::VARIANTS) {
             assert_eq!(OverrideKind::from(&option), *kind);
             assert_eq!(option.value().as_deref(), typed);
@@ -176,7 +176,7 @@ mod tests {
     }
 
     #[test]
-    fn the_stored_formats_hold_exactly_the_declared_options() {
+    fn stored_overrides_contain_exactly_the_declared_options() {
         let all: Overrides = samples().into_iter().map(|(option, _)| option).collect();
         let commit = Revision::parse(&"a".repeat(40)).unwrap();
         assert_eq!(

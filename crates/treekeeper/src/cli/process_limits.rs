@@ -65,7 +65,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn clocks_are_refused_before_they_can_be_added_to_without_a_notation() {
+    fn clock_near_the_maximum_timestamp_is_rejected() {
         let at = |seconds| UNIX_EPOCH + Duration::from_secs(seconds);
         assert!(check_clock(at(0)).is_ok());
         assert!(check_clock(at(CLOCK_MAX)).is_ok());

@@ -165,7 +165,7 @@ mod tests {
     }
 
     #[test]
-    fn the_line_shows_the_work_how_much_of_it_is_done_and_what_is_left() {
+    fn progress_line_shows_the_task_completed_amount_and_time_remaining() {
         let terminal = Terminal::default();
         let target = ProgressDrawTarget::term_like(Box::new(terminal.clone()));
         let bar = ProgressBar::with_draw_target(None, target);

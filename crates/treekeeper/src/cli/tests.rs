@@ -129,7 +129,7 @@ fn file(name: &str, shape: Shape) -> Value {
 }
 
 #[test]
-fn the_schemas_are_those_of_the_types() {
+fn published_json_schemas_match_the_rust_types() {
     let directory = concat!(env!("CARGO_MANIFEST_DIR"), "/../../docs/schema");
     let shapes = shapes()
         .into_iter()

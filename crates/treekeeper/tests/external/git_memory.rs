@@ -4,7 +4,7 @@ use crate::support::mirror::{options_for, read};
 use crate::support::repository::Repository;
 
 #[test]
-fn what_git_starts_may_reserve_more_memory_than_it_may_use() {
+fn git_memory_limit_allows_large_virtual_reservations() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let text = "test \"$1\" = -G && exit 1\n\

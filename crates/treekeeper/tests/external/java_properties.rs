@@ -131,7 +131,7 @@ fn by_java(line: &str) -> Entries {
 }
 
 #[test]
-fn generated_files_are_read_as_java_reads_them() {
+fn properties_parser_matches_java_on_generated_files() {
     let (mut runner, strategy) = (TestRunner::deterministic(), file());
     let files: Vec<Vec<u8>> = (0..FILES)
         .map(|_| strategy.new_tree(&mut runner).unwrap().current())

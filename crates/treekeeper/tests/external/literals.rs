@@ -19,7 +19,7 @@ const LITERALS: usize = 5_000;
 const DEPTH_MAX: usize = 4;
 
 #[test]
-fn what_cpython_reads_too_means_the_same() {
+fn literal_values_match_cpython() {
     let count = std::env::var("TREEKEEPER_LITERALS").map_or(LITERALS, |text| text.parse().expect("a number"));
     let mut random = Random::new(7);
     let literals: Vec<String> = (0..count).map(|_| literal(&mut random)).collect();

@@ -21,7 +21,7 @@ const MARKER: &str = "printwatches";
 const MARK: &str = "printwatches is on";
 
 #[test]
-fn kazoo_and_its_recipes() {
+fn kazoo_operations_and_recipes_work_unmodified() {
     let output = Command::new(python())
         .arg(concat!(
             env!("CARGO_MANIFEST_DIR"),
@@ -174,7 +174,7 @@ fn fixed(line: &str) -> String {
 }
 
 #[test]
-fn zkcli_nodes() {
+fn zkcli_znode_commands_produce_the_expected_output() {
     insta::assert_snapshot!(cli("\
 create /a one
 create /a
@@ -322,7 +322,7 @@ get /a
 }
 
 #[test]
-fn zkcli_access() {
+fn zkcli_acl_commands_produce_the_expected_output() {
     insta::assert_snapshot!(cli("\
 create /a one
 getAcl /a
@@ -424,7 +424,7 @@ ls /
 }
 
 #[test]
-fn zkcli_watches() {
+fn zkcli_watches_receive_the_expected_events() {
     insta::assert_snapshot!(cli("\
 create /a
 get -w /a

@@ -6,7 +6,7 @@ use std::process::Command;
 use crate::support::documents::hold;
 
 #[test]
-fn the_recording_is_what_the_program_prints() {
+fn documentation_recording_matches_the_program_output() {
     let directory = tempfile::tempdir().unwrap();
     let recorded = directory.path().join("recording.svg");
     let script = concat!(env!("CARGO_MANIFEST_DIR"), "/../../scripts/recording");

@@ -21,7 +21,7 @@ const CONTRADICTED: [(&str, &str); 5] = [
 ];
 
 #[test]
-fn nothing_disappears_from_the_interface_of_a_release() {
+fn interface_is_backward_compatible_with_every_release() {
     let today = interface_of_this_build();
     for release in Release::all() {
         let recorded = release.read("interface.txt");
@@ -75,7 +75,7 @@ fn lost<'a>(recorded: &'a str, today: &str) -> Vec<&'a str> {
 }
 
 #[test]
-fn a_removed_fact_or_a_changed_type_is_seen() {
+fn interface_check_detects_removals_and_type_changes() {
     let recorded =
         "flag sync: --force\njson: .a number\njson: .b present\njson: .c present\njson: .d string\n";
     let today = "flag sync: --new\njson: .a string\njson: .b string\njson: .d string\n";

@@ -8,7 +8,7 @@ use serde_json::Value;
 use crate::support::documents::root;
 
 #[test]
-fn the_bill_of_materials_names_what_is_compiled_in() {
+fn sbom_lists_release_dependencies_and_omits_test_crates() {
     let file = tempfile::NamedTempFile::new().expect("a temporary file");
     let script = root().join("scripts/supply-chain");
     let output = Command::new(script).arg("--sbom").arg(file.path()).output();

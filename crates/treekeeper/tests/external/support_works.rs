@@ -10,7 +10,7 @@ use std::time::Duration;
 use treekeeper_zookeeper::{Client, ConnectError, End, Options};
 
 #[test]
-fn a_tls_server_takes_a_client_that_trusts_its_ca() {
+fn tls_server_accepts_a_client_that_trusts_its_ca() {
     let keys = Keys::make();
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
     OtherClient::with(with_tls(&zookeeper, &keys, ClientCertificate::NotAsked)).create("/over-tls", b"{}");
@@ -18,7 +18,7 @@ fn a_tls_server_takes_a_client_that_trusts_its_ca() {
 }
 
 #[test]
-fn a_sasl_server_knows_its_user() {
+fn sasl_server_authenticates_the_configured_user() {
     let (zookeeper, _jaas) = start_with_sasl("keeper", "secret-word");
     let session = OtherClient::with(with_sasl(&zookeeper.address(), "keeper", "secret-word"));
     let users = wait(session.client().who_am_i()).unwrap();
@@ -31,7 +31,7 @@ fn a_sasl_server_knows_its_user() {
 }
 
 #[test]
-fn a_tls_server_asks_for_a_certificate_when_asked_to() {
+fn mutual_tls_server_rejects_a_client_without_a_certificate() {
     let keys = Keys::make();
     let zookeeper = start_with_tls(&keys, ClientCertificate::Required);
     OtherClient::with(with_tls(&zookeeper, &keys, ClientCertificate::Required));
@@ -54,7 +54,7 @@ fn a_sasl_server_refuses_a_wrong_password() {
 }
 
 #[test]
-fn other_contenders_exclude_each_other() {
+fn lock_fixtures_and_kazoo_are_mutually_exclusive() {
     for style in [Style::Zktools, Style::Kazoo] {
         let connect = Server::shared().chroot();
         let mut one = OtherClientLock::new(style, &connect);

@@ -89,7 +89,7 @@ fn killed_at(multi: usize, fate: Fate) -> (Fixture, [String; 2]) {
 }
 
 #[test]
-fn killed_before_the_marker_nothing_has_happened() {
+fn sync_killed_before_the_marker_changes_nothing() {
     let (fixture, [old, new]) = killed_at(0, Fate::Before);
     assert_eq!(
         (fixture.version(), fixture.phase()),
@@ -103,7 +103,7 @@ fn killed_before_the_marker_nothing_has_happened() {
 }
 
 #[test]
-fn killed_in_the_middle_the_next_plain_sync_repairs() {
+fn sync_killed_between_batches_is_repaired_by_the_next_sync() {
     let moments = [
         (0, Fate::Forward),
         (1, Fate::Before),
@@ -120,7 +120,7 @@ fn killed_in_the_middle_the_next_plain_sync_repairs() {
 }
 
 #[test]
-fn killed_before_the_end_the_next_plain_sync_ends_it() {
+fn sync_killed_before_the_final_transaction_is_completed_by_the_next_sync() {
     let (fixture, [_, new]) = fixture(SHORT);
     let running = held_at(&fixture, 1);
     let end = steps(&fixture) + 1;
@@ -139,7 +139,7 @@ fn killed_before_the_end_the_next_plain_sync_ends_it() {
 }
 
 #[test]
-fn killed_at_random_moments_the_next_plain_sync_repairs() {
+fn sync_killed_at_a_random_moment_is_repaired_by_the_next_sync() {
     // Every run of this test tries other moments; a failure message names them.
     let seed = RandomState::new().hash_one("moments");
     side_by_side(0..6_u64, |round| {
@@ -169,7 +169,7 @@ fn killed_at_random_moments_the_next_plain_sync_repairs() {
 }
 
 #[test]
-fn killed_in_the_middle_a_newer_commit_repairs() {
+fn sync_killed_between_batches_is_repaired_by_a_newer_commit() {
     let (fixture, _) = killed_at(3, Fate::Forward);
     let mut newest = after();
     newest.extend(leaves(3, 10, 3));
@@ -180,7 +180,7 @@ fn killed_in_the_middle_a_newer_commit_repairs() {
 }
 
 #[test]
-fn a_grant_to_delete_is_kept_for_its_commit_only() {
+fn allow_delete_is_remembered_only_for_the_interrupted_commit() {
     let (fixture, _) = killed_at(3, Fate::Forward);
     assert_eq!(fixture.state()["grants"]["allow_delete"], 55);
     // Another commit that deletes the same needs a grant of its own.
@@ -194,7 +194,7 @@ fn a_grant_to_delete_is_kept_for_its_commit_only() {
 }
 
 #[test]
-fn an_all_stop_in_the_middle_stays_until_resume() {
+fn all_stop_between_batches_blocks_syncs_until_resume() {
     let (fixture, [_, new]) = fixture(SMALL);
     let running = held_at(&fixture, 3);
     fixture.set_version("null");
@@ -221,7 +221,7 @@ fn an_all_stop_in_the_middle_stays_until_resume() {
 // not be sent before the server has accepted it.
 
 #[test]
-fn an_operators_stop_before_the_marker_leaves_everything() {
+fn operator_stop_before_the_marker_leaves_the_tree_unchanged() {
     let (fixture, _) = fixture(SMALL);
     let stop = || {
         fixture.direct().run(&["stop", "--reason", "smoke"]).expect(0);
@@ -235,7 +235,7 @@ fn an_operators_stop_before_the_marker_leaves_everything() {
 }
 
 #[test]
-fn an_operators_pause_before_the_marker_is_planned_upon() {
+fn operator_pause_before_the_marker_triggers_a_new_plan() {
     let (fixture, [_, new]) = fixture(SMALL);
     let pause = || {
         fixture.direct().run(&["pause"]).expect(0);
@@ -246,7 +246,7 @@ fn an_operators_pause_before_the_marker_is_planned_upon() {
 }
 
 #[test]
-fn an_operators_stop_in_the_middle_stays_until_resume() {
+fn operator_stop_between_batches_persists_until_resume() {
     let (fixture, [_, new]) = fixture(SMALL);
     let running = held_at(&fixture, 2);
     fixture.direct().run(&["stop", "--reason", "smoke"]).expect(0);
@@ -268,7 +268,7 @@ fn an_operators_stop_in_the_middle_stays_until_resume() {
 }
 
 #[test]
-fn a_other_property_of_hosts_does_not_end_the_batches() {
+fn unrelated_hosts_property_change_does_not_abort_batches() {
     let (fixture, [_, new]) = fixture(SMALL);
     let running = held_at(&fixture, 2);
     fixture.write("/hosts", "{\"version\": false, \"note\": 1}");
@@ -279,7 +279,7 @@ fn a_other_property_of_hosts_does_not_end_the_batches() {
 }
 
 #[test]
-fn a_version_written_by_hand_in_the_middle_ends_the_batches() {
+fn manual_version_change_aborts_the_remaining_batches() {
     let (fixture, [_, new]) = fixture(SMALL);
     let running = held_at(&fixture, 3);
     fixture.set_version("\"by-hand\"");
@@ -298,7 +298,7 @@ fn a_version_written_by_hand_in_the_middle_ends_the_batches() {
 }
 
 #[test]
-fn an_edit_in_the_middle_is_planned_again() {
+fn concurrent_edit_between_batches_triggers_a_new_plan() {
     let (fixture, [_, new]) = fixture(SMALL);
     let running = held_at(&fixture, 2);
     // Sets and deletes come after creates, so these are still to come.
@@ -317,7 +317,7 @@ fn an_edit_in_the_middle_is_planned_again() {
 }
 
 #[test]
-fn an_editor_who_never_stops_leaves_the_marker() {
+fn continuous_conflicts_fail_the_sync_and_leave_the_marker() {
     let (fixture, [_, new]) = fixture(SMALL);
     let mut held = 0;
     fixture.proxy().hold(held);
@@ -395,12 +395,12 @@ fn break_each(fate: impl Fn(usize) -> Fate) {
 }
 
 #[test]
-fn any_lost_reply_is_survived() {
+fn batched_sync_survives_a_lost_reply_at_any_transaction() {
     break_each(|_| Fate::After);
 }
 
 #[test]
-fn any_four_lost_replies_are_survived() {
+fn batched_sync_survives_four_consecutive_lost_replies() {
     // The marker is sent alone; nothing follows it before its reply.
     break_each(|left| match left {
         usize::MAX => Fate::After,
@@ -409,17 +409,17 @@ fn any_four_lost_replies_are_survived() {
 }
 
 #[test]
-fn any_cut_before_the_server_got_it_is_survived() {
+fn batched_sync_survives_a_lost_request_at_any_transaction() {
     break_each(|_| Fate::Before);
 }
 
 #[test]
-fn any_half_frame_is_survived() {
+fn batched_sync_survives_a_truncated_request_at_any_transaction() {
     break_each(|_| Fate::HalfFrame);
 }
 
 #[test]
-fn a_lock_lost_in_the_middle_leaves_the_marker() {
+fn lock_loss_between_batches_leaves_the_marker() {
     let (fixture, [_, new]) = fixture(SMALL);
     let running = held_at(&fixture, 3);
     let candidate = fixture.candidate();
@@ -440,7 +440,7 @@ fn a_lock_lost_in_the_middle_leaves_the_marker() {
 }
 
 #[test]
-fn a_session_that_expires_in_the_middle_leaves_the_marker() {
+fn session_expiry_between_batches_leaves_the_marker() {
     let (fixture, [_, new]) = fixture(SHORT);
     let running = held_at(&fixture, 3);
     let owner = fixture.stat(&fixture.candidate()).ephemeral_owner;
@@ -460,7 +460,7 @@ fn a_session_that_expires_in_the_middle_leaves_the_marker() {
 }
 
 #[test]
-fn an_interrupted_sync_is_the_first_step_of_a_rollback() {
+fn rollback_after_an_interrupted_sync_restores_the_last_complete_commit() {
     let fixture = Fixture::builder().proxy().configuration(SHORT).build();
     fixture.deploy("/big\n");
     let complete = fixture.deploy(&text(&before()));
@@ -473,7 +473,7 @@ fn an_interrupted_sync_is_the_first_step_of_a_rollback() {
 }
 
 #[test]
-fn the_result_covers_the_batches_before_a_reconnect() {
+fn sync_result_includes_batches_applied_before_a_reconnect() {
     let results = [Fate::Forward, Fate::Before, Fate::After].map(|fate| {
         let (fixture, _) = fixture(&format!(
             "{SMALL}[[after_sync]]\npaths = ['/big/**']\nrun = ['sh', '-c', 'cat > ~/paths']"
@@ -493,7 +493,7 @@ fn the_result_covers_the_batches_before_a_reconnect() {
 }
 
 #[test]
-fn an_edit_whose_reply_is_lost_reports_its_change() {
+fn edit_reports_its_change_after_a_lost_reply() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/app\n");
     fixture.proxy().script(0, Fate::After);
@@ -505,7 +505,7 @@ fn an_edit_whose_reply_is_lost_reports_its_change() {
 }
 
 #[test]
-fn twenty_thousand_znodes_commit_behind_a_marker() {
+fn twenty_thousand_znodes_are_applied_in_batches_behind_a_marker() {
     let fixture = Fixture::for_faults();
     let old = fixture.deploy("/big\n");
     let many = leaves(100, 199, 1);

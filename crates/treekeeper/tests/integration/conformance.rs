@@ -47,7 +47,7 @@ impl Stage {
 }
 
 #[test]
-fn imports_leave_the_tree_that_the_original_leaves() {
+fn import_result_matches_the_original_tool() {
     play_all(
         &format!("import on {}", Kind::chosen().name()),
         include_str!("../data/import.json"),
@@ -78,7 +78,7 @@ fn play_import(case: &Value) -> Result<(), String> {
 }
 
 #[test]
-fn exports_print_the_text_that_the_original_prints() {
+fn export_output_matches_the_original_tool() {
     play_all(
         &format!("export on {}", Kind::chosen().name()),
         include_str!("../data/export.json"),
@@ -109,7 +109,7 @@ fn play_export(case: &Value) -> Result<(), String> {
 }
 
 #[test]
-fn links_resolve_as_the_original_resolves_them() {
+fn link_resolution_matches_the_original_tool() {
     play_all(
         &format!("resolve on {}", Kind::chosen().name()),
         include_str!("../data/resolve.json"),

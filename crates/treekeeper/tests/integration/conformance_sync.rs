@@ -39,7 +39,7 @@ const DIFFERENT: &[Different] = &[
 ];
 
 #[test]
-fn syncs_log_and_leave_what_the_original_does() {
+fn sync_logs_and_results_match_the_original_tool() {
     play_all(
         &format!("sync on {}", Kind::chosen().name()),
         include_str!("../data/sync.json"),

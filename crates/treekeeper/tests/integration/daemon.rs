@@ -161,7 +161,7 @@ const RESUME: Action = Action::Resume(ResumeBody {
 
 /// S5: an abort waits for nothing that it aborts.
 #[test]
-fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
+fn stop_and_abort_take_effect_during_a_running_operation() {
     let fixture = Fixture::for_faults();
     let first = fixture.deploy("/a\n  x = 1\n");
     let mut other = OtherClientLock::new(Style::Zktools, fixture.connect());
@@ -208,7 +208,7 @@ fn a_stop_acts_while_an_operation_runs_and_an_abort_ends_it() {
 }
 
 #[test]
-fn one_replica_leads_and_the_next_takes_over() {
+fn standby_takes_over_when_the_leader_exits() {
     let fixture = Fixture::for_faults();
     let first = fixture.commit_tree("/a\n  x = 1\n");
     let mut leader = Replica::start(&fixture, "one", RARELY);
@@ -241,7 +241,7 @@ fn one_replica_leads_and_the_next_takes_over() {
 }
 
 #[test]
-fn a_leader_that_loses_its_candidate_stands_by() {
+fn leader_becomes_standby_when_its_candidate_is_deleted() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/a\n  x = 1\n");
     let one = Replica::start(&fixture, "one", RARELY);
@@ -261,7 +261,7 @@ fn a_leader_that_loses_its_candidate_stands_by() {
 }
 
 #[test]
-fn a_standby_gives_orders_to_the_leader() {
+fn standby_forwards_actions_to_the_leader() {
     let fixture = Fixture::for_faults();
     let first = fixture.deploy("/a\n  x = 1\n");
     let leader = Replica::start(&fixture, "one", MANUAL);
@@ -294,7 +294,7 @@ fn a_standby_gives_orders_to_the_leader() {
 }
 
 #[test]
-fn what_is_paused_waits_and_what_is_ordered_does_not() {
+fn pauses_defer_automatic_work_but_not_requested_actions() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/a\n  x = 1\n/b\n  x = 1\n");
     let replica = Replica::start(&fixture, "one", HEALING);
@@ -336,7 +336,7 @@ fn what_is_paused_waits_and_what_is_ordered_does_not() {
 
 /// S7: who reverts the same change again and again is no less of a nuisance for being several.
 #[test]
-fn the_next_leader_goes_on_counting_heals() {
+fn heal_backoff_survives_a_leader_change() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/a\n  x = 1\n");
     let mut leader = Replica::start(&fixture, "one", HEALING);
@@ -356,7 +356,7 @@ fn the_next_leader_goes_on_counting_heals() {
 }
 
 #[test]
-fn a_service_that_registers_is_read_alone() {
+fn new_ephemeral_znode_is_read_without_a_full_rescan() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/a\n  x = 1\n");
     let proxy = Proxy::start(fixture.connect());
@@ -380,7 +380,7 @@ fn a_service_that_registers_is_read_alone() {
 
 /// S2: what comes while the daemon works is not forgotten.
 #[test]
-fn a_push_that_comes_while_the_daemon_works_is_deployed() {
+fn push_during_a_running_sync_is_deployed() {
     let fixture = Fixture::for_faults();
     fixture.commit_tree("/a\n  x = 1\n");
     fixture.proxy().hold(0);
@@ -401,7 +401,7 @@ fn a_push_that_comes_while_the_daemon_works_is_deployed() {
 
 /// S8: whatever is published names the commit, the version and the transaction of one moment, whoever deploys.
 #[test]
-fn what_is_published_is_of_one_reading() {
+fn published_status_comes_from_a_single_consistent_read() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/a\n  x = 0\n");
     let replica = Replica::start(&fixture, "one", RARELY);
@@ -450,7 +450,7 @@ fn what_is_published_is_of_one_reading() {
 
 /// A leader may die between carrying out an order and forgetting it.
 #[test]
-fn an_order_is_carried_out_once_whoever_dies() {
+fn action_runs_only_once_across_a_leader_crash() {
     let fixture = Fixture::for_faults();
     fixture.deploy("/a\n  x = 1\n");
     let second = fixture.deploy("/a\n  x = 2\n");

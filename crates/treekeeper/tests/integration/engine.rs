@@ -107,7 +107,7 @@ fn events(stream: &mut UpdateStream) -> Vec<String> {
 }
 
 #[test]
-fn one_session_carries_one_operation_after_the_other() {
+fn consecutive_operations_reuse_the_same_session() {
     let engine = Engine::new();
     let mut connection = engine.link();
     let id = connection.session().id();
@@ -150,7 +150,7 @@ fn one_session_carries_one_operation_after_the_other() {
 }
 
 #[test]
-fn what_is_read_while_an_operation_runs_is_one_stream() {
+fn operation_events_arrive_in_order_on_a_single_stream() {
     let engine = Engine::new();
     let commit = engine.fixture.commit_tree("/a\n  x = 1\n");
     let mut connection = engine.link();
@@ -180,7 +180,7 @@ fn what_is_read_while_an_operation_runs_is_one_stream() {
 }
 
 #[test]
-fn a_connection_that_breaks_under_a_commit_leaves_the_link_usable() {
+fn connection_stays_usable_after_a_disconnect_during_commit() {
     let engine = Engine::new();
     engine.fixture.commit_tree("/a\n  x = 1\n");
     let mut connection = engine.link();
@@ -191,7 +191,7 @@ fn a_connection_that_breaks_under_a_commit_leaves_the_link_usable() {
 }
 
 #[test]
-fn who_ends_a_sync_that_waits_for_the_lock_leaves_no_candidate() {
+fn cancelling_a_sync_waiting_for_the_lock_removes_its_candidate() {
     let engine = Engine::new();
     engine.fixture.deploy("/a\n  x = 1\n");
     let commit = engine.fixture.commit_tree("/a\n  x = 2\n");
@@ -217,7 +217,7 @@ fn who_ends_a_sync_that_waits_for_the_lock_leaves_no_candidate() {
 }
 
 #[test]
-fn who_ends_a_sync_between_batches_leaves_a_marked_tree_that_the_next_one_finishes() {
+fn sync_cancelled_between_batches_is_finished_by_the_next_sync() {
     let engine = Engine::new();
     let commit = engine.fixture.commit_tree(&text(&leaves(12, 10, 1)));
     let mut connection = engine.link();
@@ -253,7 +253,7 @@ fn who_ends_a_sync_between_batches_leaves_a_marked_tree_that_the_next_one_finish
 }
 
 #[test]
-fn who_ends_a_sync_before_it_writes_finds_nothing_written_and_no_lock_held() {
+fn sync_cancelled_before_writing_changes_nothing_and_releases_the_lock() {
     let engine = Engine::new();
     let before = engine.fixture.deploy("/a\n  x = 1\n");
     engine.fixture.commit_tree("/a\n  x = 2\n");

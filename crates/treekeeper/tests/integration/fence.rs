@@ -42,7 +42,7 @@ fn expect_after(fixture: &Fixture, commit: &str) {
 }
 
 #[test]
-fn a_plan_that_fits_is_one_zxid_with_hosts_state_and_lock() {
+fn small_plan_updates_tree_hosts_state_and_lock_in_one_transaction() {
     let (fixture, [_, after]) = fixture();
     let untouched = fixture.stat("/app/same").mzxid;
     fixture.sync(&[]).expect(0);
@@ -62,7 +62,7 @@ fn a_plan_that_fits_is_one_zxid_with_hosts_state_and_lock() {
 }
 
 #[test]
-fn an_all_stop_between_plan_and_commit_survives() {
+fn all_stop_between_plan_and_commit_aborts_the_sync() {
     let (fixture, [before, _]) = fixture();
     let output = fixture
         .sync_with(&[], 0, || fixture.set_version("null"))
@@ -74,7 +74,7 @@ fn an_all_stop_between_plan_and_commit_survives() {
 }
 
 #[test]
-fn an_all_stop_raised_after_a_forced_sync_began_survives() {
+fn all_stop_raised_during_a_forced_sync_is_not_overwritten() {
     let (fixture, [before, _]) = fixture();
     let output = fixture
         .sync_with(&["--force"], 0, || fixture.set_version("null"))
@@ -99,7 +99,7 @@ fn a_forced_sync_replaces_only_the_all_stop_that_it_read() {
 }
 
 #[test]
-fn a_holder_whose_candidate_was_deleted_writes_nothing_more() {
+fn sync_writes_nothing_after_its_lock_candidate_is_deleted() {
     let (fixture, [before, _]) = fixture();
     let output = fixture
         .sync_with(&[], 0, || fixture.session().delete(&fixture.candidate()))
@@ -114,7 +114,7 @@ fn a_holder_whose_candidate_was_deleted_writes_nothing_more() {
 }
 
 #[test]
-fn a_holder_that_was_asked_to_unlock_writes_nothing_more() {
+fn sync_writes_nothing_after_an_unlock_request() {
     let (fixture, [before, _]) = fixture();
     let output = fixture.sync_with(&[], 0, || fixture.write(&fixture.candidate(), "unlock"));
     insta::assert_snapshot!(talk(&output.expect(1)), @"
@@ -128,7 +128,7 @@ fn a_holder_that_was_asked_to_unlock_writes_nothing_more() {
 }
 
 #[test]
-fn an_edit_of_a_managed_node_is_planned_again() {
+fn concurrent_edit_of_a_managed_znode_triggers_a_replan() {
     let (fixture, [_, after]) = fixture();
     fixture
         .sync_with(&[], 0, || fixture.write("/app/changed", "{\"v\":9,\"by\":1}"))
@@ -140,7 +140,7 @@ fn an_edit_of_a_managed_node_is_planned_again() {
 }
 
 #[test]
-fn an_edit_of_a_other_node_stays_and_disturbs_nothing() {
+fn concurrent_edit_of_an_unmanaged_znode_does_not_affect_the_sync() {
     let (fixture, [_, after]) = fixture();
     fixture.session().create("/other", b"{}");
     fixture
@@ -152,7 +152,7 @@ fn an_edit_of_a_other_node_stays_and_disturbs_nothing() {
 }
 
 #[test]
-fn an_editor_who_never_stops_ends_the_sync_after_five_more_plans() {
+fn sync_fails_after_five_replans_under_continuous_edits() {
     let (fixture, [before, _]) = fixture();
     (0..6).for_each(|multi| fixture.proxy().hold(multi));
     let running = fixture.start_sync(&[]);
@@ -174,7 +174,7 @@ fn an_editor_who_never_stops_ends_the_sync_after_five_more_plans() {
 }
 
 #[test]
-fn a_child_created_below_a_node_that_goes_is_planned_again() {
+fn concurrent_child_under_a_planned_delete_triggers_a_replan() {
     let (fixture, [_, after]) = fixture();
     fixture
         .sync_with(&[], 0, || fixture.session().create("/app/gone/child", b""))
@@ -184,7 +184,7 @@ fn a_child_created_below_a_node_that_goes_is_planned_again() {
 }
 
 #[test]
-fn a_node_deleted_before_it_is_set_is_created() {
+fn concurrently_deleted_znode_is_recreated() {
     let (fixture, [_, after]) = fixture();
     fixture
         .sync_with(&[], 0, || fixture.session().delete("/app/changed"))
@@ -194,7 +194,7 @@ fn a_node_deleted_before_it_is_set_is_created() {
 }
 
 #[test]
-fn a_node_created_before_we_create_it_is_set() {
+fn concurrently_created_znode_is_overwritten() {
     let (fixture, [_, after]) = fixture();
     fixture
         .sync_with(&[], 0, || fixture.session().create("/app/new", b"{\"v\":7}"))
@@ -204,7 +204,7 @@ fn a_node_created_before_we_create_it_is_set() {
 }
 
 #[test]
-fn a_node_deleted_before_we_delete_it_is_fine() {
+fn concurrent_delete_of_a_planned_delete_does_not_fail_the_sync() {
     let (fixture, [_, after]) = fixture();
     fixture
         .sync_with(&[], 0, || fixture.session().delete("/app/gone"))
@@ -214,7 +214,7 @@ fn a_node_deleted_before_we_delete_it_is_fine() {
 }
 
 #[test]
-fn other_properties_of_hosts_survive() {
+fn sync_preserves_other_properties_of_the_hosts_znode() {
     let (fixture, [before, after]) = fixture();
     let with = |note: &str| format!("{{\"version\": \"{before}\", \"note\": \"{note}\", \"n\": 1}}");
     fixture.session().set("/hosts", with("old").as_bytes());
@@ -230,7 +230,7 @@ fn other_properties_of_hosts_survive() {
 }
 
 #[test]
-fn the_state_says_what_was_deployed_from_where() {
+fn state_records_the_deployed_commit_and_repository() {
     let (fixture, [before, after]) = fixture();
     fixture.sync(&[]).expect(0);
     let mut state = fixture.state();
@@ -273,7 +273,7 @@ fn the_state_says_what_was_deployed_from_where() {
 }
 
 #[test]
-fn an_import_never_writes_over_an_all_stop_or_without_the_lock() {
+fn import_writes_nothing_after_all_stop_or_lock_loss() {
     let (fixture, [before, _]) = fixture();
     let file = fixture
         .treekeeper

@@ -84,7 +84,7 @@ fn damaged(inputs: Vec<Vec<u8>>) -> impl Strategy<Value = Vec<u8>> {
 }
 
 #[test]
-fn the_corpus_holds() {
+fn fuzz_targets_pass_on_the_seed_corpus() {
     for (name, target) in TARGETS {
         let inputs = corpus(name);
         assert!(inputs.len() > 3, "{name}: a corpus that is empty proves nothing");
@@ -93,7 +93,7 @@ fn the_corpus_holds() {
 }
 
 #[test]
-fn damaged_inputs_hold() {
+fn fuzz_targets_pass_on_mutated_inputs() {
     for (name, target) in TARGETS {
         play(CASES, damaged(corpus(name)), target);
     }
@@ -105,7 +105,7 @@ fn damaged_inputs_hold() {
 }
 
 #[test]
-fn random_bytes_hold() {
+fn fuzz_targets_pass_on_random_bytes() {
     for (_, target) in TARGETS {
         play(CASES, vec(any::<u8>(), 0..200), target);
     }

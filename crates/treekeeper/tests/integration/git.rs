@@ -8,7 +8,7 @@ use crate::support::mirror::{fetched, options, read, reported, revision, without
 use crate::support::repository::Repository;
 
 #[test]
-fn first_and_second_fetch_and_a_new_commit() {
+fn fetch_is_idempotent_and_picks_up_new_commits() {
     let repository = Repository::new();
     let first = repository.commit(&[
         ("b.zk", "/b"),
@@ -37,7 +37,7 @@ fn first_and_second_fetch_and_a_new_commit() {
 }
 
 #[test]
-fn a_look_shows_the_tip_and_fetches_nothing() {
+fn poll_tip_returns_the_remote_tip_without_fetching() {
     let repository = Repository::new();
     let first = repository.commit(&[("a.zk", "/a")]);
     assert_eq!(
@@ -93,7 +93,7 @@ fn a_mirror_needs_a_fetch_before_it_resolves_names() {
 }
 
 #[test]
-fn a_deleted_branch_and_an_unknown_one_are_reported_with_what_there_is() {
+fn missing_branch_error_lists_available_branches() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     repository.git(&["branch", "live"]);
@@ -108,7 +108,7 @@ fn a_deleted_branch_and_an_unknown_one_are_reported_with_what_there_is() {
 }
 
 #[test]
-fn empty_detached_and_unborn_are_distinguished() {
+fn empty_repository_detached_head_and_unborn_branch_have_distinct_errors() {
     let repository = Repository::new();
     insta::assert_snapshot!(without_place(&repository, &read(options(&repository))), @r"
     the repository PLACE/repository is empty: it has no branches
@@ -132,7 +132,7 @@ fn empty_detached_and_unborn_are_distinguished() {
 }
 
 #[test]
-fn revisions_are_branches_tags_or_commits_and_nothing_else() {
+fn resolve_accepts_only_branches_tags_and_commit_ids() {
     let repository = Repository::new();
     let first = repository.commit(&[("a.zk", "/a")]);
     repository.git(&["tag", "-a", "-m", "x", "v1"]);
@@ -185,7 +185,7 @@ fn revisions_are_branches_tags_or_commits_and_nothing_else() {
 }
 
 #[test]
-fn moved_and_deleted_tags_follow_the_remote() {
+fn fetch_updates_moved_tags_and_prunes_deleted_tags() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     repository.git(&["tag", "moves"]);
@@ -203,7 +203,7 @@ fn moved_and_deleted_tags_follow_the_remote() {
 }
 
 #[test]
-fn history_is_same_forward_backward_diverged_or_unknown() {
+fn relation_classifies_commit_ancestry() {
     let repository = Repository::new();
     let root = repository.commit(&[("a.zk", "/a")]);
     let old = repository.commit(&[("a.zk", "/b")]);
@@ -246,7 +246,7 @@ fn join_another_history(repository: &Repository, file: (&str, &str)) -> String {
 }
 
 #[test]
-fn the_smallest_root_is_the_identity_of_joined_histories() {
+fn merged_histories_are_identified_by_the_smallest_root_commit() {
     let repository = Repository::new();
     let one = repository.commit(&[("a.zk", "/a")]);
     let other = join_another_history(&repository, ("b.zk", "/b"));
@@ -259,7 +259,7 @@ fn the_smallest_root_is_the_identity_of_joined_histories() {
 }
 
 #[test]
-fn the_known_root_holds_only_along_commits_with_one_parent() {
+fn cached_root_is_reused_only_for_linear_descendants() {
     let repository = Repository::new();
     let first = revision(&repository.commit(&[("a.zk", "/a")]));
     repository.commit(&[("a.zk", "/a2")]);
@@ -274,7 +274,7 @@ fn the_known_root_holds_only_along_commits_with_one_parent() {
 }
 
 #[test]
-fn a_commit_says_who_and_what_and_is_escaped_to_be_printed() {
+fn commit_info_has_author_and_subject_and_is_escaped_for_display() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let commit = repository.commit_index("subject \x1b[31mred\n\nbody");
@@ -288,7 +288,7 @@ fn a_commit_says_who_and_what_and_is_escaped_to_be_printed() {
 }
 
 #[test]
-fn ids_of_sha256_work_too() {
+fn sha256_repositories_are_supported() {
     let repository = Repository::with_format("sha256");
     let commit = repository.commit(&[("a.zk", "/a")]);
     assert_eq!(commit.len(), 64);

@@ -11,7 +11,7 @@ use crate::support::mirror::{fetched, options, read, read_with, reported, withou
 use crate::support::repository::Repository;
 
 #[test]
-fn a_directory_of_the_repository_is_read_and_nothing_below_it() {
+fn configured_directory_is_read_without_its_subdirectories() {
     let repository = Repository::new();
     repository.commit(&[
         ("top.zk", "/t"),
@@ -39,7 +39,7 @@ fn a_directory_of_the_repository_is_read_and_nothing_below_it() {
 }
 
 #[test]
-fn whatever_is_named_like_a_tree_file_and_is_none_refuses_the_commit() {
+fn invalid_entry_with_a_tree_file_name_rejects_the_commit() {
     let repository = Repository::new();
     let commit = repository.commit(&[("a.zk", "/a"), ("secret", "not to be shown")]);
     let file = repository.git(&["rev-parse", "HEAD:a.zk"]);
@@ -80,7 +80,7 @@ fn whatever_is_named_like_a_tree_file_and_is_none_refuses_the_commit() {
 }
 
 #[test]
-fn duplicate_entries_are_refused_by_git_s_own_check() {
+fn duplicate_tree_entries_are_rejected_by_git() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let file = repository.git(&["rev-parse", "HEAD:a.zk"]);
@@ -90,7 +90,7 @@ fn duplicate_entries_are_refused_by_git_s_own_check() {
 }
 
 #[test]
-fn sizes_are_checked_before_anything_is_read() {
+fn size_and_count_limits_are_checked_before_files_are_read() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "12345"), ("b.zk", "1234"), ("big.txt", "12345678")]);
     let limited = |file_bytes_max, total_bytes_max, files_max| {
@@ -116,7 +116,7 @@ fn sizes_are_checked_before_anything_is_read() {
 }
 
 #[test]
-fn big_files_and_many_files_come_whole() {
+fn large_and_numerous_files_are_read_completely() {
     let repository = Repository::new();
     let big = "/x\n".repeat(200_000);
     let names: Vec<String> = (0..500).map(|index| format!("f{index:03}.zk")).collect();
@@ -132,7 +132,7 @@ fn big_files_and_many_files_come_whole() {
 }
 
 #[test]
-fn files_of_a_directory_follow_the_same_rules() {
+fn local_directory_is_read_with_the_same_rules_as_a_commit() {
     let repository = Repository::new();
     let directory = repository.place("files");
     fs::create_dir_all(directory.join("sub")).unwrap();

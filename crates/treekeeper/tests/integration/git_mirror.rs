@@ -12,7 +12,7 @@ use crate::support::mirror::{fetched, options, options_for, read, revision, with
 use crate::support::repository::{Repository, text_of};
 
 #[test]
-fn a_damaged_mirror_is_made_again() {
+fn corrupt_mirror_is_rebuilt() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let mirror_path = options(&repository).mirror;
@@ -54,7 +54,7 @@ fn a_damaged_mirror_is_made_again() {
 }
 
 #[test]
-fn a_fetch_into_a_pack_with_overwritten_objects_rebuilds_the_mirror() {
+fn fetch_rebuilds_a_mirror_with_a_corrupt_pack() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     fetched(&repository);
@@ -74,7 +74,7 @@ fn a_fetch_into_a_pack_with_overwritten_objects_rebuilds_the_mirror() {
 }
 
 #[test]
-fn a_blob_that_is_not_what_its_id_says_is_never_returned() {
+fn blob_with_a_mismatched_hash_is_never_returned() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a"), ("b.zk", "/b")]);
     let mut mirror = fetched(&repository);
@@ -111,7 +111,7 @@ fn a_blob_that_is_not_what_its_id_says_is_never_returned() {
 }
 
 #[test]
-fn what_a_killed_git_or_an_earlier_release_leaves_is_swept_away() {
+fn fetch_removes_stale_locks_and_temporary_files() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let mut mirror = fetched(&repository);
@@ -136,7 +136,7 @@ fn what_a_killed_git_or_an_earlier_release_leaves_is_swept_away() {
 }
 
 #[test]
-fn a_mirror_of_another_repository_is_used_and_its_refs_are_gone() {
+fn mirror_reused_for_another_repository_drops_its_old_refs() {
     let (one, other) = (Repository::new(), Repository::new());
     one.commit(&[("a.zk", "/a")]);
     one.git(&["branch", "only-here"]);
@@ -158,7 +158,7 @@ fn a_mirror_of_another_repository_is_used_and_its_refs_are_gone() {
 }
 
 #[test]
-fn a_directory_that_is_no_mirror_of_ours_is_left_alone() {
+fn directory_that_is_not_a_mirror_is_refused_and_not_modified() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let place = options(&repository).mirror;
@@ -179,7 +179,7 @@ fn a_directory_that_is_no_mirror_of_ours_is_left_alone() {
 }
 
 #[test]
-fn the_lock_is_waited_for_and_then_reported() {
+fn fetch_times_out_when_the_mirror_is_locked() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     fetched(&repository);
@@ -199,7 +199,7 @@ fn the_lock_is_waited_for_and_then_reported() {
 }
 
 #[test]
-fn many_packs_are_joined() {
+fn fetch_repacks_a_mirror_with_many_packs() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let mut mirror = fetched(&repository);
@@ -227,7 +227,7 @@ fn many_packs_are_joined() {
 }
 
 #[test]
-fn what_no_branch_has_goes_but_for_the_deployed_commit() {
+fn unreachable_commits_are_pruned_except_the_deployed_commit() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let mut options = options(&repository);
@@ -270,7 +270,7 @@ fn noise(seed: u64, length: usize) -> String {
 }
 
 #[test]
-fn another_configuration_is_never_used() {
+fn modified_mirror_configuration_is_reset_before_use() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     fetched(&repository);
@@ -304,7 +304,7 @@ fn another_configuration_is_never_used() {
 
 /// Anybody who may push a branch could stop every sync.
 #[test]
-fn what_is_wrong_on_another_branch_holds_up_nothing() {
+fn malformed_commit_on_another_branch_does_not_block_a_fetch() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let mut mirror = fetched(&repository);

@@ -25,7 +25,7 @@ fn fake_ssh(repository: &Repository, name: &str) -> String {
 }
 
 #[test]
-fn ssh_is_what_the_environment_says() {
+fn fetch_honors_the_git_ssh_command_variable() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let ssh = fake_ssh(&repository, "fake");
@@ -43,7 +43,7 @@ fn ssh_is_what_the_environment_says() {
 }
 
 #[test]
-fn ssh_is_what_the_user_s_configuration_says() {
+fn fetch_honors_the_ssh_command_in_gitconfig() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let ssh = fake_ssh(&repository, "configured");
@@ -58,7 +58,7 @@ fn ssh_is_what_the_user_s_configuration_says() {
 }
 
 #[test]
-fn plain_ssh_never_asks_at_the_terminal() {
+fn default_ssh_runs_in_batch_mode() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let ssh = fake_ssh(&repository, "ssh");
@@ -73,7 +73,7 @@ fn plain_ssh_never_asks_at_the_terminal() {
 }
 
 #[test]
-fn a_failing_fetch_is_tried_four_times_and_the_old_mirror_stays() {
+fn failed_fetch_is_attempted_four_times_and_keeps_the_mirror() {
     let repository = Repository::new();
     let commit = repository.commit(&[("a.zk", "/a")]);
     fetched(&repository);
@@ -105,7 +105,7 @@ fn a_failing_fetch_is_tried_four_times_and_the_old_mirror_stays() {
 }
 
 #[test]
-fn a_later_attempt_may_succeed() {
+fn fetch_succeeds_after_transient_failures() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let log = repository.place("calls");
@@ -122,7 +122,7 @@ fn a_later_attempt_may_succeed() {
 }
 
 #[test]
-fn a_silent_remote_is_killed_with_all_that_it_started() {
+fn fetch_timeout_kills_git_and_its_child_processes() {
     let repository = Repository::new();
     let pid = repository.place("pid");
     let ssh = repository.script(
@@ -168,7 +168,7 @@ fn a_silent_remote_is_killed_with_all_that_it_started() {
 }
 
 #[test]
-fn a_repository_over_the_file_limit_is_refused_and_leaves_nothing() {
+fn oversized_repository_is_refused_and_leaves_no_mirror() {
     let repository = Repository::new();
     // Text that doesn't compress.
     let mut random = Random::new(1);
@@ -193,7 +193,7 @@ fn a_repository_over_the_file_limit_is_refused_and_leaves_nothing() {
 }
 
 #[test]
-fn the_shell_s_limits_reach_git() {
+fn git_runs_with_resource_limits_and_a_filtered_environment() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let limits = repository.place("limits");
@@ -228,7 +228,7 @@ fn the_shell_s_limits_reach_git() {
 
 #[cfg(target_os = "linux")]
 #[test]
-fn a_git_that_outlives_its_treekeeper_holds_the_lock() {
+fn running_git_process_holds_the_mirror_lock() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let (here, go) = (repository.place("here"), repository.place("go"));
@@ -257,7 +257,7 @@ fn a_git_that_outlives_its_treekeeper_holds_the_lock() {
 }
 
 #[test]
-fn urls_are_refused_before_anything_runs() {
+fn unsafe_urls_are_rejected_before_git_runs() {
     let repository = Repository::new();
     let hostile = format!("--upload-pack=touch {}", repository.place("hit").display());
     for url in [
@@ -282,7 +282,7 @@ fn urls_are_refused_before_anything_runs() {
 }
 
 #[test]
-fn the_user_s_configuration_can_not_open_other_transports() {
+fn user_gitconfig_cannot_enable_other_transports() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let hit = repository.place("hit");
@@ -299,7 +299,7 @@ fn the_user_s_configuration_can_not_open_other_transports() {
 }
 
 #[test]
-fn passwords_are_in_no_message() {
+fn url_passwords_are_redacted_from_errors() {
     let repository = Repository::new();
     // Nothing listens on this port: it fails without a network.
     let mut options = options_for(&repository, "https://me:s3cr%65t@127.0.0.1:1/x.git", &[]);
@@ -326,7 +326,7 @@ fn passwords_are_in_no_message() {
 }
 
 #[test]
-fn hooks_and_the_working_directory_s_repository_are_not_used() {
+fn hooks_from_the_user_gitconfig_are_not_run() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let hit = repository.place("hit");
@@ -342,7 +342,7 @@ fn hooks_and_the_working_directory_s_repository_are_not_used() {
 }
 
 #[test]
-fn a_missing_git_is_reported() {
+fn missing_git_executable_is_reported() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     let shell = fs::canonicalize("/bin/sh").unwrap();
@@ -355,7 +355,7 @@ fn a_missing_git_is_reported() {
 }
 
 #[test]
-fn the_default_ref_format_of_the_user_does_not_matter() {
+fn mirror_works_with_reftable_as_the_default_ref_format() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     fs::write(
@@ -372,7 +372,7 @@ fn the_default_ref_format_of_the_user_does_not_matter() {
 }
 
 #[test]
-fn a_partial_clone_that_lacks_files_is_named_as_the_cause() {
+fn missing_blobs_in_a_partial_clone_produce_a_specific_error() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a")]);
     repository.commit(&[("a.zk", "/b")]);

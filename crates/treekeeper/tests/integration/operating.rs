@@ -62,20 +62,20 @@ fn practice() -> Shell {
 }
 
 #[test]
-fn the_guides_with_one_example_run_from_top_to_bottom() {
+fn single_example_guides_run_from_start_to_finish() {
     for page in ["deploy/health.md", "deploy/drift.md", "incidents/repair.md"] {
         play(&format!("{MANUAL}/{page}"), &mut practice(), 5);
     }
 }
 
 #[test]
-fn the_readme_and_the_migration_page_show_the_real_log() {
+fn readme_and_migration_examples_match_the_actual_output() {
     play_section(README, "Example", &mut Shell::new());
     play(&format!("{MANUAL}/adopt/migration.md"), &mut Shell::new(), 4);
 }
 
 #[test]
-fn every_command_of_the_guides_and_runbooks_does_what_the_page_says() {
+fn guide_and_runbook_commands_behave_as_documented() {
     for (page, heading) in GUIDES {
         let mut shell = practice();
         play_section(&format!("{MANUAL}/{page}"), heading, &mut shell);
@@ -83,7 +83,7 @@ fn every_command_of_the_guides_and_runbooks_does_what_the_page_says() {
 }
 
 #[test]
-fn every_command_of_the_tutorials_does_what_the_pages_say() {
+fn tutorial_commands_behave_as_documented() {
     let mut shell = newcomer();
     let listeners = PRACTICE_ADDRESSES.map(|_| std::net::TcpListener::bind("127.0.0.1:0").unwrap());
     for (shown, free) in PRACTICE_ADDRESSES.into_iter().zip(listeners) {
@@ -107,7 +107,7 @@ fn every_command_of_the_tutorials_does_what_the_pages_say() {
 }
 
 #[test]
-fn every_command_of_the_page_on_ci_does_what_the_page_says() {
+fn ci_guide_commands_behave_as_documented() {
     let mut shell = Shell::new();
     play_section(CI, "Check pull requests in CI", &mut shell);
 }
@@ -134,7 +134,7 @@ const ELSEWHERE: [(&str, &str); 5] = [
 ];
 
 #[test]
-fn the_readme_has_no_command_that_nothing_runs() {
+fn every_readme_shell_command_is_covered_by_a_test() {
     let page = fs::read_to_string(README).unwrap();
     let blocks = page
         .split("```sh\n")
@@ -153,14 +153,14 @@ fn the_readme_has_no_command_that_nothing_runs() {
 }
 
 #[test]
-fn every_command_of_the_page_on_adoption_does_what_the_page_says() {
+fn adoption_guide_commands_behave_as_documented() {
     let mut shell = Shell::new();
     play_section(ADOPTING, "Add an application", &mut shell);
     play_section(ADOPTING, "Export tree files", &mut Shell::new());
 }
 
 #[test]
-fn the_workflow_runs_no_command_that_the_page_does_not_run() {
+fn example_workflow_uses_only_tested_commands() {
     let page = fs::read_to_string(CI).unwrap();
     let run: Vec<&str> = page.lines().filter_map(|line| line.strip_prefix("$ ")).collect();
     let in_workflow: Vec<&str> = page

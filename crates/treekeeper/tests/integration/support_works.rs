@@ -10,7 +10,7 @@ use crate::support::other_client::OtherClient;
 use crate::support::server::{Kind, Server};
 
 #[test]
-fn chroots_are_apart() {
+fn chroots_are_isolated() {
     let server = Server::shared();
     let (one, two) = (
         OtherClient::connect(&server.chroot()),
@@ -39,7 +39,7 @@ fn a_session_is_alive_until_it_is_closed() {
 }
 
 #[test]
-fn a_run_names_its_server_right_or_fails() {
+fn unknown_server_kind_is_rejected() {
     assert_eq!(Kind::parse("zookeeper"), Kind::ZooKeeper);
     assert_eq!(Kind::parse("memkeeper"), Kind::Memkeeper);
     for word in ["", "ZooKeeper", "zookeeper ", "etcd"] {

@@ -15,12 +15,12 @@ const BAR: &str = "/bar\n  /bar";
 const IGNORED: &str = "I should be ignored.y";
 
 #[test]
-fn the_scenario_of_zkdeployment_with_merged_overlays() {
+fn sync_matches_zkdeployment_with_merged_overlays() {
     scenario("merge");
 }
 
 #[test]
-fn the_scenario_of_zkdeployment_with_replacing_overlays() {
+fn sync_matches_zkdeployment_with_replacing_overlays() {
     scenario("replace");
 }
 

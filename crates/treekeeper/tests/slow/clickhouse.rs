@@ -44,7 +44,7 @@ fn start(connect: &str, directory: &Path) -> (Part, u16) {
 }
 
 #[test]
-fn git_changes_a_fragment_and_clickhouse_keeps_the_tables_that_it_creates_later() {
+fn sync_updates_clickhouse_config_and_preserves_tables_created_later() {
     let (connect, directory) = (Server::shared().chroot(), tempfile::tempdir().unwrap());
     let session = OtherClient::connect(&connect);
     session.create("/clickhouse", b"");
@@ -89,7 +89,7 @@ fn git_changes_a_fragment_and_clickhouse_keeps_the_tables_that_it_creates_later(
 }
 
 #[test]
-fn the_guide_does_what_it_says() {
+fn clickhouse_guide_works_as_documented() {
     let (mut shell, directory) = (Shell::new(), tempfile::tempdir().unwrap());
     shell.fixture.session().create("/clickhouse", b"");
     shell

@@ -144,7 +144,7 @@ impl Gitea {
 }
 
 #[test]
-fn a_push_goes_live_and_gets_its_status() {
+fn pushed_commit_is_deployed_and_gets_a_commit_status() {
     let (gitea, repository, connect) = (Gitea::start(), Repository::new(), Server::shared().chroot());
     let first = gitea.push(&repository, "/app\n  n = 1\n");
     let treekeeper = gitea.treekeeper(&connect, "/ada/trees.git");
@@ -181,7 +181,7 @@ fn a_push_goes_live_and_gets_its_status() {
 }
 
 #[test]
-fn a_renamed_repository_is_followed_and_no_other_host_gets_the_password() {
+fn fetch_follows_a_rename_without_sending_credentials_to_other_hosts() {
     let (gitea, repository, connect) = (Gitea::start(), Repository::new(), Server::shared().chroot());
     gitea.push(&repository, "/app\n  n = 1\n");
     gitea.api("PATCH /repos/ada/trees", &json!({"name": "renamed"}));
@@ -203,7 +203,7 @@ fn a_renamed_repository_is_followed_and_no_other_host_gets_the_password() {
 }
 
 #[test]
-fn a_member_of_a_group_signs_in_with_a_browser_and_the_audit_log_names_her() {
+fn group_member_signs_in_with_oidc_and_appears_in_the_audit_log() {
     // For the browser, `localhost` and the daemon's 127.0.0.1 are different sites.
     let gitea = Gitea::at(|port, _| format!("http://localhost:{port}/"));
     let (repository, connect) = (Repository::new(), Server::shared().chroot());

@@ -34,21 +34,21 @@ podAnnotations: {c: d}
 "#;
 
 #[test]
-fn the_default_values_give_a_daemon_without_an_ingress() {
+fn default_values_render_a_daemon_without_an_ingress() {
     let objects = rendered("{}");
     let kinds: Vec<&Value> = objects.iter().map(|object| &object["kind"]).collect();
     assert_eq!(kinds, ["ConfigMap", "Service", "Deployment"]);
 }
 
 #[test]
-fn the_values_of_the_readme_are_valid() {
+fn readme_example_values_are_valid() {
     let objects = rendered(&examples("contrib/helm/treekeeper/README.md")[0]);
     let image = &container(&objects)["image"];
     assert_eq!(image, "registry.example.com/treekeeper:0.8.0");
 }
 
 #[test]
-fn values_reach_the_deployment() {
+fn values_are_rendered_into_the_deployment() {
     let objects = rendered(FIRST_VALUES);
     let deployment = object(&objects, "Deployment");
     assert_eq!(deployment["spec"]["replicas"], 3);
@@ -82,7 +82,7 @@ fn values_reach_the_deployment() {
 }
 
 #[test]
-fn git_gets_the_https_credentials_for_their_host_only() {
+fn git_https_credentials_are_scoped_to_their_host() {
     let objects = rendered("secrets: {gitHttps: login}");
     let secret = tempfile::tempdir().unwrap();
     fs::write(
@@ -111,7 +111,7 @@ fn git_gets_the_https_credentials_for_their_host_only() {
 }
 
 #[test]
-fn a_sub_path_reaches_the_ingress_and_the_daemon() {
+fn ingress_path_also_sets_the_daemon_base_path() {
     let route = |values: &str| {
         let objects = rendered(&format!("ingress: {{enabled: true, {values}}}"));
         let path = &object(&objects, "Ingress")["spec"]["rules"][0]["http"]["paths"][0];

@@ -106,12 +106,12 @@ fn project_with_boot_4() -> String {
 }
 
 #[test]
-fn spring_boot_3_takes_valid_changes_and_reports_mistakes() {
+fn spring_boot_3_applies_valid_changes_and_invalid_changes_are_reported() {
     check_spring(PROJECT);
 }
 
 #[test]
-fn spring_boot_4_takes_valid_changes_and_reports_mistakes() {
+fn spring_boot_4_applies_valid_changes_and_invalid_changes_are_reported() {
     check_spring(&project_with_boot_4());
 }
 
@@ -148,7 +148,7 @@ fn check_spring(project: &str) {
 }
 
 #[test]
-fn dubbo_takes_valid_changes_and_no_mistake_passes_in_silence() {
+fn dubbo_applies_valid_rules_and_invalid_rules_are_reported() {
     const RULE: &str = "dubbo/config/dubbo/web.condition-router";
 
     let mut example = Example::after_guide("dubbo", PROJECT);

@@ -123,7 +123,7 @@ fn by_name(zookeeper: &ZooKeeper) -> String {
 }
 
 #[test]
-fn commands_authenticate_with_a_keytab_or_a_ticket_and_name_each_failure() {
+fn commands_authenticate_with_a_keytab_or_ticket_and_explain_failures() {
     let (mut realm, repository) = (Realm::start("10h"), Repository::new());
     let zookeeper = realm.zookeeper();
     let (name, address) = (by_name(&zookeeper), zookeeper.address());
@@ -183,7 +183,7 @@ fn commands_authenticate_with_a_keytab_or_a_ticket_and_name_each_failure() {
 }
 
 #[test]
-fn a_daemon_and_an_agent_outlive_their_tickets_and_an_outage_of_the_kdc() {
+fn daemon_and_agent_survive_ticket_expiry_and_a_kdc_outage() {
     let (mut realm, repository) = (Realm::start("6s"), Repository::new());
     let mut zookeeper = realm.zookeeper();
     let first = repository.commit(&[("a.zk", "/a\n  n = 1\n")]);
@@ -211,7 +211,7 @@ fn a_daemon_and_an_agent_outlive_their_tickets_and_an_outage_of_the_kdc() {
 }
 
 #[test]
-fn hosts_with_a_principal_each_work_on_a_hardened_cluster_also_after_the_servers_get_new_keys() {
+fn agents_on_a_hardened_cluster_survive_a_server_key_rotation() {
     let (realm, repository) = (Realm::start("10h"), Repository::new());
     let mut zookeeper = realm.zookeeper();
     let name = by_name(&zookeeper);

@@ -63,17 +63,17 @@ fn survives(is_known: bool) {
 }
 
 #[test]
-fn large_znodes_that_are_small_in_git() {
+fn reading_unexpectedly_large_znodes_does_not_exhaust_the_server_heap() {
     survives(true);
 }
 
 #[test]
-fn large_znodes_that_git_does_not_know() {
+fn reading_large_znodes_not_in_git_does_not_exhaust_the_server_heap() {
     survives(false);
 }
 
 #[test]
-fn a_raised_limit_that_this_machine_does_not_know() {
+fn reading_znodes_above_the_assumed_limit_does_not_exhaust_the_server_heap() {
     let properties = [
         "-Xmx512m",
         "-Djute.maxbuffer=10000000",

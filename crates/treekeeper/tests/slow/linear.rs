@@ -149,7 +149,7 @@ fn perform(work: &str, nodes: usize) -> usize {
 }
 
 #[test]
-fn every_work_is_done() {
+fn every_workload_produces_a_result() {
     let given = std::env::var(VARIABLE).unwrap_or_default();
     if let Some((work, nodes)) = given.rsplit_once(' ') {
         perform(work, nodes.parse().expect("a number"));
@@ -165,7 +165,11 @@ fn instructions(work: &str, nodes: usize) -> f64 {
     let output = Command::new("valgrind")
         .args(["--tool=callgrind", "--callgrind-out-file=/dev/null"])
         .arg(std::env::current_exe().expect("this program has a file"))
-        .args(["--exact", "linear::every_work_is_done", "--test-threads=1"])
+        .args([
+            "--exact",
+            "linear::every_workload_produces_a_result",
+            "--test-threads=1",
+        ])
         .env(VARIABLE, format!("{work} {nodes}"))
         .output()
         .expect(
@@ -179,7 +183,7 @@ fn instructions(work: &str, nodes: usize) -> f64 {
 }
 
 #[test]
-fn four_times_the_tree_costs_four_times_the_instructions() {
+fn instruction_count_grows_linearly_with_tree_size() {
     let nothing = instructions("nothing", 0);
     let mut grown = Vec::new();
     for work in WORKS.iter().skip(1) {

@@ -17,7 +17,7 @@ use crate::support::server::Server;
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
-fn one_login_reaches_both_replicas_and_events_arrive_at_once() {
+fn login_works_on_both_replicas_and_events_are_not_buffered() {
     let repository = Repository::new();
     repository.commit(&[("app.zk", "/app\n  n = 1\n")]);
     let treekeeper = Treekeeper::new(&Server::shared().chroot(), repository.path());

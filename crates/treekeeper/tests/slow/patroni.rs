@@ -96,7 +96,7 @@ impl Drop for Patroni {
 }
 
 #[test]
-fn git_and_patronictl_both_configure_postgresql_and_patroni_keeps_its_state() {
+fn git_and_patronictl_both_configure_postgresql_without_losing_patroni_state() {
     let connect = Server::shared().chroot();
     let (patroni, session) = (Patroni::start(&connect, "orders"), OtherClient::connect(&connect));
     let position = || session.json("/service/orders/status")["optime"].as_u64().unwrap();
@@ -141,7 +141,7 @@ fn git_and_patronictl_both_configure_postgresql_and_patroni_keeps_its_state() {
 }
 
 #[test]
-fn the_guide_does_what_it_says() {
+fn patroni_guide_works_as_documented() {
     let mut shell = Shell::new();
     let patroni = Patroni::start(shell.fixture.connect(), "orders");
     wait("the configuration", || {
@@ -203,7 +203,7 @@ fn the_guide_does_what_it_says() {
 }
 
 #[test]
-fn a_pause_survives_a_rollback_and_its_end_blocks_no_commit() {
+fn patroni_pause_survives_a_rollback_and_resuming_does_not_block_syncs() {
     let connect = Server::shared().chroot();
     let (patroni, session) = (Patroni::start(&connect, "orders"), OtherClient::connect(&connect));
     wait("the leader", || {

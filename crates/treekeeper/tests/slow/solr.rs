@@ -43,14 +43,14 @@ fn play_beside_solr(version: &'static str, play: impl FnOnce(&mut Shell)) {
 }
 
 #[test]
-fn every_command_of_the_readme_does_what_it_says() {
+fn readme_solr_commands_behave_as_documented() {
     play_beside_solr(SOLR_10, |shell| {
         play_section(&format!("{ROOT}/README.md"), "Example: Solr configsets", shell)
     });
 }
 
 #[test]
-fn every_command_of_the_page_on_solr_does_what_the_page_says() {
+fn solr_guide_commands_behave_as_documented() {
     for version in [SOLR_9, SOLR_10] {
         play_beside_solr(version, |shell| {
             play(&format!("{ROOT}/docs/adopt/solr.md"), shell, 25)
@@ -100,7 +100,7 @@ impl Shop {
 }
 
 #[test]
-fn a_kill_loses_no_reload_and_a_fix_revives_a_dead_core() {
+fn reload_survives_a_killed_sync_and_a_fix_recovers_a_failed_core() {
     let connect = Server::shared().chroot();
     let (mut solr, session) = (SolrNode::start(&connect, ""), OtherClient::connect(&connect));
     solr.open_shop(1);
@@ -141,7 +141,7 @@ fn a_kill_loses_no_reload_and_a_fix_revives_a_dead_core() {
 }
 
 #[test]
-fn a_configset_is_removed_only_when_unused_and_is_loaded_when_it_returns() {
+fn configset_is_deleted_only_when_unused_and_loads_when_added_again() {
     let connect = Server::shared().chroot();
     let solr = SolrNode::start(&connect, "");
     let shop = Shop::adopt(&connect, |_| format!("solr.url = '{}'", solr.url()));
@@ -184,7 +184,7 @@ fn a_configset_is_removed_only_when_unused_and_is_loaded_when_it_returns() {
 }
 
 #[test]
-fn solr_loads_included_files_and_the_schema_that_a_plan_names() {
+fn solr_loads_included_files_and_the_schema_reported_by_the_plan() {
     for version in [SOLR_9, SOLR_10] {
         let connect = Server::shared().chroot();
         let solr = SolrNode::of_version(version, &connect, "");
@@ -246,7 +246,7 @@ fn solr_loads_included_files_and_the_schema_that_a_plan_names() {
 }
 
 #[test]
-fn a_failed_change_waits_for_a_fix_in_its_own_configset() {
+fn failed_change_blocks_syncs_until_its_own_configset_is_fixed() {
     let connect = Server::shared().chroot();
     let solr = SolrNode::start(&connect, "");
     solr.open_shop(1);
@@ -274,7 +274,7 @@ fn a_failed_change_waits_for_a_fix_in_its_own_configset() {
 }
 
 #[test]
-fn removed_default_field_fails_and_names_the_setting_that_allows_it() {
+fn removing_the_default_field_fails_and_suggests_check_handlers() {
     let connect = Server::shared().chroot();
     let solr = SolrNode::start(&connect, "");
     solr.open_shop(1);
@@ -287,7 +287,7 @@ fn removed_default_field_fails_and_names_the_setting_that_allows_it() {
 }
 
 #[test]
-fn chroot_within_the_configsets_refuses_a_sync_and_warns_in_a_rollback() {
+fn chroot_inside_configs_fails_a_sync_and_only_warns_in_a_rollback() {
     let connect = Server::shared().chroot();
     let solr = SolrNode::start(&connect, "");
     solr.open_shop(1);

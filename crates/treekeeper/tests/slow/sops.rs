@@ -22,7 +22,7 @@ fn printed(command: &mut Command) -> String {
 }
 
 #[test]
-fn a_file_of_sops_becomes_leaves_and_a_tampered_one_stops_the_sync() {
+fn sops_file_is_decrypted_into_leaves_and_tampering_fails_the_sync() {
     let (connect, repository) = (Server::shared().chroot(), Repository::new());
     let (sops, key, plain) = (
         crate::parts::program("sops"),

@@ -46,7 +46,7 @@ fn faults(binary: &Binary, sample: usize, pairs: usize) -> Summary {
 }
 
 #[test]
-fn every_frame_of_a_sync_meets_faults() {
+fn sync_survives_faults_injected_at_every_frame() {
     // A sync of one transaction has at least ten frames, and each meets three.
     let summary = faults(&binary(), 90, 0);
     expect(&summary, 120, 120);
@@ -54,13 +54,13 @@ fn every_frame_of_a_sync_meets_faults() {
 }
 
 #[test]
-fn pairs_of_faults_are_survived() {
+fn sync_survives_pairs_of_faults() {
     // The second of a pair may come after the sync has ended.
     expect(&faults(&binary(), 0, 40), 40, 40);
 }
 
 #[test]
-fn kills_and_pauses_leave_nothing_half_done() {
+fn killed_or_paused_syncs_never_leave_an_inconsistent_tree() {
     let amount = kills::Amount {
         kills: 50,
         pauses: 8,
@@ -71,7 +71,7 @@ fn kills_and_pauses_leave_nothing_half_done() {
 }
 
 #[test]
-fn servers_of_an_ensemble_come_and_go() {
+fn syncs_survive_restarts_of_ensemble_members() {
     let amount = ensemble::Amount {
         cycles: 6,
         seed: SEED,
@@ -80,7 +80,7 @@ fn servers_of_an_ensemble_come_and_go() {
 }
 
 #[test]
-fn rivals_exclude_each_other_by_the_servers_own_log() {
+fn transaction_log_shows_concurrent_syncers_are_mutually_exclusive() {
     expect(&syncers::run(&binary(), &rivals()), 20, 1);
 }
 
@@ -94,7 +94,7 @@ fn rivals() -> syncers::Amount {
 }
 
 #[test]
-fn editors_and_agents_never_see_a_torn_tree() {
+fn editors_and_agents_never_observe_a_partially_applied_tree() {
     let amount = editors::Amount {
         commits: 20,
         edit_pause: Duration::from_millis(300),
@@ -105,7 +105,7 @@ fn editors_and_agents_never_see_a_torn_tree() {
 }
 
 #[test]
-fn daemons_survive_their_leader_their_servers_and_their_git() {
+fn daemons_survive_leader_zookeeper_and_git_failures() {
     let amount = serve::Amount {
         disturbances: 8,
         time: Duration::ZERO,
@@ -116,7 +116,7 @@ fn daemons_survive_their_leader_their_servers_and_their_git() {
 }
 
 #[test]
-fn hosts_in_trouble_deploy_every_version_in_the_end() {
+fn agents_eventually_converge_despite_faults() {
     let amount = agents::Amount {
         faults: 40,
         outage: Duration::from_secs(6),
@@ -138,16 +138,16 @@ fn expect_caught(bug: Bug, law: &str, play: impl Fn(&Binary) -> Summary) {
 }
 
 #[test]
-fn a_treekeeper_without_a_fence_is_caught() {
+fn injected_missing_fence_bug_is_detected() {
     expect_caught(Bug::NoFence, "I3", |binary| syncers::run(binary, &rivals()));
 }
 
 #[test]
-fn a_treekeeper_that_names_the_commit_too_soon_is_caught() {
+fn injected_early_version_write_bug_is_detected() {
     expect_caught(Bug::VersionFirst, "I2", |binary| faults(binary, 80, 0));
 }
 
 #[test]
-fn a_treekeeper_that_cannot_delete_is_caught() {
+fn injected_delete_order_bug_is_detected() {
     expect_caught(Bug::DeletesFromTheRoot, "I1", |binary| faults(binary, 40, 0));
 }

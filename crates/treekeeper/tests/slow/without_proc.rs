@@ -5,7 +5,7 @@
 use std::process::{Command, Stdio};
 
 #[test]
-fn the_demo_needs_no_proc() {
+fn demo_runs_without_procfs() {
     // Other systems have a call for the program's own path.
     let script =
         r#"mount -t tmpfs none /proc && mkdir /proc/self && ln -s "$0" /proc/self/exe && exec "$0" demo"#;

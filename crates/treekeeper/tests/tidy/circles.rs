@@ -14,7 +14,7 @@ type Module = Vec<String>;
 type Graph = BTreeMap<Module, BTreeSet<Module>>;
 
 #[test]
-fn no_files_import_each_other_in_a_circle() {
+fn source_files_have_no_import_cycles() {
     let sources = production_sources();
     let mut faults = Vec::new();
     let crates: BTreeSet<&str> = sources.iter().map(Source::krate).collect();
@@ -155,7 +155,7 @@ impl Map {
 }
 
 #[test]
-fn a_circle_is_seen_through_exports_and_groups() {
+fn import_cycle_is_detected_through_reexports_and_use_groups() {
     let found = |sources: &[(&str, &str)]| {
         let source = |(path, text): &(&str, &str)| Source::made(&format!("crates/x/src/{path}"), text);
         circles(&graph(&sources.iter().map(source).collect::<Vec<_>>())).join("\n")

@@ -21,7 +21,7 @@ pub fn names(sources: &[Source]) -> Vec<String> {
 }
 
 #[test]
-fn each_command_has_a_file_that_knows_no_other_command() {
+fn each_command_has_its_own_file_and_imports_no_other_command() {
     let sources = production_sources();
     let module: Vec<Source> = sources
         .iter()
@@ -74,7 +74,7 @@ fn unlisted(list: &str, names: &[String]) -> Vec<String> {
 }
 
 #[test]
-fn a_command_that_knows_another_or_is_not_listed_is_seen() {
+fn cross_command_import_or_unlisted_command_is_detected() {
     let made = |text: &str| [Source::made(&format!("{MODULE}plan.rs"), text)];
     assert_eq!(strangers(&made("use crate::cli::commands::sync;")).len(), 1);
     assert_eq!(strangers(&made("use super::sync::SyncArgs;")).len(), 1);

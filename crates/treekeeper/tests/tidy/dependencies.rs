@@ -29,7 +29,7 @@ fn every_dependency_is_used() {
 }
 
 #[test]
-fn every_dependency_says_what_it_is_for() {
+fn every_dependency_has_a_comment_explaining_its_purpose() {
     let manifest = read(&root().join("Cargo.toml"));
     let table = manifest
         .split("\n[workspace.dependencies]\n")
@@ -79,7 +79,7 @@ fn dependencies(manifest: &str) -> Vec<(String, bool)> {
 }
 
 #[test]
-fn a_dependency_that_nobody_uses_is_seen() {
+fn unused_dependency_is_detected() {
     let manifest = "[package]\nname = 'x'\n[dependencies]\nanyhow.workspace = true\nserde-json = \"1\"\n[dev-dependencies]\ninsta = { version = '1' }\n";
     let sources = [
         Source::made("crates/x/src/lib.rs", "use serde_json::Value;"),

@@ -48,7 +48,7 @@ fn undocumented(source: &Source) -> Vec<String> {
 }
 
 #[test]
-fn a_public_item_without_a_doc_comment_is_seen() {
+fn undocumented_public_item_is_detected() {
     let found = |text: &str| undocumented(&Source::made("crates/x/src/a.rs", text)).len();
     assert_eq!(found("pub fn x() {}\n"), 1);
     assert_eq!(found("/// X.\n\npub fn x() {}\n"), 1);

@@ -236,13 +236,13 @@ const SAME_LAYER: &[(&str, &str)] = &[
 ];
 
 #[test]
-fn imports_point_down() {
+fn modules_import_only_from_lower_layers() {
     let sources = production_sources();
     report(&[faults(&sources), gone(&sources, LAYERS)].concat());
 }
 
 #[test]
-fn the_code_map_has_these_layers() {
+fn code_map_documents_the_enforced_layers() {
     let map = read(&root().join("docs/internals/code-map.md"));
     let sections: Vec<&str> = map.split("\n### ").skip(1).collect();
     assert!(!sections.is_empty());
@@ -320,7 +320,7 @@ fn imported_modules(text: &str, module: &[String]) -> BTreeSet<String> {
 }
 
 #[test]
-fn an_import_that_points_up_or_aside_is_seen() {
+fn upward_or_sibling_import_is_detected() {
     let found = |path: &str, text: &str| faults(&[Source::made(path, text)]).join("\n");
     let core = "crates/treekeeper-sync/src";
     let up = found(

@@ -15,7 +15,7 @@ fn pages() -> Vec<PathBuf> {
 }
 
 #[test]
-fn every_link_leads_somewhere() {
+fn documentation_has_no_broken_links() {
     let pages = pages();
     assert!(pages.len() > 10, "a scanner that finds no pages: {pages:?}");
     let mut faults = Vec::new();
@@ -74,7 +74,7 @@ fn headings(text: &str) -> BTreeSet<String> {
 }
 
 #[test]
-fn every_page_and_anchor_that_a_source_names_exists() {
+fn documentation_references_in_source_files_resolve() {
     let mut faults = Vec::new();
     let mut texts = Vec::new();
     for source in all_sources() {
@@ -109,7 +109,7 @@ fn every_page_and_anchor_that_a_source_names_exists() {
 }
 
 #[test]
-fn a_link_that_leads_nowhere_is_seen() {
+fn broken_link_is_detected() {
     let page = root().join("README.md");
     let leads = |target: &str| leads_somewhere(&page, &root(), target);
     assert!(

@@ -48,7 +48,7 @@ fn faults(sources: &[Source]) -> Vec<String> {
 }
 
 #[test]
-fn an_old_path_is_seen_inside_and_outside_of_its_crate() {
+fn hidden_reexport_use_is_detected_within_and_across_crates() {
     let sources = [
         Source::made(
             "crates/a-b/src/lib.rs",

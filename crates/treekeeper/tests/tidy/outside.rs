@@ -18,7 +18,7 @@ const CALLS: &[&str] = &[
 const PROGRAMS: &[&str] = &["git", "sh", "cp"];
 
 #[test]
-fn a_plain_cargo_test_needs_no_other_program() {
+fn default_test_suite_needs_no_external_programs() {
     let is_selected = |source: &&Source| source.path.contains("/tests/integration/");
     let faults: Vec<String> = all_sources()
         .iter()
@@ -44,7 +44,7 @@ fn faults(source: &Source) -> Vec<String> {
 }
 
 #[test]
-fn a_test_that_needs_another_program_is_seen() {
+fn external_program_use_in_a_test_is_detected() {
     let found = |text: &str| faults(&Source::made("crates/x/tests/integration/a.rs", text)).len();
     assert_eq!(found("let server = ZooKeeper::start_with(&[], &[]);"), 1);
     assert_eq!(found("use crate::support::locks::KazooHolder;"), 1);

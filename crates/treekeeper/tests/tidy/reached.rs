@@ -6,7 +6,7 @@ use std::path::Path;
 use crate::scan::{files_below, is_rust, read, report, root, show};
 
 #[test]
-fn every_test_file_is_reached() {
+fn every_test_file_is_referenced_by_a_test_target() {
     let mut faults = Vec::new();
     for krate in fs::read_dir(root().join("crates")).expect("crates can be listed") {
         let krate = krate.expect("crates can be listed").path();
@@ -56,7 +56,7 @@ fn is_reached(file: &Path, texts: &[String]) -> bool {
 }
 
 #[test]
-fn a_file_that_nobody_names_is_seen() {
+fn unreferenced_test_file_is_detected() {
     let texts = ["mod known;\nmod module;\ninclude_str!(\"data/a.zk\");\nlist(\"cases/\");".to_owned()];
     let reached = |path: &str| is_reached(Path::new(path), &texts);
     assert!(

@@ -265,7 +265,7 @@ pub fn heads(paths: Vec<UsePath>) -> BTreeSet<String> {
 }
 
 #[test]
-fn paths_are_read_with_their_groups() {
+fn scanner_expands_grouped_use_paths() {
     let read = |text: &str| {
         let paths = paths_after(text, "crate::");
         let shown = |path: &UsePath| match &path.alias {
@@ -290,13 +290,13 @@ fn paths_are_read_with_their_groups() {
 }
 
 #[test]
-fn what_is_for_tests_only_is_no_production() {
+fn production_text_excludes_comments_and_test_modules() {
     let text = "a\n// b\n#[cfg(test)]\nmod tests {\n    c;\n}\nd\n#[cfg(test)]\nmod tests;\ne\n";
     assert_eq!(production(text), "a\n\n\n\n\n\nd\n\n\ne\n");
 }
 
 #[test]
-fn a_source_knows_its_crate_and_module() {
+fn crate_and_module_are_derived_from_the_file_path() {
     let source = |path: &str| Source::made(path, "");
     assert_eq!(source("crates/x/src/plan/diff.rs").module(), ["plan", "diff"]);
     assert_eq!(source("crates/x/src/plan/mod.rs").module(), ["plan"]);

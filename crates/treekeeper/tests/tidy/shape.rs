@@ -18,7 +18,7 @@ const IMPURE_NAMES: &[&str] = &["tokio", "SystemTime", "Instant", "treekeeper_zo
 const HOME_OF_CODES: &str = "crates/treekeeper-model/src/code.rs";
 
 #[test]
-fn the_core_is_pure() {
+fn core_crates_perform_no_io() {
     let sources = production_sources();
     let core: Vec<Source> = sources.into_iter().filter(Source::is_in_core).collect();
     report(&impure(&core));
@@ -40,7 +40,7 @@ fn impure(sources: &[Source]) -> Vec<String> {
 }
 
 #[test]
-fn every_file_opens_with_its_purpose() {
+fn every_file_starts_with_a_module_doc_comment() {
     report(&without_a_head(&all_sources()));
 }
 
@@ -52,7 +52,7 @@ fn without_a_head(sources: &[Source]) -> Vec<String> {
 }
 
 #[test]
-fn files_are_short() {
+fn files_stay_within_the_line_limit() {
     report(&long_files(&all_sources(), LONGER));
 }
 
@@ -71,7 +71,7 @@ fn long_files(sources: &[Source], may_be_longer: &[(&str, &str)]) -> Vec<String>
 }
 
 #[test]
-fn no_string_literal_keeps_rustfmt_from_formatting() {
+fn string_literals_are_short_enough_for_rustfmt() {
     report(&overlong_literals(&production_sources()));
 }
 
@@ -120,7 +120,7 @@ fn unwrapping(sources: &[Source]) -> Vec<String> {
 
 /// A code that is written twice can be misspelt.
 #[test]
-fn codes_are_written_down_once() {
+fn error_codes_are_defined_in_one_place() {
     report(&codes_written_down(&production_sources()));
 }
 
@@ -135,7 +135,7 @@ fn codes_written_down(sources: &[Source]) -> Vec<String> {
 }
 
 #[test]
-fn no_file_names_a_machine_or_a_registry() {
+fn no_file_contains_machine_specific_paths_or_registry_urls() {
     let mut faults = Vec::new();
     for file in files_below(&root()) {
         // The lock file necessarily names the registry; files that are not text name nothing.
@@ -169,7 +169,7 @@ fn machines(path: &str, text: &str) -> Vec<String> {
 }
 
 #[test]
-fn each_fault_is_seen() {
+fn each_lint_detects_its_violation() {
     let made = |path: &str, text: &str| [Source::made(path, text)];
     let core = |text: &str| made("crates/treekeeper-core/src/plan/mod.rs", text);
     assert_eq!(
@@ -201,7 +201,7 @@ fn each_fault_is_seen() {
 
 /// The server gets plans as `MaskedPlan` and znodes as reports, so that no page can forget to mask.
 #[test]
-fn the_server_names_no_type_with_unmasked_data() {
+fn server_imports_no_types_with_unmasked_data() {
     const UNMASKED: [&str; 8] = [
         "Receipt",
         "Secrets",
@@ -233,7 +233,7 @@ fn the_server_names_no_type_with_unmasked_data() {
 
 /// Front ends reach a cluster's gates, holds and audit log only through the service.
 #[test]
-fn front_ends_do_not_reach_past_the_service() {
+fn front_ends_do_not_bypass_the_service_layer() {
     const BEHIND: [&str; 16] = [
         "admission",
         "follow_up",

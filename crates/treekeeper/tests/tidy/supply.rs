@@ -58,7 +58,7 @@ fn resolved(arguments: &str) -> BTreeSet<String> {
 
 /// One other feature in one dependency would compile most of the workspace a second time.
 #[test]
-fn the_program_and_the_tests_share_their_dependencies() {
+fn binary_and_tests_enable_the_same_dependency_features() {
     let of_program = resolved("--package treekeeper --edges normal,build");
     let of_tests = resolved("--workspace --edges normal,build,dev");
     assert!(of_program.len() > 100, "a check of nothing");
@@ -70,7 +70,7 @@ fn the_program_and_the_tests_share_their_dependencies() {
 }
 
 #[test]
-fn every_crate_is_of_an_allowed_licence_and_source() {
+fn every_crate_has_an_allowed_license_and_source() {
     let rules: toml::Table = read(&root().join("deny.toml"))
         .parse()
         .expect("deny.toml is TOML");
@@ -150,7 +150,7 @@ fn one(rest: &mut &[&str], allowed: &[&str]) -> bool {
 }
 
 #[test]
-fn a_licence_that_is_not_allowed_is_seen() {
+fn disallowed_license_is_detected() {
     let allows = |expression: &str| is_allowed(expression, &["MIT", "ISC", "Apache-2.0 WITH LLVM-exception"]);
     for good in [
         "MIT",

@@ -7,7 +7,7 @@ use crate::scan::{Source, is_of_a_name, production_sources, report};
 const MODULES_OF_WORDS: &[&str] = &["report", "status", "remedies", "explain"];
 
 #[test]
-fn the_core_names_no_command_and_no_flag() {
+fn core_crates_mention_no_cli_commands_or_flags() {
     let sources = production_sources();
     let commands = names(&sources);
     let core: Vec<Source> = sources.into_iter().filter(Source::is_in_core).collect();
@@ -52,7 +52,7 @@ fn names_a_command(line: &str, commands: &[String]) -> bool {
 }
 
 #[test]
-fn a_command_or_a_flag_in_the_core_is_seen() {
+fn cli_command_or_flag_in_a_core_crate_is_detected() {
     let commands = ["status".to_owned(), "dev-server".to_owned()];
     let found = |module: &str, text: &str| {
         let path = format!("crates/treekeeper-core/src/{module}");

@@ -3,7 +3,7 @@
 use super::script::play;
 
 #[test]
-fn each_permission_is_for_something() {
+fn each_operation_requires_its_acl_permission() {
     insta::assert_snapshot!(play("
         ada create /none x as world:anyone:a
         ada get /none
@@ -64,7 +64,7 @@ fn each_permission_is_for_something() {
 }
 
 #[test]
-fn a_digest_is_proven_by_its_password() {
+fn digest_acl_grants_access_only_with_the_right_password() {
     insta::assert_snapshot!(play("
         ada auth digest ada:secret
         ada who
@@ -110,7 +110,7 @@ fn a_digest_is_proven_by_its_password() {
 }
 
 #[test]
-fn identities_go_with_the_connection() {
+fn authentication_is_lost_on_disconnect() {
     insta::assert_snapshot!(play("
         ada auth digest ada:secret
         ada create /own x as auth::rwcda
@@ -148,7 +148,7 @@ fn identities_go_with_the_connection() {
 }
 
 #[test]
-fn an_address_is_compared_by_its_first_bits() {
+fn ip_acl_matches_clients_by_network_prefix() {
     insta::assert_snapshot!(play("
         ada create /here x as ip:10.0.0.1:r
         ada create /net x as ip:10.0.0.255/24:r
@@ -191,7 +191,7 @@ fn an_address_is_compared_by_its_first_bits() {
 }
 
 #[test]
-fn acls_that_cannot_be() {
+fn invalid_acls_are_rejected() {
     insta::assert_snapshot!(play("
         ada create /bad x as nobody:x:r
         ada create /bad x as world:everyone:r

@@ -3,7 +3,7 @@
 use super::script::play;
 
 #[test]
-fn all_of_a_multi_has_one_transaction_and_sees_what_came_before() {
+fn multi_operations_share_one_zxid_and_see_earlier_operations() {
     insta::assert_snapshot!(play("
         ada multi create /a x; create /a/b; set /a y 0; check /a 1; create -s /a/s-; delete /a/b
         ada get /a
@@ -25,7 +25,7 @@ fn all_of_a_multi_has_one_transaction_and_sees_what_came_before() {
 }
 
 #[test]
-fn of_a_failed_multi_nothing_stays() {
+fn failed_multi_is_rolled_back_completely() {
     insta::assert_snapshot!(play("
         ada create /a one
         ada create /a/b
@@ -59,7 +59,7 @@ fn of_a_failed_multi_nothing_stays() {
 }
 
 #[test]
-fn the_first_operation_that_fails_is_reported_whichever_it_is() {
+fn multi_reports_the_first_failed_operation() {
     insta::assert_snapshot!(play("
         ada create /a
         ada create /a/b
@@ -109,7 +109,7 @@ fn the_first_operation_that_fails_is_reported_whichever_it_is() {
 }
 
 #[test]
-fn watches_of_a_failed_multi_keep_silent() {
+fn failed_multi_triggers_no_watches() {
     insta::assert_snapshot!(play("
         bob create /a
         bob get -w /a
@@ -139,7 +139,7 @@ fn watches_of_a_failed_multi_keep_silent() {
 }
 
 #[test]
-fn containers_and_nodes_with_a_ttl_show_their_stat() {
+fn multi_returns_a_stat_for_container_and_ttl_creates() {
     insta::assert_snapshot!(play("
         at 50
         ada multi create /plain; create -e /e; create -c /c; create -t 9 /t; create -s -t 9 /t-
@@ -156,7 +156,7 @@ fn containers_and_nodes_with_a_ttl_show_their_stat() {
 }
 
 #[test]
-fn a_multi_of_nothing_but_checks_changes_nothing() {
+fn check_only_multi_changes_nothing() {
     insta::assert_snapshot!(play("
         ada create /a
         ada multi check /a 0; check /
@@ -174,7 +174,7 @@ fn a_multi_of_nothing_but_checks_changes_nothing() {
 }
 
 #[test]
-fn reads_of_a_multi_fail_each_for_itself() {
+fn multi_read_operations_fail_independently() {
     insta::assert_snapshot!(play("
         ada create /a x
         ada create /a/b

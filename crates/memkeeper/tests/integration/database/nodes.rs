@@ -3,7 +3,7 @@
 use super::script::play;
 
 #[test]
-fn a_stat_shows_of_every_kind_of_write() {
+fn stat_reflects_every_kind_of_write() {
     insta::assert_snapshot!(play("
         at 1000
         ada create /a one
@@ -39,7 +39,7 @@ fn a_stat_shows_of_every_kind_of_write() {
 }
 
 #[test]
-fn a_failed_write_takes_a_transaction_and_changes_nothing() {
+fn failed_write_consumes_a_zxid_and_changes_nothing() {
     insta::assert_snapshot!(play("
         ada create /a
         ada set /a x 7
@@ -98,7 +98,7 @@ fn null_and_empty_data_are_distinguished() {
 }
 
 #[test]
-fn sequence_numbers_count_creations_and_never_go_back() {
+fn sequence_numbers_count_child_creations_and_never_decrease() {
     insta::assert_snapshot!(play("
         ada create /q
         ada create -s /q/a-
@@ -141,7 +141,7 @@ fn sequence_numbers_count_creations_and_never_go_back() {
 }
 
 #[test]
-fn versions_guard_each_its_own() {
+fn data_and_acl_versions_are_checked_independently() {
     insta::assert_snapshot!(play("
         ada create /a
         ada create /a/b
@@ -181,7 +181,7 @@ fn versions_guard_each_its_own() {
 }
 
 #[test]
-fn a_parent_can_be_neither_deleted_nor_ephemeral() {
+fn znode_with_children_cannot_be_deleted_or_ephemeral() {
     insta::assert_snapshot!(play("
         ada create /a
         ada create /a/b
@@ -212,7 +212,7 @@ fn a_parent_can_be_neither_deleted_nor_ephemeral() {
 }
 
 #[test]
-fn paths_that_no_node_can_have() {
+fn operations_on_invalid_or_reserved_paths_fail() {
     insta::assert_snapshot!(play("
         ada create a
         ada create /

@@ -7,7 +7,7 @@ use memkeeper::database::{Connect, Connected, Database, DatabaseOptions, Dialect
 use super::script::{play, play_on};
 
 #[test]
-fn a_timeout_is_granted_within_bounds() {
+fn session_timeout_is_clamped_to_the_server_limits() {
     insta::assert_snapshot!(play("
         ada connect 1
         bob connect 5000
@@ -23,7 +23,7 @@ fn a_timeout_is_granted_within_bounds() {
 }
 
 #[test]
-fn ephemeral_nodes_end_with_their_session_in_one_transaction() {
+fn closing_a_session_deletes_its_ephemerals_in_one_transaction() {
     insta::assert_snapshot!(play("
         ada create /a
         ada create -e /a/e
@@ -71,7 +71,7 @@ fn ephemeral_nodes_end_with_their_session_in_one_transaction() {
 }
 
 #[test]
-fn a_session_that_says_nothing_expires() {
+fn idle_session_expires_after_its_timeout() {
     insta::assert_snapshot!(play("
         at 0
         ada connect 4000
@@ -121,7 +121,7 @@ fn a_session_that_says_nothing_expires() {
 }
 
 #[test]
-fn a_session_comes_back_with_its_password_alone() {
+fn resuming_a_session_requires_its_password() {
     insta::assert_snapshot!(play("
         ada create -e /a
         ada leave
@@ -146,7 +146,7 @@ fn a_session_comes_back_with_its_password_alone() {
 }
 
 #[test]
-fn an_ephemeral_node_that_somebody_deletes_is_no_longer_its_owners() {
+fn deleted_ephemeral_is_no_longer_owned_by_its_session() {
     insta::assert_snapshot!(play("
         ada create -e /a
         bob delete /a
@@ -183,7 +183,7 @@ fn come(database: &mut Database, session: SessionId, password: &[u8], last_zxid_
 }
 
 #[test]
-fn who_comes_from_a_forgotten_server_is_reported_that_the_session_is_gone() {
+fn session_from_a_previous_server_is_reported_as_expired() {
     let mut first = Database::new(DatabaseOptions::begun_at(1_700_000_000_000));
     let Connected::Open {
         session, password, ..
@@ -208,7 +208,7 @@ fn who_comes_from_a_forgotten_server_is_reported_that_the_session_is_gone() {
 }
 
 #[test]
-fn a_server_that_starts_from_a_backup_repeats_data_versions() {
+fn server_restored_from_a_backup_reuses_data_versions() {
     insta::assert_snapshot!(play("
         ada create /a first
         ada create -e /mine
@@ -278,7 +278,7 @@ fn a_server_that_starts_from_a_backup_repeats_data_versions() {
 }
 
 #[test]
-fn a_client_is_refused_by_a_server_that_was_restored_until_it_has_caught_up() {
+fn restored_server_refuses_clients_with_a_newer_zxid() {
     let mut database = Database::new(DatabaseOptions::default());
     let Connected::Open {
         session, password, ..
@@ -300,7 +300,7 @@ fn a_client_is_refused_by_a_server_that_was_restored_until_it_has_caught_up() {
 }
 
 #[test]
-fn as_keeper_a_session_outlives_its_connection_but_who_comes_back_is_another() {
+fn keeper_reconnect_opens_a_new_session_and_keeps_old_ephemerals() {
     let keeper = DatabaseOptions {
         dialect: Dialect::Keeper,
         ..DatabaseOptions::default()

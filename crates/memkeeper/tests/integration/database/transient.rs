@@ -5,7 +5,7 @@ use memkeeper::database::DatabaseOptions;
 use super::script::{play, play_on};
 
 #[test]
-fn a_container_goes_after_its_last_child_and_not_before_its_first() {
+fn container_is_deleted_only_after_its_last_child_is_deleted() {
     insta::assert_snapshot!(play("
         bob connect 60000
         bob create -c /c
@@ -43,7 +43,7 @@ fn a_container_goes_after_its_last_child_and_not_before_its_first() {
 }
 
 #[test]
-fn a_ttl_counts_from_the_last_write_and_not_while_there_are_children() {
+fn ttl_znode_expires_after_its_last_write_unless_it_has_children() {
     insta::assert_snapshot!(play("
         at 0
         ada connect 60000
@@ -86,7 +86,7 @@ fn a_ttl_counts_from_the_last_write_and_not_while_there_are_children() {
 }
 
 #[test]
-fn containers_within_containers_go_one_tick_after_the_other() {
+fn nested_containers_are_deleted_one_level_per_tick() {
     insta::assert_snapshot!(play("
         ada create -c /out
         ada create -c /out/in
@@ -115,7 +115,7 @@ fn containers_within_containers_go_one_tick_after_the_other() {
 }
 
 #[test]
-fn a_ttl_has_bounds_and_may_be_unknown() {
+fn ttl_create_fails_if_out_of_range_or_unsupported() {
     insta::assert_snapshot!(play("
         ada create -t 0 /t
         ada create -t -1 /t

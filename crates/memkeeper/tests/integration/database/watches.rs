@@ -3,7 +3,7 @@
 use super::script::play;
 
 #[test]
-fn a_watch_is_reported_once() {
+fn one_shot_watch_fires_only_once() {
     insta::assert_snapshot!(play("
         ada create /a
         bob get -w /a
@@ -46,7 +46,7 @@ fn a_watch_is_reported_once() {
 }
 
 #[test]
-fn a_deletion_is_reported_once_to_whoever_watches_data_and_children() {
+fn delete_sends_one_event_for_data_and_child_watches() {
     insta::assert_snapshot!(play("
         ada create /a
         bob get -w /a
@@ -70,7 +70,7 @@ fn a_deletion_is_reported_once_to_whoever_watches_data_and_children() {
 }
 
 #[test]
-fn a_read_that_fails_leaves_no_watch_but_exists_does() {
+fn only_exists_sets_a_watch_on_a_missing_znode() {
     insta::assert_snapshot!(play("
         bob get -w /a
         bob ls -w /a
@@ -99,7 +99,7 @@ fn a_read_that_fails_leaves_no_watch_but_exists_does() {
 }
 
 #[test]
-fn persistent_watches_stay() {
+fn persistent_watch_fires_until_it_is_removed() {
     insta::assert_snapshot!(play("
         ada create /a
         bob watch /a
@@ -148,7 +148,7 @@ fn persistent_watches_stay() {
 }
 
 #[test]
-fn recursive_watches_see_nodes_below_and_no_lists_of_children() {
+fn recursive_watch_reports_descendants_without_children_changed_events() {
     insta::assert_snapshot!(play("
         ada create /a
         bob watch -r /a
@@ -184,7 +184,7 @@ fn recursive_watches_see_nodes_below_and_no_lists_of_children() {
 }
 
 #[test]
-fn a_one_shot_watch_takes_the_place_of_a_persistent_one() {
+fn one_shot_watch_replaces_a_persistent_watch() {
     insta::assert_snapshot!(play("
         ada create /a
         bob watch /a
@@ -252,7 +252,7 @@ fn watches_are_removed_by_kind() {
 }
 
 #[test]
-fn whoever_may_not_read_a_node_is_reported_nothing() {
+fn watch_events_require_read_permission() {
     insta::assert_snapshot!(play("
         ada auth digest ada:secret
         ada create /a x as auth::rwcda
@@ -281,7 +281,7 @@ fn whoever_may_not_read_a_node_is_reported_nothing() {
 }
 
 #[test]
-fn watches_that_are_left_again_show_at_once_what_was_missed() {
+fn restored_watches_report_missed_changes_immediately() {
     insta::assert_snapshot!(play("
         ada create /same
         ada create /set
@@ -353,7 +353,7 @@ fn watches_that_are_left_again_show_at_once_what_was_missed() {
 }
 
 #[test]
-fn watches_go_with_the_connection() {
+fn watches_are_removed_on_disconnect() {
     insta::assert_snapshot!(play("
         ada create /a
         bob get -w /a

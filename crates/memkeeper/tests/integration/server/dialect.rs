@@ -18,7 +18,7 @@ fn server(dialect: Dialect) -> Server {
 }
 
 #[test]
-fn a_session_is_not_restored_and_its_ephemeral_nodes_stay_until_it_expires() {
+fn keeper_does_not_resume_sessions_and_keeps_ephemerals_until_expiry() {
     let server = server(Dialect::Keeper);
     let mut watcher = Raw::connect(&server);
     let mut client = Raw::connect(&server);
@@ -37,7 +37,7 @@ fn a_session_is_not_restored_and_its_ephemeral_nodes_stay_until_it_expires() {
 }
 
 #[test]
-fn an_unknown_request_ends_the_connection_without_an_answer() {
+fn unknown_request_closes_the_connection_without_a_reply() {
     for (dialect, said) in [(Dialect::OldKeeper, "hung up"), (Dialect::Keeper, "Create2 done")] {
         let server = server(dialect);
         let mut client = Raw::connect(&server);
@@ -61,7 +61,7 @@ fn exchange(client: &mut Raw, code: i32, body: &str) -> String {
 }
 
 #[test]
-fn replies_have_the_bytes_that_the_source_of_keeper_gives() {
+fn replies_match_the_clickhouse_keeper_wire_format() {
     const END: &str = "ffffffff 01 ffffffff";
     const ANYONE: &str = "00000005 776f726c64 00000006 616e796f6e65";
     const DENIED: &str = "ffffff9a";

@@ -44,7 +44,7 @@ fn fates(server: &Server) -> String {
 }
 
 #[test]
-fn a_cut_before_loses_the_request() {
+fn cut_before_fault_drops_the_request() {
     insta::assert_snapshot!(play(Fault::CutBefore), @r"
     Create2 done
     Ping done
@@ -54,7 +54,7 @@ fn a_cut_before_loses_the_request() {
 }
 
 #[test]
-fn a_cut_after_loses_the_reply() {
+fn cut_after_fault_applies_the_request_and_drops_the_reply() {
     insta::assert_snapshot!(play(Fault::CutAfter), @r"
     Create2 done
     Ping done
@@ -64,7 +64,7 @@ fn a_cut_after_loses_the_reply() {
 }
 
 #[test]
-fn a_swallowed_reply_leaves_the_connection() {
+fn swallow_reply_fault_keeps_the_connection_open() {
     insta::assert_snapshot!(play(Fault::SwallowReply), @r"
     Create2 done
     Ping done
@@ -75,7 +75,7 @@ fn a_swallowed_reply_leaves_the_connection() {
 }
 
 #[test]
-fn half_a_reply_is_followed_by_nothing() {
+fn half_reply_fault_closes_the_connection_mid_frame() {
     insta::assert_snapshot!(play(Fault::HalfReply), @r"
     Create2 done
     Ping done
@@ -85,7 +85,7 @@ fn half_a_reply_is_followed_by_nothing() {
 }
 
 #[test]
-fn an_expired_session_loses_the_request_and_the_connection() {
+fn expire_session_fault_drops_the_request_and_disconnects() {
     insta::assert_snapshot!(play(Fault::ExpireSession), @r"
     Create2 done
     Ping done
@@ -95,7 +95,7 @@ fn an_expired_session_loses_the_request_and_the_connection() {
 }
 
 #[test]
-fn a_stall_for_some_time_only_delays() {
+fn timed_stall_only_delays_replies() {
     insta::assert_snapshot!(play(Fault::StallFor(Duration::from_millis(30))), @r"
     Create2 done
     Ping done
@@ -107,7 +107,7 @@ fn a_stall_for_some_time_only_delays() {
 }
 
 #[test]
-fn a_stall_holds_the_connection_until_it_is_released() {
+fn stall_blocks_one_connection_until_released() {
     let server = server();
     server.faults().plan(1, Counted::Requests, Fault::Stall);
     let mut client = Raw::connect(&server);
@@ -125,7 +125,7 @@ fn a_stall_holds_the_connection_until_it_is_released() {
 }
 
 #[test]
-fn a_stalled_connection_may_hang_up() {
+fn disconnect_during_a_stall_keeps_the_session_and_server_alive() {
     let server = server();
     server.faults().plan(1, Counted::Requests, Fault::Stall);
     let mut client = Raw::connect(&server);
@@ -140,7 +140,7 @@ fn a_stalled_connection_may_hang_up() {
 }
 
 #[test]
-fn a_cut_after_still_shows_the_watchers() {
+fn cut_after_fault_still_notifies_watchers() {
     let server = server();
     let (mut watcher, mut writer) = (Raw::connect(&server), Raw::connect(&server));
     writer.call(&create("/a"));
@@ -168,7 +168,7 @@ fn every_request_is_delayed_and_none_is_lost() {
 }
 
 #[test]
-fn pings_and_reads_are_not_counted_as_writes() {
+fn write_faults_do_not_count_pings_or_reads() {
     let server = server();
     server.faults().plan(1, Counted::Writes, Fault::CutBefore);
     server.faults().plan(4, Counted::Requests, Fault::SwallowReply);
@@ -193,7 +193,7 @@ fn pings_and_reads_are_not_counted_as_writes() {
 }
 
 #[test]
-fn of_two_faults_for_one_request_the_later_takes_the_next() {
+fn second_fault_for_the_same_request_applies_to_the_next_request() {
     let server = server();
     server.faults().plan(1, Counted::Requests, Fault::SwallowReply);
     server.faults().plan(1, Counted::Requests, Fault::CutAfter);

@@ -22,7 +22,7 @@ fn assert_served(server: &Server) {
 }
 
 #[test]
-fn bytes_that_are_no_connect_frame_are_hung_up_on() {
+fn invalid_connect_request_closes_the_connection() {
     let server = server();
     for bytes in [
         &b"GET / HTTP/1.1\r\n\r\n"[..],
@@ -41,7 +41,7 @@ fn bytes_that_are_no_connect_frame_are_hung_up_on() {
 }
 
 #[test]
-fn bodies_that_cannot_be_read_are_answered_and_the_connection_lives() {
+fn malformed_request_body_returns_an_error_without_disconnecting() {
     let server = server();
     let mut client = Raw::connect(&server);
     let huge = i32::MAX.to_be_bytes();
@@ -68,7 +68,7 @@ fn bodies_that_cannot_be_read_are_answered_and_the_connection_lives() {
 }
 
 #[test]
-fn frames_without_a_header_or_with_a_wrong_length_end_the_connection() {
+fn missing_header_or_invalid_frame_length_closes_the_connection() {
     let server = server();
     let too_long = 0x10_0000i32.to_be_bytes();
     for bytes in [
@@ -85,7 +85,7 @@ fn frames_without_a_header_or_with_a_wrong_length_end_the_connection() {
 }
 
 #[test]
-fn the_longest_frame_is_read_and_one_byte_more_is_not() {
+fn frame_size_limit_is_enforced_to_the_byte() {
     let server = server();
     let mut client = Raw::connect(&server);
     client.call(&create("/node"));
@@ -98,7 +98,7 @@ fn the_longest_frame_is_read_and_one_byte_more_is_not() {
 }
 
 #[test]
-fn a_connection_that_never_says_what_it_wants_is_dropped() {
+fn incomplete_handshake_times_out() {
     let server = start(ServerOptions {
         greeting_max: Duration::from_millis(100),
         ..ServerOptions::default()
@@ -111,7 +111,7 @@ fn a_connection_that_never_says_what_it_wants_is_dropped() {
 }
 
 #[test]
-fn connections_are_bounded_and_room_comes_back() {
+fn connection_limit_rejects_new_clients_until_a_slot_is_free() {
     let server = start(ServerOptions {
         connections_max: 3,
         ..ServerOptions::default()
@@ -126,7 +126,7 @@ fn connections_are_bounded_and_room_comes_back() {
 }
 
 #[test]
-fn a_client_that_reads_no_replies_is_not_read_from_and_others_are_served() {
+fn unread_replies_apply_backpressure_without_blocking_other_clients() {
     let server = server();
     let mut deaf = Raw::connect(&server);
     deaf.call(&create_with("/big", &vec![7; 1 << 19], CreateMode::Persistent));
@@ -146,7 +146,7 @@ fn a_client_that_reads_no_replies_is_not_read_from_and_others_are_served() {
 }
 
 #[test]
-fn a_client_that_reads_no_events_is_cut_and_others_are_served() {
+fn client_with_too_many_unread_events_is_disconnected() {
     let server = start(ServerOptions {
         unread_bytes_max: 4 << 20,
         ..ServerOptions::default()
@@ -172,7 +172,7 @@ fn a_client_that_reads_no_events_is_cut_and_others_are_served() {
 }
 
 #[test]
-fn a_reply_that_is_too_large_cuts_who_asked_for_it() {
+fn oversized_reply_disconnects_the_requesting_client() {
     let server = start(ServerOptions {
         unread_bytes_max: 4 << 20,
         ..ServerOptions::default()
@@ -185,7 +185,7 @@ fn a_reply_that_is_too_large_cuts_who_asked_for_it() {
 }
 
 #[test]
-fn half_frames_of_many_connections_share_one_bound() {
+fn partial_frames_share_one_buffer_limit_across_connections() {
     let server = start(ServerOptions {
         buffered_bytes_max: 4 << 20,
         ..ServerOptions::default()
@@ -205,7 +205,7 @@ fn half_frames_of_many_connections_share_one_bound() {
 }
 
 #[test]
-fn a_request_that_comes_byte_by_byte_is_answered() {
+fn request_sent_byte_by_byte_is_answered() {
     let server = server();
     let mut client = Raw::connect(&server);
     for byte in encode_request(1, &create("/a")) {
@@ -216,7 +216,7 @@ fn a_request_that_comes_byte_by_byte_is_answered() {
 }
 
 #[test]
-fn a_flood_of_connections_and_garbage_leaves_the_server_serving() {
+fn server_survives_a_flood_of_invalid_connections() {
     let server = server();
     let mut random = Random::new(7);
     for _ in 0..300 {

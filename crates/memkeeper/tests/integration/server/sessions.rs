@@ -30,7 +30,7 @@ fn pipelined_requests_are_answered_in_order() {
 }
 
 #[test]
-fn an_event_comes_after_the_read_that_left_its_watch_and_before_the_write_that_fired_it() {
+fn watch_event_arrives_between_the_read_reply_and_the_write_reply() {
     let server = server();
     let mut client = Raw::connect(&server);
     for request in [create("/a"), watch("/a"), set("/a", b"x"), set("/a", b"y")] {
@@ -63,7 +63,7 @@ fn events_reach_other_connections() {
 }
 
 #[test]
-fn closing_is_answered_and_then_hung_up() {
+fn close_session_is_acknowledged_before_disconnecting() {
     let server = server();
     let mut client = Raw::connect(&server);
     client.send(&Request::CloseSession);
@@ -74,7 +74,7 @@ fn closing_is_answered_and_then_hung_up() {
 }
 
 #[test]
-fn a_session_comes_back_on_another_connection_and_the_older_one_is_cut() {
+fn resuming_a_session_closes_its_previous_connection() {
     let server = server();
     let mut older = Raw::connect(&server);
     let (session, password) = (older.greeting.session, older.greeting.password);
@@ -94,7 +94,7 @@ fn a_session_comes_back_on_another_connection_and_the_older_one_is_cut() {
 }
 
 #[test]
-fn a_session_that_is_gone_or_another_s_is_refused() {
+fn unknown_session_or_wrong_password_is_rejected() {
     let server = server();
     let mut client = Raw::connect(&server);
     let session = client.greeting.session;
@@ -109,7 +109,7 @@ fn a_session_that_is_gone_or_another_s_is_refused() {
 }
 
 #[test]
-fn a_silent_session_expires_and_its_connection_is_cut() {
+fn idle_session_expires_and_is_disconnected() {
     let server = server();
     let mut silent = Raw::connect_for(&server, 400);
     silent.call(&create_with(
@@ -122,7 +122,7 @@ fn a_silent_session_expires_and_its_connection_is_cut() {
 }
 
 #[test]
-fn a_connection_that_ends_leaves_its_session_and_takes_its_watches() {
+fn disconnect_keeps_the_session_and_removes_its_watches() {
     let server = server();
     let mut client = Raw::connect(&server);
     client.call(&create("/a"));
@@ -137,7 +137,7 @@ fn a_connection_that_ends_leaves_its_session_and_takes_its_watches() {
 }
 
 #[test]
-fn a_refused_identity_ends_the_connection() {
+fn failed_authentication_closes_the_connection() {
     let server = server();
     let mut client = Raw::connect(&server);
     let auth = |scheme: &str| Request::Auth {
@@ -150,7 +150,7 @@ fn a_refused_identity_ends_the_connection() {
 }
 
 #[test]
-fn an_unknown_operation_is_answered_and_hung_up_on_but_the_session_stays() {
+fn unknown_operation_fails_and_disconnects_but_keeps_the_session() {
     let server = server();
     let mut client = Raw::connect(&server);
     let reply = client.call(&Request::Unknown(77));
@@ -161,7 +161,7 @@ fn an_unknown_operation_is_answered_and_hung_up_on_but_the_session_stays() {
 }
 
 #[test]
-fn a_step_of_sasl_is_answered_as_by_a_server_without_it() {
+fn sasl_request_gets_a_reply_without_a_token() {
     let server = server();
     let mut client = Raw::connect(&server);
     client.send_body(102, &[0, 0, 0, 1, 7]);
@@ -173,7 +173,7 @@ fn a_step_of_sasl_is_answered_as_by_a_server_without_it() {
 }
 
 #[test]
-fn others_cannot_reach_it_unless_that_was_asked_for() {
+fn listening_on_a_public_address_requires_opt_in() {
     let options = ServerOptions {
         listen: ([0, 0, 0, 0], 0).into(),
         ..ServerOptions::default()
@@ -191,7 +191,7 @@ fn others_cannot_reach_it_unless_that_was_asked_for() {
 }
 
 #[test]
-fn a_stopped_server_hangs_up_and_lets_go_of_its_port() {
+fn stopped_server_closes_connections_and_releases_its_port() {
     let mut server = server();
     let mut client = Raw::connect(&server);
     let session = client.greeting.session;

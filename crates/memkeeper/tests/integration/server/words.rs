@@ -14,7 +14,7 @@ fn ask(server: &Server, word: &str) -> String {
 }
 
 #[test]
-fn probes_are_answered() {
+fn ruok_and_isro_probes_are_answered() {
     let server = server();
     assert_eq!(ask(&server, "ruok"), "imok");
     assert_eq!(ask(&server, "isro"), "rw");
@@ -23,7 +23,7 @@ fn probes_are_answered() {
 }
 
 #[test]
-fn srvr_shows_what_the_real_server_does() {
+fn srvr_output_matches_the_zookeeper_format() {
     let server = server();
     let mut client = Raw::connect(&server);
     client.call(&create("/a"));
@@ -41,7 +41,7 @@ fn srvr_shows_what_the_real_server_does() {
 }
 
 #[test]
-fn mntr_has_the_keys_of_the_real_server() {
+fn mntr_reports_the_same_keys_as_zookeeper() {
     let server = server();
     let mut client = Raw::connect(&server);
     client.call(&create("/a"));
@@ -65,7 +65,7 @@ fn mntr_has_the_keys_of_the_real_server() {
 }
 
 #[test]
-fn cons_shows_who_is_connected() {
+fn cons_lists_connected_clients() {
     let server = server();
     let _client = Raw::connect(&server);
     let text = ask(&server, "cons");
@@ -74,7 +74,7 @@ fn cons_shows_who_is_connected() {
 }
 
 #[test]
-fn conf_shows_the_bounds() {
+fn conf_reports_the_configured_limits() {
     let options = ServerOptions {
         connections_max: 7,
         ..ServerOptions::default()

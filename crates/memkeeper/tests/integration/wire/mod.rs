@@ -16,7 +16,7 @@ use treekeeper_testkit::wire::{
 
 proptest! {
     #[test]
-    fn requests_come_back(xid: i32, request in request()) {
+    fn requests_round_trip(xid: i32, request in request()) {
         let bytes = encode_request(xid, &request);
         let (header, body) = wire::decode_header(message(&bytes)).unwrap();
         prop_assert_eq!(header.xid, xid);
@@ -24,7 +24,7 @@ proptest! {
     }
 
     #[test]
-    fn replies_come_back((operation, reply) in reply(), xid in 1..i32::MAX) {
+    fn replies_round_trip((operation, reply) in reply(), xid in 1..i32::MAX) {
         let mut bytes = Vec::new();
         wire::encode_reply(&mut bytes, Header { xid, code: operation.code() }, &reply);
         prop_assert!(bytes.len() <= wire::encoded_reply_bytes(&reply));
@@ -34,7 +34,7 @@ proptest! {
     }
 
     #[test]
-    fn connects_come_back(connect in connect(), short: bool) {
+    fn connect_requests_round_trip(connect in connect(), short: bool) {
         let wants = if short { Wants::ShortReply } else { Wants::ReadOnlyByte };
         let connect = Connect { read_only: connect.read_only && !short, ..connect };
         let bytes = encode_connect(&connect, wants);
@@ -42,19 +42,19 @@ proptest! {
     }
 
     #[test]
-    fn events_come_back(path in text(), kind in event_kind()) {
+    fn watch_events_round_trip(path in text(), kind in event_kind()) {
         let mut bytes = Vec::new();
         wire::encode_event(&mut bytes, kind, &path);
         prop_assert_eq!(decode_event(message(&bytes)), Ok((kind, path)));
     }
 
     #[test]
-    fn no_bytes_panic(code in code(), bytes in vec(any::<u8>(), 0..200)) {
+    fn decoding_arbitrary_bytes_never_panics(code in code(), bytes in vec(any::<u8>(), 0..200)) {
         decode_as_everything(code, &bytes);
     }
 
     #[test]
-    fn no_damaged_request_panics(request in request(), at: prop::sample::Index, byte: u8, cut: prop::sample::Index) {
+    fn decoding_corrupt_requests_never_panics(request in request(), at: prop::sample::Index, byte: u8, cut: prop::sample::Index) {
         let mut bytes = encode_request(1, &request);
         let at = at.index(bytes.len());
         bytes[at] = byte;
@@ -64,7 +64,7 @@ proptest! {
     }
 
     #[test]
-    fn frames_are_found_wherever_the_bytes_end(messages in vec(vec(any::<u8>(), 0..50), 0..5), cut: prop::sample::Index) {
+    fn truncated_stream_yields_only_complete_frames(messages in vec(vec(any::<u8>(), 0..50), 0..5), cut: prop::sample::Index) {
         let mut bytes = Vec::new();
         for message in &messages {
             bytes.extend_from_slice(&i32::try_from(message.len()).unwrap().to_be_bytes());
@@ -86,7 +86,7 @@ proptest! {
 }
 
 #[test]
-fn a_count_that_the_frame_cannot_hold_is_refused_before_anything_is_read() {
+fn length_larger_than_the_frame_is_rejected() {
     // 2^31 - 1 entries of an ACL, texts of a list, bytes of data: each in a frame of some bytes.
     let huge = i32::MAX.to_be_bytes();
     let create = [&[0, 0, 0, 1, b'/'][..], &[0; 4], &huge].concat();
@@ -107,7 +107,7 @@ fn a_count_that_the_frame_cannot_hold_is_refused_before_anything_is_read() {
 }
 
 #[test]
-fn events_are_as_the_real_server_sends_them() {
+fn event_encoding_matches_zookeeper() {
     let mut bytes = Vec::new();
     wire::encode_event(&mut bytes, EventKind::Created, "/w");
     insta::assert_snapshot!(
@@ -117,7 +117,7 @@ fn events_are_as_the_real_server_sends_them() {
 }
 
 #[test]
-fn multis_are_as_the_real_server_sends_them() {
+fn multi_reply_encoding_matches_zookeeper() {
     let failed = [
         None,
         Some(ErrorCode::NoNode),
@@ -140,14 +140,14 @@ fn multis_are_as_the_real_server_sends_them() {
 }
 
 #[test]
-fn empty_replies_are_as_the_real_server_sends_them() {
+fn empty_reply_encoding_matches_zookeeper() {
     insta::assert_snapshot!(body(Operation::AddWatch, Response::Empty), @"00000000");
     insta::assert_snapshot!(body(Operation::RemoveWatches, Response::Empty), @"");
     insta::assert_snapshot!(body(Operation::Multi, Response::Multi(Vec::new())), @"ffffffff 01ffffff ff");
 }
 
 #[test]
-fn greetings_are_as_the_real_server_sends_them() {
+fn connect_reply_encoding_matches_zookeeper() {
     let mut bytes = Vec::new();
     wire::encode_connected(&mut bytes, SessionId(0x10), &[7; 16], 6000, Wants::ReadOnlyByte);
     insta::assert_snapshot!(
@@ -163,7 +163,7 @@ fn greetings_are_as_the_real_server_sends_them() {
 }
 
 #[test]
-fn flags_of_creates_mean_what_they_mean_to_the_real_server() {
+fn create_flag_decoding_matches_zookeeper() {
     let modes = |operation: Operation| {
         let of = |flags: i32| {
             let mut body = [&[0, 0, 0, 1, b'/'][..], &[0; 8], &flags.to_be_bytes()].concat();

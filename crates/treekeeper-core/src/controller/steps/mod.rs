@@ -217,7 +217,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_pause_doubles_up_to_five_minutes() {
+    fn retry_backoff_doubles_up_to_five_minutes() {
         let at = |second| Timestamp::from_second(second).unwrap();
         let pause = |count| {
             (0..1_000)

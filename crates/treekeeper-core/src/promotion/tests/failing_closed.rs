@@ -38,7 +38,7 @@ fn held_back(facts: &Facts, stage: usize, cluster: &str) -> String {
 }
 
 #[test]
-fn a_copy_of_a_failure_counts_while_its_cluster_is_away_and_ends_with_it() {
+fn shared_failure_survives_a_cluster_outage_and_ends_when_forgiven() {
     let mut facts = fleet('3', &["1+ 2+ 3+"], &["1+ 2! 1", "1+"]);
     give_tree(&mut facts, 1, ('3', '2'));
     share(&mut facts);
@@ -57,7 +57,7 @@ fn a_copy_of_a_failure_counts_while_its_cluster_is_away_and_ends_with_it() {
 }
 
 #[test]
-fn a_commit_with_a_failed_tree_waits_for_the_comparison_and_then_for_a_promotion() {
+fn commit_with_a_failed_tree_is_held_until_promoted_manually() {
     let mut facts = fleet('3', &["1+ 2+ 3+"], &["1+ 2! 1", "1+"]);
     facts.members[1].trees = Arc::default();
     assert_eq!(facts.missing_trees(&facts.members[1]), [commit('3')]);
@@ -75,7 +75,7 @@ fn a_commit_with_a_failed_tree_waits_for_the_comparison_and_then_for_a_promotion
 }
 
 #[test]
-fn a_stop_during_a_watch_holds_the_commit_and_its_tree() {
+fn stop_during_the_health_period_holds_the_commit_and_its_tree() {
     let mut facts = fleet('3', &["1+ 2", "1+"], &["1+"]);
     give_tree(&mut facts, 0, ('3', '2'));
     facts.members[0].health.trouble = Some((ClusterBlocker::Stopped, String::new()));
@@ -90,7 +90,7 @@ fn a_stop_during_a_watch_holds_the_commit_and_its_tree() {
 }
 
 #[test]
-fn a_timeout_never_gives_an_unjudged_commit_another_turn() {
+fn timeout_grants_no_further_turn_to_a_commit_without_a_verdict() {
     let mut facts = fleet('2', &["1+ 2+"], &["1+ 2", "1+"]);
     prod(&mut facts).max_parallel = Some(1);
     for unreachable in [None, Some(Unavailable::Unreachable("down".to_owned()))] {
@@ -110,7 +110,7 @@ fn a_revert_ends_the_soak_even_if_the_reverted_commit_passes_afterwards() {
 }
 
 #[test]
-fn an_error_in_the_files_of_one_cluster_lets_the_fix_start_at_once() {
+fn invalid_files_in_one_cluster_let_the_next_commit_start_immediately() {
     let mut facts = fleet('3', &["1+ 2", "1+"], &["1+"]);
     own(&mut facts, 1).note_files("dev-2", &commit('2'), Some("a.zk:1: bad"), at(0));
     assert_eq!(aims(&facts, 0), "dev-1: 3; dev-2: 3");
@@ -121,7 +121,7 @@ fn an_error_in_the_files_of_one_cluster_lets_the_fix_start_at_once() {
 }
 
 #[test]
-fn checks_that_fail_now_and_then_fail_a_commit() {
+fn intermittent_health_check_failures_fail_the_commit() {
     let mut ledger = ledger("1+ 2");
     check(&mut ledger, Err("it is down"), [0]);
     check(&mut ledger, Ok(()), [10]);
@@ -131,7 +131,7 @@ fn checks_that_fail_now_and_then_fail_a_commit() {
 }
 
 #[test]
-fn time_does_not_count_while_a_written_znode_differs_and_then_the_verdict_is_overdue() {
+fn drift_in_a_written_znode_pauses_the_soak_and_makes_the_verdict_overdue() {
     let mut ledger = ledger("1+ 2");
     ledger.note_differences(Ok(&["/app".to_owned()]));
     check(&mut ledger, Ok(()), (0..=200).step_by(10).chain([90_000]));
@@ -146,7 +146,7 @@ fn time_does_not_count_while_a_written_znode_differs_and_then_the_verdict_is_ove
 }
 
 #[test]
-fn the_check_runs_after_a_rollback_until_it_is_healthy() {
+fn health_check_continues_after_a_rollback_until_the_cluster_recovers() {
     let mut ledger = ledger("1+ 2! 1");
     check(&mut ledger, Err("still down"), [20, 30]);
     assert_snapshot!(ledger.latest().unwrap().sentence(), @"222222222222 failed and was rolled back to 111111111111: it is down; the cluster is still unhealthy: still down");
@@ -180,7 +180,7 @@ fn after_a_claim(tip: char, dev: &str) -> Facts {
 }
 
 #[test]
-fn a_claim_holds_the_turn_of_an_unreachable_cluster_until_its_health_period_is_over() {
+fn unreachable_cluster_keeps_its_turn_until_its_health_period_ends() {
     let mut facts = after_a_claim('2', "1+ 2+");
     // Without the ledger of prod-1, the stage keeps commit 1 until its timeout.
     assert_eq!(aims(&facts, 0), "prod-1: 1");
@@ -197,7 +197,7 @@ fn a_claim_holds_the_turn_of_an_unreachable_cluster_until_its_health_period_is_o
 }
 
 #[test]
-fn a_claim_also_holds_back_a_newer_commit_unless_its_tree_is_known_to_differ() {
+fn claimed_turn_holds_a_newer_commit_unless_its_tree_is_known_to_differ() {
     let mut facts = after_a_claim('3', "1+ 2+ 3+");
     let waits = |facts: &Facts| facts.turn_wait(&facts.members[2], &commit('3')).is_some();
     assert!(!waits(&facts));
@@ -212,7 +212,7 @@ fn a_claim_also_holds_back_a_newer_commit_unless_its_tree_is_known_to_differ() {
 }
 
 #[test]
-fn a_refusal_fails_the_target_of_a_rollback_that_had_not_passed_and_only_reports_it() {
+fn refusal_fails_an_unproven_rollback_target_without_another_rollback() {
     let mut unproven = ledger("1+ 2 3! 2<");
     unproven.refuse(&commit('2'), "it is refused", Some(OnFailure::Rollback));
     let verdict = unproven.current_verdict().unwrap();

@@ -23,7 +23,7 @@ fn rule(facts: &mut Facts, action: CommitAction, digit: char) -> Result<(), Comm
 }
 
 #[test]
-fn no_automatic_rollback_returns_to_a_rejected_commit_or_its_tree() {
+fn automatic_rollback_skips_a_rejected_commit_and_its_tree() {
     let mut facts = fleet('4', &["1+ 2+"], &["1+"]);
     rule(&mut facts, CommitAction::Reject, '2').unwrap();
     assert_snapshot!(facts.failure_warning(&commit('2')).unwrap(), @"222222222222 was rejected by ada");
@@ -38,7 +38,7 @@ fn no_automatic_rollback_returns_to_a_rejected_commit_or_its_tree() {
 }
 
 #[test]
-fn a_retry_is_refused_below_a_newer_failure() {
+fn retry_is_refused_if_a_newer_commit_has_failed() {
     let mut facts = fleet('3', &["1+ 2+ 3+"], &["1+ 2! 1 3! 1"]);
     assert_eq!(
         rule(&mut facts, CommitAction::Retry, '2'),
@@ -50,13 +50,13 @@ fn a_retry_is_refused_below_a_newer_failure() {
 }
 
 #[test]
-fn a_failed_commit_that_is_deployed_again_is_not_called_rolled_back() {
+fn redeployed_failed_commit_is_not_reported_as_rolled_back() {
     let sentence = ledger("1+ 2! 1 3+ 2<").latest().unwrap().sentence();
     assert_eq!(sentence, "222222222222 failed: it is down");
 }
 
 #[test]
-fn a_stopped_cluster_follows_a_failure_once_it_is_resumed() {
+fn rollback_all_skips_a_cluster_while_it_is_stopped() {
     let mut facts = fleet('2', &["1+ 2+"], &["1+ 2+", "1+ 2!"]);
     assert_eq!(facts.failure_to_follow(&facts.members[1]), None);
     prod(&mut facts).rolls_back_all = true;
@@ -69,7 +69,7 @@ fn a_stopped_cluster_follows_a_failure_once_it_is_resumed() {
 }
 
 #[test]
-fn a_wait_for_an_approval_makes_a_stage_stuck_only_if_the_others_went_ahead() {
+fn stage_awaiting_approval_is_stuck_only_if_partly_deployed() {
     for (first, is_stuck) in [("1+", false), ("1+ 2+", true)] {
         let mut facts = fleet('2', &["1+ 2+"], &[first, "1+"]);
         prod(&mut facts).needs_approval = true;
@@ -80,7 +80,7 @@ fn a_wait_for_an_approval_makes_a_stage_stuck_only_if_the_others_went_ahead() {
 }
 
 #[test]
-fn unreadable_stops_hold_the_other_clusters_even_after_a_promotion_or_an_interruption() {
+fn unreadable_stops_hold_other_clusters_despite_promotion_or_interruption() {
     let mut facts = fleet('3', &["1+ 2+"], &["1+", "1+"]);
     prod(&mut facts).max_parallel = Some(1);
     facts.members[2].note_stops(&RecordFault::denied(PAUSES_PATH).into());

@@ -124,7 +124,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn addresses_are_relative_where_they_can_be_and_hold_no_raw_bytes() {
+    fn sarif_uris_are_percent_encoded_and_relative_where_possible() {
         let at = |path: &str| uri(Path::new(path), Path::new("/repository"));
         assert_eq!(at("trees/a.zk"), "trees/a.zk");
         assert_eq!(at("./trees//a.zk"), "trees/a.zk");

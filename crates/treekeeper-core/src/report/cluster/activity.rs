@@ -79,7 +79,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_activity_is_a_line() {
+    fn each_activity_is_rendered_as_one_line() {
         let activity = |kind, text: &str, by: Option<&str>| Activity {
             id: 7,
             at: "2026-01-02T03:04:05Z".to_owned(),

@@ -415,13 +415,13 @@ mod tests {
     use super::*;
 
     #[test]
-    fn durations_are_short() {
+    fn durations_are_formatted_compactly() {
         let shown = [0, 45, 1_234, 59_999, 60_000, 425_999].map(took);
         assert_eq!(shown, ["0.00s", "0.04s", "1.23s", "59.9s", "1m00s", "7m05s"]);
     }
 
     #[test]
-    fn the_time_to_converge_comes_from_the_next_entry_or_the_live_hosts() {
+    fn convergence_time_is_derived_from_the_next_entry_or_the_live_hosts() {
         let recorded = |number: u64, commit: &str, kind: &str, from: &str, converged: Option<i64>| {
             let entry = serde_json::json!({
                 "schema": 1, "commit": commit, "from": from, "at": "", "by": "", "sync_id": "", "kind": kind,
@@ -453,7 +453,7 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_read_is_reported_below_the_table() {
+    fn unreadable_history_entries_are_reported_below_the_table() {
         let strange = HistoryRecord {
             zxid: treekeeper_model::Zxid(0),
             number: 7,

@@ -53,7 +53,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn ages_are_reported_as_exactly_as_matters() {
+    fn snapshot_age_is_rounded_to_a_readable_unit() {
         let reported = [-61, -1, 119, 120, 7_199, 7_200, 172_799, 172_800].map(|seconds| age(Some(seconds)));
         assert_eq!(
             reported,

@@ -323,7 +323,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_entry_is_masked_and_bounded_and_says_what_it_left_out() {
+    fn audit_entry_is_masked_and_truncated_with_an_omitted_count() {
         let at = Timestamp::UNIX_EPOCH;
         let entry = AuditEntry::new(
             "7",

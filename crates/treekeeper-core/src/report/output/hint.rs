@@ -138,7 +138,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_command_gets_only_the_options_that_it_takes() {
+    fn hinted_commands_get_only_the_options_they_accept() {
         let mut reader = Invocation::default();
         reader.add(Scope::Server, "--server", Some("http://tk"));
         reader.add(Scope::Cluster, "--cluster", Some("eu 1"));

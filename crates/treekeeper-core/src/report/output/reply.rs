@@ -96,7 +96,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_field_can_follow_an_object() {
+    fn reply_is_valid_json_with_a_field_appended_after_an_object() {
         let body = std::collections::BTreeMap::from([("tree", Messages::default())]);
         let line = Reply::ok(body).with("z", "1");
         let read: serde_json::Value = serde_json::from_str(&line).unwrap();
@@ -104,7 +104,7 @@ mod tests {
     }
 
     #[test]
-    fn every_reply_begins_the_same_way() {
+    fn every_reply_starts_with_the_common_fields() {
         let (messages, codes) = Messages::of(&[
             Line::refused(Code::STOPPED, "the cluster is stopped"),
             Line::hint("resume it"),

@@ -432,7 +432,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_code_span_cannot_be_left() {
+    fn content_cannot_escape_a_code_span() {
         assert_eq!(code("/crm"), "`/crm`");
         assert_eq!(code("a``b"), "```a``b```");
         assert_eq!(code("`"), "`` ` ``");
@@ -442,7 +442,7 @@ mod tests {
     }
 
     #[test]
-    fn a_fence_is_longer_than_what_is_in_it_and_bounded() {
+    fn code_fence_cannot_be_escaped_and_is_size_limited() {
         let mut fence = BoundedText::default();
         writeln!(fence, "+ /a````b").unwrap();
         let mut out = String::new();
@@ -467,7 +467,7 @@ mod tests {
     }
 
     #[test]
-    fn both_values_of_a_line_are_shown_whatever_their_alphabet() {
+    fn line_truncation_keeps_both_non_ascii_values() {
         let value = |last: &str| format!("…{}{last}…", "\u{416}".repeat(119));
         let values = format!("{} -> {}", value("a"), value("b"));
         let mut fence = BoundedText::default();
@@ -483,7 +483,7 @@ mod tests {
     }
 
     #[test]
-    fn signs_stand_where_a_diff_has_them() {
+    fn change_markers_are_placed_in_the_first_column() {
         let lines = [
             "+ /a",
             "    + n = 1",

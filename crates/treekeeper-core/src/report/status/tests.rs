@@ -60,7 +60,7 @@ fn drift(set: usize) -> Drift {
 }
 
 #[test]
-fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
+fn never_synced_cluster_is_not_in_sync_while_git_is_unreachable() {
     let known = StatusInputs {
         cluster: Some((
             ReadingWithDrift::of(
@@ -77,7 +77,7 @@ fn a_cluster_without_a_commit_is_not_in_sync_with_a_git_that_never_answered() {
 }
 
 #[test]
-fn one_word_and_one_sentence_say_how_the_cluster_is() {
+fn state_and_sentence_summarize_the_cluster_status() {
     let deployed = format!("\"{DEPLOYED}\"");
     let mut known = StatusInputs::default();
     insta::assert_snapshot!(said(&known), @"observing: The daemon is starting.");
@@ -128,7 +128,7 @@ fn a_deployed_commit_that_cannot_be_evaluated_is_not_in_sync() {
 }
 
 #[test]
-fn a_tree_that_may_have_changed_unseen_is_not_in_sync() {
+fn unverified_tree_is_not_reported_as_in_sync() {
     let mut known = StatusInputs {
         cluster: cluster(&format!("\"{DEPLOYED}\""), drift(0)),
         is_unverified: true,
@@ -141,7 +141,7 @@ fn a_tree_that_may_have_changed_unseen_is_not_in_sync() {
 }
 
 #[test]
-fn a_blocker_goes_with_its_cause_and_a_bad_commit_is_blocked() {
+fn blocker_clears_with_its_cause_and_an_invalid_commit_is_blocked() {
     let mut known = StatusInputs {
         cluster: cluster("null", drift(0)),
         ..StatusInputs::default()
@@ -202,7 +202,7 @@ fn the_sync_status_and_the_health_are_independent() {
 }
 
 #[test]
-fn a_released_commit_is_pending_before_a_poll_has_seen_it() {
+fn released_commit_is_pending_before_the_next_poll() {
     let mut known = StatusInputs {
         cluster: cluster(&format!("\"{DEPLOYED}\""), drift(0)),
         released: Revision::parse(NEWER),

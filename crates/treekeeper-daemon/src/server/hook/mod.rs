@@ -353,7 +353,7 @@ mod tests {
     }
 
     #[test]
-    fn a_delivery_counts_once_while_it_is_among_the_last() {
+    fn recent_duplicate_delivery_is_reported_as_repeated() {
         let hooks = hooks();
         assert_eq!(judge(&hooks, SECRET, "first", "{}"), HookOutcome::Accepted);
         assert_eq!(judge(&hooks, SECRET, "first", "{}"), HookOutcome::Repeated);
@@ -367,7 +367,7 @@ mod tests {
     }
 
     #[test]
-    fn other_rules_count_at_once() {
+    fn replaced_webhook_secret_takes_effect_immediately() {
         let hooks = hooks();
         let secrets = HookSecrets::new(["another secret".to_owned()]);
         let others = Hooks::new(secrets, Followed::new(Some("main"), None));
@@ -377,7 +377,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_signed_is_accepted_however_much_is_not() {
+    fn valid_webhook_is_accepted_while_invalid_webhooks_are_throttled() {
         let hooks = hooks();
         for _ in 0..WRONG_A_MINUTE {
             assert_eq!(judge(&hooks, "wrong", "a", "{}"), HookOutcome::Refused);

@@ -225,7 +225,7 @@ mod tests {
     }
 
     #[test]
-    fn each_forge_says_what_was_pushed_in_its_way() {
+    fn branch_and_repository_are_parsed_from_each_forge_payload() {
         for (forge, body) in PAYLOADS {
             let judged = |branch, address| push_target(branch, address, body);
             for own in [
@@ -259,7 +259,7 @@ mod tests {
     }
 
     #[test]
-    fn a_forge_may_be_below_a_directory() {
+    fn repository_matches_when_the_forge_url_has_a_path_prefix() {
         let body = r#"{"repository": {"slug": "trees", "project": {"key": "ACME"}}}"#;
         let own = "https://git.example.com/scm/acme/trees.git";
         assert_eq!(push_target(None, own, body), PushTarget::Followed);
@@ -271,7 +271,7 @@ mod tests {
     }
 
     #[test]
-    fn what_says_nothing_of_a_push_may_be_one() {
+    fn unrecognized_payload_is_treated_as_a_push_to_the_followed_branch() {
         let deep = "[".repeat(100_000);
         let ping = r#"{"hook_id": 1}"#;
         for body in [

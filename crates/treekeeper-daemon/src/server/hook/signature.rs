@@ -203,7 +203,7 @@ mod tests {
     }
 
     #[test]
-    fn a_signature_with_a_time_counts_for_five_minutes() {
+    fn timestamped_signature_is_valid_for_five_minutes() {
         const SECRET: &str = "whsec_MfKQ9r8GKYqrTwjUPD8ILPZIo2LaLaSw";
         const SIGNATURE: &str = "v1,g0hM9SsE+OTPJTGt/tmIKtSyZlE3uFJELVlNIOLJ1OE=";
         const SENT: i64 = 1_614_265_330;
@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn each_forge_proves_the_secret_in_its_way() {
+    fn signature_header_of_each_forge_is_verified() {
         let prefixed = format!("sha256={SIGNATURE}");
         assert!(verified(&[SECRET], "x-hub-signature-256", &prefixed));
         assert!(verified(&[SECRET], "x-hub-signature", &prefixed));
@@ -233,7 +233,7 @@ mod tests {
     }
 
     #[test]
-    fn anything_else_proves_nothing() {
+    fn wrong_or_malformed_signatures_are_rejected() {
         let prefixed = format!("sha256={SIGNATURE}");
         assert!(!verified(&[], "x-hub-signature-256", &prefixed));
         assert!(!verified(&["another"], "x-hub-signature-256", &prefixed));

@@ -160,7 +160,7 @@ mod tests {
     }
 
     #[test]
-    fn each_format_has_its_keys_strings_and_comments() {
+    fn keys_strings_and_comments_are_highlighted_in_each_format() {
         assert_eq!(
             marked("a.xml", "<a b=\"é\">x<!-- y\nz --></a>"),
             "k(<a) b=s(\"é\")k(>)xc(<!-- y)\nc(z -->)k(</a)k(>)\n"
@@ -178,7 +178,7 @@ mod tests {
 
     proptest::proptest! {
         #[test]
-        fn tokens_add_up_to_the_line(text in "[<>\"'\\\\:=#!é -]{0,20}", name in "a\\.(xml|json|yaml|properties)") {
+        fn highlighted_tokens_concatenate_to_the_original_line(text in "[<>\"'\\\\:=#!é -]{0,20}", name in "a\\.(xml|json|yaml|properties)") {
             let lines = highlighted(&name, &[(1, text.clone())]);
             let joined: String = lines[0].tokens.iter().map(|(_, text)| text.as_str()).collect();
             proptest::prop_assert_eq!(joined, text);

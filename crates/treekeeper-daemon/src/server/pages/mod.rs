@@ -378,7 +378,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_the_id_of_a_known_commit_is_shortened() {
+    fn only_known_commit_ids_are_shortened() {
         let known = "0defaced".repeat(5);
         let other = "c0ffee00".repeat(5);
         let mut frame = Frame::bare("");
@@ -390,13 +390,13 @@ mod tests {
     }
 
     #[test]
-    fn times_are_read_in_utc() {
+    fn times_are_displayed_in_utc() {
         assert_eq!(time("2026-01-05T11:00:00+02:00"), "2026-01-05 09:00:00 UTC");
         assert_eq!(time("whenever"), "whenever");
     }
 
     #[test]
-    fn nothing_on_a_page_is_hidden() {
+    fn invisible_characters_are_escaped_on_pages() {
         assert_eq!(shown("<p>a\n</p>"), "<p>a\n</p>");
         assert_eq!(
             shown("a\u{202e}b\u{200b}\u{1b}\t"),

@@ -458,7 +458,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_form_says_what_the_api_takes() {
+    fn form_fields_are_converted_to_an_api_request_body() {
         let now = "2026-01-02T03:04:05Z".parse().unwrap();
         let said = |form| {
             body_of(form, now).map_or_else(
@@ -481,7 +481,7 @@ mod tests {
     }
 
     #[test]
-    fn a_command_can_be_copied() {
+    fn equivalent_commands_are_shell_quoted() {
         let target = |target: &str| FormParams {
             target: target.to_owned(),
             ..FormParams::default()

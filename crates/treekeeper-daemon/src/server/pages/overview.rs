@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn what_others_write_is_text_and_never_markup() {
+    fn untrusted_text_is_html_escaped() {
         let evil = "</td><script>alert(1)</script>\"'";
         let hosts = vec![
             host("a", false, None),
@@ -414,7 +414,7 @@ mod tests {
     }
 
     #[test]
-    fn the_headline_is_one_short_sentence() {
+    fn blocked_commit_has_a_short_headline_and_a_cause() {
         let briefing = Snapshot::blocked(vec!["failed".to_owned()], |_| {})
             .report
             .briefing();
@@ -426,7 +426,7 @@ mod tests {
     }
 
     #[test]
-    fn a_stop_and_a_pause_are_shown_in_words() {
+    fn none_and_false_versions_are_shown_as_stopped_and_paused() {
         assert_eq!(
             ["None", "False", "v1"].map(crate::server::pages::shown_version),
             ["stopped", "paused", "v1"]
@@ -434,7 +434,7 @@ mod tests {
     }
 
     #[test]
-    fn thousands_of_hosts_fit() {
+    fn page_size_is_bounded_with_thousands_of_hosts() {
         let host = |number| host(&format!("web-{number}"), true, None);
         let snapshot = Snapshot::blocked(
             (10..35).map(|number| format!("reason {number}")).collect(),

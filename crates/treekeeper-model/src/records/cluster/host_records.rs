@@ -323,7 +323,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_host_is_remembered_from_its_first_start_on() {
+    fn roster_entry_keeps_its_first_start_time_when_renewed() {
         let first = RosterEntry::default().renewed(Some("web"), "2026-01-02T03:04:05Z");
         let mut read = RosterEntry::new(&first.to_bytes(), DataVersion(1));
         insta::assert_snapshot!(String::from_utf8(read.to_bytes()).unwrap(), @r#"{"first":"2026-01-02T03:04:05Z","last":"2026-01-02T03:04:05Z","role":"web"}"#);
@@ -341,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn a_rollout_is_for_one_version() {
+    fn rollout_applies_only_to_its_own_version() {
         let rollout = Rollout {
             version: "1".to_owned(),
             skipped: Vec::new(),

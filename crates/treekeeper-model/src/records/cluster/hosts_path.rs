@@ -59,7 +59,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_is_a_top_level_znode_that_nobody_else_needs() {
+    fn hosts_path_must_be_an_unreserved_top_level_znode() {
         for right in ["/hosts", "/web-hosts"] {
             assert_eq!(HostsPath::parse(right).unwrap().to_string(), right);
         }

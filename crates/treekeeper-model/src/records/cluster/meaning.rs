@@ -111,7 +111,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_directory_is_the_same_however_it_is_spelled() {
+    fn equivalent_directory_paths_are_normalized() {
         let path = |path| Meaning::new(path, Overlay::Merge).path;
         for top in ["", ".", "./", "./."] {
             assert_eq!(path(top), ".", "{top}");
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn only_what_differs_is_said() {
+    fn comparison_reports_only_the_settings_that_differ() {
         let said = |one: &Meaning, other: &Meaning| {
             let (theirs, ours) = one.against(other);
             format!("{theirs} | {ours}")

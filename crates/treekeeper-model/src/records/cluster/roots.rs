@@ -151,7 +151,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_a_sync_writes_is_no_set_until_it_is_asked() {
+    fn root_names_are_parsed_lazily() {
         let names = BTreeSet::from(["a", "b c", "d/e"].map(str::to_owned));
         let read = Roots::read(&to_bytes(&names, &BTreeSet::new())).unwrap();
         assert!(read.roots.0.set.get().is_none());
@@ -160,7 +160,7 @@ mod tests {
 
     proptest! {
         #[test]
-        fn the_usual_form_means_what_json_says(entries in prop::collection::vec(r#""[ab]{1,2}"|"[a./,"\\ é\]]{0,3}"|[a1",]{0,2}"#, 0..4)) {
+        fn fast_path_parser_agrees_with_the_json_parser(entries in prop::collection::vec(r#""[ab]{1,2}"|"[a./,"\\ é\]]{0,3}"|[a1",]{0,2}"#, 0..4)) {
             let data = format!(r#"{{"roots":[{}],"orphans":[]}}"#, entries.join(","));
             prop_assert_eq!(Roots::read(data.as_bytes()).ok(), Roots::any(data.as_bytes()).ok());
         }

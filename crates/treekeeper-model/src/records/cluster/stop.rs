@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn a_note_shows_nothing_of_a_later_stop() {
+    fn stop_note_does_not_apply_to_a_later_stop() {
         let hosts = |json: &str, version| HostsNode::new(json.as_bytes(), DataVersion(version));
         let stopped = hosts("{\"version\":null}", 7);
         assert!(note(Some(7)).is_of(&stopped));
@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn long_errors_are_cut() {
+    fn long_host_errors_are_truncated() {
         let host = |error: &str| Host {
             error: Some(error.to_owned()),
             ..Host::new("web", Observed::Known(None))

@@ -175,7 +175,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn each_byte_is_plain_by_itself_and_among_eight() {
+    fn word_wise_plain_check_agrees_with_the_byte_table() {
         for byte in 0..=u8::MAX {
             for place in 0..8 {
                 let mut eight = *b"a ~!#[]z";

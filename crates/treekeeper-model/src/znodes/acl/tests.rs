@@ -19,7 +19,7 @@ pub fn acl(entries: &str) -> Acl {
 }
 
 #[test]
-fn networks_hold_their_addresses() {
+fn ip_addresses_match_only_their_own_network() {
     for (address, network, expected) in [
         ("127.0.0.1", "127.0.0.1", Some(true)),
         ("10.1.2.3", "10.0.0.0/8", Some(true)),
@@ -38,7 +38,7 @@ fn networks_hold_their_addresses() {
 }
 
 #[test]
-fn acls_are_compared_by_what_they_grant() {
+fn acls_are_compared_by_effective_permissions() {
     assert!(acl("sasl:a:r sasl:b:w sasl:a:w").is_same_as(&acl("sasl:b:w sasl:a:rw")));
     assert!(acl("digest:a:x:r").is_same_as(&acl("digest:a:hash=:r")));
     assert!(!acl("digest:a:else=:r").is_same_as(&acl("digest:a:hash=:r")));
@@ -46,13 +46,13 @@ fn acls_are_compared_by_what_they_grant() {
 }
 
 #[test]
-fn what_two_acls_share_counts_what_anyone_has() {
+fn acl_intersection_accounts_for_world_permissions() {
     let shared = acl("world:anyone:r sasl:old:rw").intersect(&acl("sasl:new:rw sasl:old:w"));
     assert_eq!(shared.labels(), ["sasl:new:r", "sasl:old:w"]);
 }
 
 #[test]
-fn a_saved_acl_admits_the_current_password_in_place_of_the_old_one() {
+fn saved_acl_replaces_the_old_digest_with_the_current_digest() {
     let session = [Identity::new("digest", "tk:new=")];
     let admitting = |saved| acl(saved).admitting(&session);
     assert_eq!(
@@ -64,7 +64,7 @@ fn a_saved_acl_admits_the_current_password_in_place_of_the_old_one() {
 }
 
 #[test]
-fn a_digest_needs_a_hash() {
+fn invalid_identities_and_unhashed_digests_are_rejected() {
     for wrong in [
         "digest:solr:password",
         "digest:solr:x",
@@ -82,7 +82,7 @@ fn a_digest_needs_a_hash() {
 }
 
 #[test]
-fn an_entry_that_only_the_server_can_evaluate_may_apply() {
+fn entries_only_the_server_can_evaluate_count_as_possibly_granted() {
     let session = [Identity::new("sasl", "tk/ops"), Identity::new("ip", "10.0.0.1")];
     let possible = |entries| letters(acl(entries).possibly_granted_to(&session));
     assert_eq!(possible("sasl:tk:r custom:a:w x509:tk:c"), "rw");

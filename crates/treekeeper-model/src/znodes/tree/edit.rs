@@ -179,7 +179,7 @@ mod tests {
     }
 
     #[test]
-    fn a_change_renews_its_path_and_nothing_else() {
+    fn edit_rehashes_only_the_ancestors_of_the_changed_znode() {
         let old = tree(&["/r", "/r/a", "/r/a/b", "/r/c", "/r/c/d"]);
         let id = |path| old.find(&crate::ZnodePath::fixed(path)).unwrap();
         let hashed = |tree: &Tree<u32>| {
@@ -204,7 +204,7 @@ mod tests {
     }
 
     #[test]
-    fn a_graft_replaces_what_was_there() {
+    fn graft_replaces_the_existing_subtree() {
         let from = tree(&["/a", "/a/x", "/a/x/y"]);
         let a = from.child(from.root(), "a").unwrap();
         let mut onto = tree(&["/a", "/a/old", "/b", "/b/x", "/b/x/old"]);
@@ -216,7 +216,7 @@ mod tests {
     }
 
     #[test]
-    fn what_comes_and_goes_leaves_nothing_behind() {
+    fn tidy_reclaims_detached_nodes() {
         let mut tree = tree(&["/a", "/a/b", "/c"]);
         for number in 0..1_000 {
             for parent in [tree.root(), tree.child(tree.root(), "a").unwrap()] {

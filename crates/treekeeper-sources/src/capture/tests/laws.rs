@@ -34,7 +34,7 @@ const FORMS: [&[(&str, &str)]; 7] = [
 
 proptest! {
     #[test]
-    fn captured_files_desire_the_live_tree_and_capture_nothing_again(
+    fn captured_files_match_the_live_tree_and_capture_is_idempotent(
         form in 0..FORMS.len(),
         leaves in prop::collection::btree_map("/m/(a/[xyz]|b|c/d/e)", "[-a1 #:'\"\\\\é\n\r\t{\\[,|=]{0,4}", 0..5),
     ) {
@@ -92,7 +92,7 @@ fn many_keys() -> [(&'static str, String); 4] {
 proptest! {
     #![proptest_config(ProptestConfig::with_cases(64))]
     #[test]
-    fn a_batch_has_the_result_of_single_edits(
+    fn batch_capture_equals_capturing_changes_one_at_a_time(
         form in 0..4_usize,
         drift in prop::collection::btree_map(0..50_usize, prop::option::weighted(0.8, "[a1 #:]{1,3}"), 10..30),
     ) {

@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use super::*;
 
 #[test]
-fn only_documents_that_apply_are_edited() {
+fn only_documents_of_active_profiles_are_edited() {
     let yaml = "a: 1\nb: 1\ngone: 1\n---\nspring.config.activate.on-profile: prod\na: 2\ngone: 2\n\
                 ---\nspring.config.activate.on-profile: dev\na: 3\ngone: 3\n";
     let properties = yaml.replace(": ", "=").replace("---", "#---");
@@ -44,7 +44,7 @@ fn only_documents_that_apply_are_edited() {
 }
 
 #[test]
-fn a_key_gets_a_value_and_children_and_a_shared_value_changes_in_one_place() {
+fn capture_handles_aliases_and_keys_with_both_value_and_children() {
     let yaml = "base: &b\n  x: 1\n  y: &y 1\nmerged:\n  <<: *b\nalias: *y\nlog: info # level\nmap:\n  k: 1\nown:\n  \"\": 1\n  k: 1\n";
     let changes = [
         ("/m/merged/x", Some("2")),
@@ -77,7 +77,7 @@ fn a_key_gets_a_value_and_children_and_a_shared_value_changes_in_one_place() {
 }
 
 #[test]
-fn a_list_is_edited_in_the_layer_that_has_it() {
+fn list_is_edited_in_its_defining_layer() {
     let files = [
         ("base/keys.yaml", "a: [1, 2]\nb: [1, 2, 3]\n"),
         ("prod/keys.yaml", "b:\n- 8\n- 9\n"),
@@ -93,7 +93,7 @@ fn a_list_is_edited_in_the_layer_that_has_it() {
 }
 
 #[test]
-fn every_encoding_and_line_ending_stays() {
+fn capture_preserves_encoding_and_line_endings() {
     for (name, before, after, change) in [
         (
             "base/a.zk",

@@ -102,7 +102,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_revised_commit_means_what_its_files_mean(
+    fn incremental_evaluation_equals_full_evaluation(
         commits in commits(),
         limited in prop::option::weighted(0.3, rules()),
         overlay in prop::sample::select(vec![Overlay::Merge, Overlay::Replace]),
@@ -127,7 +127,7 @@ proptest! {
     }
 
     #[test]
-    fn every_valid_file_is_assembled(text in texts(), rules in rules()) {
+    fn assembly_of_a_single_file_equals_full_evaluation(text in texts(), rules in rules()) {
         let files = files(&[text]);
         let assembled = revise(&Assembly::new(&ExpandedMounts::default()), &[], &files, &rules).map(|it| meaning(it.desired()));
         prop_assert_eq!(assembled, evaluate(files, &rules).ok().as_ref().map(meaning));
@@ -135,7 +135,7 @@ proptest! {
 }
 
 #[test]
-fn only_an_overlay_that_waits_for_its_parent_beside_another_needs_the_plain_reading() {
+fn assembly_falls_back_only_for_overlapping_overlays_with_a_late_parent() {
     let rules = Rules {
         layers: Layers::of_path("base:prod"),
         ..Rules::default()
@@ -180,7 +180,7 @@ fn only_an_overlay_that_waits_for_its_parent_beside_another_needs_the_plain_read
 }
 
 #[test]
-fn a_changed_overlay_leaves_the_other_subtrees_of_its_root_alone() {
+fn changed_overlay_does_not_rebuild_sibling_subtrees() {
     let rules = Rules::default();
     let with = |value| {
         files(&[

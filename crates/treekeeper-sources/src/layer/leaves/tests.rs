@@ -46,7 +46,7 @@ fn reported(name: &str, text: impl AsRef<[u8]>, keys: &str) -> String {
 }
 
 #[test]
-fn scalars_are_spelled_as_the_file_has_them() {
+fn scalars_keep_their_source_spelling() {
     let text = "# Spring\nserver:\n  port: 8080\n  ratio: 1.50\n  since: 2026-01-02\n  on: true\n  quoted: \"a\\n'b'\"\n  none:\n  empty: {}\n  text: |\n    one\n    two\nhosts: [a, {b: 1}]\n";
     insta::assert_snapshot!(reported("a.yaml", text, SLASH), @r#"
     server/port = "8080"
@@ -75,7 +75,7 @@ fn scalars_are_spelled_as_the_file_has_them() {
 }
 
 #[test]
-fn json_and_properties_are_read_the_same_way() {
+fn json_and_properties_files_are_parsed_into_leaves() {
     insta::assert_snapshot!(reported("a.json", "{\n\t\"a\": {\"b\": 1.50, \"c\": null},\n\t\"smile\": \"\\ud83d\\ude00 \\\\u0041\"\n}\n", SLASH), @r#"
     a/b = "1.50"
     a/c = ""
@@ -97,7 +97,7 @@ fn json_and_properties_are_read_the_same_way() {
 }
 
 #[test]
-fn what_has_no_single_meaning_is_refused_with_its_place() {
+fn ambiguous_or_invalid_files_are_rejected_with_their_position() {
     let of = |text: &str| reported("a.yaml", text, SLASH);
     insta::assert_snapshot!([
         of("a: 1\nb: 2\na: 3\n"),
@@ -247,7 +247,7 @@ fn live(nodes: &BTreeMap<String, String>) -> LiveTree {
 
 proptest! {
     #[test]
-    fn what_is_printed_is_read_back_as_the_same_texts(
+    fn printed_leaves_parse_back_to_the_same_values(
         nodes in prop::collection::btree_map("(null|~|<<|a|a\\[0\\]|[a-c: é#'\\-]{1,3})(/(x|[a-c.]{1,3}x)){0,2}", "(null|~|- a|[ -~\\n\\té\u{2028}]{0,6})", 1..10)
     ) {
         let live = live(&nodes);
@@ -267,7 +267,7 @@ proptest! {
 }
 
 #[test]
-fn znodes_that_no_key_can_be_are_named() {
+fn znodes_that_cannot_be_exported_as_keys_are_reported() {
     let nodes = [("a", "1"), ("a/x", "2"), ("b", ""), ("spring/profiles", "dev")]
         .map(|(path, data)| (path.to_owned(), data.to_owned()));
     let mut tree = live(&BTreeMap::from(nodes));

@@ -78,7 +78,7 @@ fn reported(text: &str, mounts: &[&str], files: &[&str]) -> String {
 }
 
 #[test]
-fn files_are_znodes_with_their_bytes_and_directories_have_none() {
+fn files_become_znodes_with_data_and_directories_become_empty_znodes() {
     let files = [
         "s/a/.znode-data=of a",
         "s/a/b=1",
@@ -105,7 +105,7 @@ fn files_are_znodes_with_their_bytes_and_directories_have_none() {
 }
 
 #[test]
-fn a_mount_below_a_root_of_a_tree_file_is_a_part_of_it() {
+fn mount_below_a_tree_file_root_belongs_to_that_root() {
     let files = ["s/a=1", "t/b=2"];
     let text = "/crm\n  n = 1\n";
     insta::assert_snapshot!(reported(text, &["/crm/files s", "/crm/files/more t"], &files), @r#"
@@ -124,7 +124,7 @@ fn a_mount_below_a_root_of_a_tree_file_is_a_part_of_it() {
 }
 
 #[test]
-fn nothing_is_defined_twice() {
+fn znode_defined_by_two_sources_is_rejected() {
     let files = ["s/a=1", "s/t/b=2"];
     let of = |text, mounts: &[&str]| reported(text, mounts, &files);
     insta::assert_snapshot!([
@@ -141,7 +141,7 @@ fn nothing_is_defined_twice() {
 }
 
 #[test]
-fn files_that_can_be_no_znodes_are_named() {
+fn files_that_cannot_become_znodes_are_reported() {
     let pointer = "s/big=version https://git-lfs.github.com/spec/v1\noid sha256:0\nsize 9\n";
     assert_eq!(
         reported("", &["/a s"], &[pointer, "s/good=1"]),
@@ -158,7 +158,7 @@ fn files_that_can_be_no_znodes_are_named() {
 }
 
 #[test]
-fn declarations_are_judged_before_any_file_is_listed() {
+fn mount_declarations_are_validated_before_listing_files() {
     let judged = |at: &str, from: &str, more: &str| {
         let text = format!("[[mount]]\nlayout = \"files\"\n  at = \"{at}\"\nfrom = \"{from}\"\n");
         let json = format!(r#"{{"at":"{at}","from":"{from}","layout":"files"{more}}}"#);
@@ -260,7 +260,7 @@ fn mount_all(empty: DesiredTree, declared: DeclaredMount, files: Vec<MountedFile
 
 proptest! {
     #[test]
-    fn what_is_exported_mounts_back_to_the_same_bytes(
+    fn exported_files_mount_back_to_the_same_bytes(
         nodes in prop::collection::btree_map("a(/(\\.?[a-c]|é x)){0,4}", prop::collection::vec(any::<u8>(), 0..4), 1..12)
     ) {
         let live = live(&nodes);
@@ -271,7 +271,7 @@ proptest! {
 }
 
 #[test]
-fn znodes_that_no_file_can_be_are_named() {
+fn znodes_that_cannot_be_exported_as_files_are_reported() {
     let names = [
         "a/.GIT",
         "a/git~1",

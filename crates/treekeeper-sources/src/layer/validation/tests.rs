@@ -70,7 +70,7 @@ fn judge(format: Format, data: impl AsRef<[u8]>, schemas: &[(&str, &str)]) -> St
 }
 
 #[test]
-fn documents_pass_as_their_programs_read_them() {
+fn valid_documents_of_every_format_pass() {
     let utf16: Vec<u8> = "\u{feff}<a>é</a>"
         .encode_utf16()
         .flat_map(u16::to_le_bytes)
@@ -106,7 +106,7 @@ fn documents_pass_as_their_programs_read_them() {
 }
 
 #[test]
-fn syntax_errors_have_their_line_and_column() {
+fn syntax_errors_report_their_line_and_column() {
     let all = [
         (Format::Json, &b"{\n  \"\xc3\xa9\": 1,\n}"[..]),
         (Format::Json, b"{\"a\": [\n\n"),
@@ -146,7 +146,7 @@ fn syntax_errors_have_their_line_and_column() {
 }
 
 #[test]
-fn schemas_judge_json_yaml_and_properties() {
+fn schemas_validate_json_yaml_and_properties() {
     let schema = r#"{"properties": {"port": {"type": "integer"}, "hosts": {"items": {"minLength": 2}}},
         "required": ["port"], "additionalProperties": {"type": "object"}}"#;
     let schemas = [("s.json", schema)];
@@ -172,7 +172,7 @@ fn schemas_judge_json_yaml_and_properties() {
 }
 
 #[test]
-fn references_stay_inside_the_repository() {
+fn schema_references_resolve_only_within_the_repository() {
     let with = |root: &str| {
         let schemas = [
             ("s/root.json", root),
@@ -210,7 +210,7 @@ fn references_stay_inside_the_repository() {
 }
 
 #[test]
-fn a_mistyped_type_is_named() {
+fn misspelled_schema_type_is_reported() {
     for schema in [
         r#"{"type": "strng"}"#,
         r#"{"properties": {"a": {"type": ["null", "strng"]}}}"#,
@@ -224,7 +224,7 @@ fn a_mistyped_type_is_named() {
 }
 
 #[test]
-fn deep_and_expanding_documents_end_in_a_diagnostic() {
+fn deeply_nested_or_expanding_documents_produce_a_diagnostic() {
     let anything = [("s.json", "{}")];
     let level = |it: usize| format!("a{it}: &a{it} [{}]\n", format!("*a{}, ", it - 1).repeat(9));
     let laughs = "a0: &a0 x\n".to_owned() + &(1..12).map(level).collect::<String>();
@@ -236,7 +236,7 @@ fn deep_and_expanding_documents_end_in_a_diagnostic() {
 }
 
 #[test]
-fn no_diagnostic_shows_a_secret() {
+fn diagnostics_never_show_secrets() {
     let strict =
         r#"{"additionalProperties": {"type": "object", "additionalProperties": {"const": "canary2"}}}"#;
     let schemas = [("s.json", strict)];

@@ -42,7 +42,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn wildcards_are_told_from_names_with_brackets() {
+    fn unsupported_wildcards_are_distinguished_from_bracketed_names() {
         let globs = [
             "/a?",
             "/*.{yml,yaml}",

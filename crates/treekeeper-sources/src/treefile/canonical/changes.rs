@@ -135,7 +135,7 @@ mod tests {
     }
 
     #[test]
-    fn lines_pair_up_and_what_cannot_be_seen_is_written_out() {
+    fn diff_pairs_changed_lines_and_escapes_invisible_characters() {
         assert_snapshot!(reported("\n/a\n\tx=1\n\ty = 2  \n\t/b\r\n\n\n# end", 9), @r"
         1 - (blank line)
         3 - \u{9}x=1
@@ -161,7 +161,7 @@ mod tests {
     }
 
     #[test]
-    fn values_of_secrets_are_masked_and_escapes_never_printed() {
+    fn diff_masks_secrets_and_escapes_control_characters() {
         assert_snapshot!(reported("/a\n  password='canary'\n  # \u{1b}[31m\u{202e}  \n", 4), @r"
            2 -   password=•••
              +   password = •••

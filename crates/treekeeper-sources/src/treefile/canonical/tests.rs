@@ -29,7 +29,7 @@ fn ends(text: &str) -> String {
 }
 
 #[test]
-fn levels_have_two_blanks_and_signs_one_on_each_side() {
+fn formatter_normalizes_indentation_and_operator_spacing() {
     let text = "   /crm:jvm\n   /web :  jvm app\n       threads=3\n       main->/db\n       \
                 workers=>/defaults   threads\n       /sub\n            x\t=\t1,  2 # two\n   /:: t\n";
     assert_snapshot!(formatted(text), @r"
@@ -45,7 +45,7 @@ fn levels_have_two_blanks_and_signs_one_on_each_side() {
 }
 
 #[test]
-fn what_an_author_wrote_in_a_value_stays() {
+fn formatter_preserves_value_text() {
     let text = "/a\n  s=u\"it's\"\n  n=0x10\n  m = {'b':1,'a':[ 2 ]}\n  t='''a  b'''\n  p => /b q /dropped\n  k='a'*3\n";
     assert_snapshot!(formatted(&text.replace("  s=", "  s =").replace("  t=", "  t =").replace("  k=", "  k =")), @r#"
     /a
@@ -59,7 +59,7 @@ fn what_an_author_wrote_in_a_value_stays() {
 }
 
 #[test]
-fn comments_go_with_what_they_stand_at() {
+fn comments_are_indented_with_their_statement() {
     let text = "# head\n\n#about a\n/a\n# about x\n    x = 1\n    # y = 2\n    /b\n        # z = 3\n  # about c\n    /c\n      \
                 # empty\n\n    # last of a\n# about d\n/d\n    n = 1\n  # odd\n";
     assert_snapshot!(formatted(text), @r"
@@ -85,7 +85,7 @@ fn comments_go_with_what_they_stand_at() {
 }
 
 #[test]
-fn blank_lines_stay_between_statements_only() {
+fn leading_and_trailing_blank_lines_are_removed() {
     assert_snapshot!(ends("\n \t\n/a\n\n\n  x = 1   \r\n\r\n/b\r\n\n\n"), @r"
     /a|
     |
@@ -100,7 +100,7 @@ fn blank_lines_stay_between_statements_only() {
 }
 
 #[test]
-fn a_file_with_errors_has_no_canonical_form() {
+fn formatting_fails_for_a_file_with_errors() {
     assert_snapshot!(formatted("/a\n  x = f()\n"), @r"
     error[TK0203]: function calls are not supported
      --> t.zk:2:7
@@ -112,7 +112,7 @@ fn a_file_with_errors_has_no_canonical_form() {
 }
 
 #[test]
-fn a_line_that_would_grow_over_its_limit_is_reported() {
+fn line_that_exceeds_the_limit_after_formatting_is_reported() {
     let limits = ParseLimits {
         line_bytes: 4,
         ..ParseLimits::default()
@@ -156,7 +156,7 @@ fn file() -> impl Strategy<Value = String> {
 
 /// Found by the law below: a znode below one that has a sibling property in between.
 #[test]
-fn a_comment_before_a_statement_that_opens_a_level_stays_with_it() {
+fn comment_before_a_nested_znode_is_formatted_idempotently() {
     let limits = ParseLimits::default();
     let once = canonical(&source("/a\n  /a\n  f=1\n\t\t\t #\n   /a"), &limits).expect("no errors");
     assert_eq!(once, "/a\n  /a\n  f = 1\n    #\n    /a\n");
@@ -174,7 +174,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(500))]
 
     #[test]
-    fn formatting_keeps_the_meaning_and_the_comments_and_does_so_once(text in file()) {
+    fn formatting_is_idempotent_and_preserves_meaning_and_comments(text in file()) {
         let limits = ParseLimits::default();
         let once = canonical(&source(&text), &limits);
         let Ok(once) = once else { return Err(TestCaseError::fail(format!("{once:?}"))) };
@@ -189,7 +189,7 @@ proptest! {
 }
 
 #[test]
-fn byte_order_marks_and_line_endings_change_nothing() {
+fn byte_order_marks_and_line_endings_do_not_affect_results() {
     use crate::layer::{self, Rules};
 
     let said = |bytes: Vec<u8>| {

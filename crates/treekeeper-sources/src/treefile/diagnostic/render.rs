@@ -391,7 +391,7 @@ mod tests {
     }
 
     #[test]
-    fn a_byte_order_mark_is_no_column() {
+    fn byte_order_mark_does_not_count_as_a_column() {
         assert_eq!(regions("\u{feff}/a\n  what\n".as_bytes()), "2:3-7 ");
         assert_eq!(regions("\u{feff}what\n".as_bytes()), "1:1-5 ");
     }
@@ -403,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn marks_fit_a_line_whose_secrets_are_masked() {
+    fn carets_align_with_a_line_whose_secrets_are_masked() {
         let source = SourceFile {
             name: "t.zk".to_owned(),
             bytes: b"/a\n  db = {'password': 'a long canary', 'x': foo}\n".to_vec(),

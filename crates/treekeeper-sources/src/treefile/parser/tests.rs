@@ -44,7 +44,7 @@ fn every_error_of_a_file_is_reported_in_order() {
 }
 
 #[test]
-fn what_hangs_on_a_broken_line_is_not_reported_again() {
+fn invalid_line_causes_no_cascading_errors() {
     for (text, reported) in [
         (
             "/a b\n  /c\n    x = 1\n    x = 1\n  /c\n/d\n  x = 1\n",
@@ -67,7 +67,7 @@ fn what_hangs_on_a_broken_line_is_not_reported_again() {
 }
 
 #[test]
-fn bytes_that_are_no_text_are_reported_with_their_place() {
+fn invalid_bytes_are_reported_with_their_position() {
     let limits = ParseLimits::default();
     assert_eq!(
         codes_within(&limits, b"/a\n  x = '\xff'\n# \xc3\n/b\0c\n"),
@@ -77,7 +77,7 @@ fn bytes_that_are_no_text_are_reported_with_their_place() {
 }
 
 #[test]
-fn each_limit_is_the_greatest_value_that_is_taken() {
+fn limits_are_inclusive() {
     let limits = ParseLimits {
         file_bytes: 60,
         line_bytes: 20,
@@ -111,7 +111,7 @@ fn each_limit_is_the_greatest_value_that_is_taken() {
 }
 
 #[test]
-fn a_lone_string_value_must_be_bytes_but_in_an_overlay() {
+fn lone_string_value_must_be_bytes_except_in_an_overlay() {
     assert_eq!(codes("/a\n  string_value = 5\n"), "TK0113 2:3");
     assert_eq!(codes("/a\n  string_value = 5\n  b = 1\n"), "");
     let (_, reported) = parsed("t.zkx", b"/a\n  string_value = 5\n", &ParseLimits::default());
@@ -134,7 +134,7 @@ fn names_with_slashes_are_paths_and_keep_their_spelling() {
 }
 
 #[test]
-fn a_diagnostic_shows_the_line_and_what_to_write() {
+fn diagnostic_shows_the_source_line_and_a_suggestion() {
     insta::assert_snapshot!(rendered("/a\n\tx = 1\n\tx = 2\n"), @"
     error[TK0106]: the property x is already defined
      --> t.zk:3:2
@@ -158,7 +158,7 @@ fn a_diagnostic_shows_the_line_and_what_to_write() {
 }
 
 #[test]
-fn control_characters_are_escaped_and_carets_stand_right() {
+fn control_characters_are_escaped_and_carets_are_aligned() {
     insta::assert_snapshot!(rendered("/\u{e9}\u{1b}[31m\u{202e}b c\n/a\u{1b}b\n"), @r"
     error[TK0101]: expected a znode, a property or a link
      --> t.zk:1:1
@@ -177,7 +177,7 @@ fn control_characters_are_escaped_and_carets_stand_right() {
 }
 
 #[test]
-fn long_lines_are_cut_around_the_place() {
+fn long_lines_are_truncated_around_the_error() {
     insta::assert_snapshot!(rendered(&format!("/{}\u{1}{}\n", "a".repeat(200), "b".repeat(200))), @r"
     error[TK0108]: a znode name cannot contain the character U+0001
      --> t.zk:1:202

@@ -69,7 +69,7 @@ fn by_template(text: &str) -> String {
 }
 
 #[test]
-fn one_subtree_in_every_format() {
+fn subtree_renders_as_json_properties_and_env() {
     insta::assert_snapshot!(rendered(SHOP, &Format::Json), @r#"
     {
       "max-size": "10 MB",
@@ -117,7 +117,7 @@ fn one_subtree_in_every_format() {
 }
 
 #[test]
-fn a_template_sees_properties_and_children() {
+fn template_can_access_properties_and_children() {
     let text = "port {{ port }}\nsize {{ node['max-size'] }}\n{% for name, child in children|items %}\n\
                 [{{ name }}]{{ child.node }}\n{%- endfor %}\npool {{ children.database.children.pool.size + 1 }} {{ name }}\n";
     insta::assert_snapshot!(by_template(text), @r#"
@@ -131,7 +131,7 @@ fn a_template_sees_properties_and_children() {
 }
 
 #[test]
-fn what_is_wrong_with_a_template_is_said_without_values() {
+fn template_errors_are_reported_without_leaking_values() {
     let lines = [
         "x\n{{ prot }}",
         "{{ children.database.hots }}",
@@ -153,7 +153,7 @@ fn what_is_wrong_with_a_template_is_said_without_values() {
 }
 
 #[test]
-fn what_a_format_can_not_hold_is_an_error() {
+fn content_that_a_format_cannot_represent_is_an_error() {
     let twice = &[
         ("/shop", r#"{"a":1,"b.c":1,"b-c":2}"#),
         ("/shop/a", ""),
@@ -176,7 +176,7 @@ fn what_a_format_can_not_hold_is_an_error() {
 }
 
 #[test]
-fn what_is_not_there_or_too_deep_has_no_content() {
+fn missing_or_too_deep_subtree_is_an_error() {
     let at = |path: &str| ZnodePath::parse(path).unwrap();
     let missing = Subtree::of(&tree(&[]), &at("/shop"), &Default::default());
     assert_eq!(missing.unwrap_err().to_string(), "znode /shop does not exist");
@@ -192,7 +192,7 @@ fn what_is_not_there_or_too_deep_has_no_content() {
 }
 
 #[test]
-fn a_znode_that_holds_a_text_is_that_text() {
+fn plain_text_znode_renders_as_its_text() {
     let leaves = content(&[
         ("/shop", ""),
         ("/shop/server", ""),
@@ -231,7 +231,7 @@ fn a_znode_that_holds_a_text_is_that_text() {
 }
 
 #[test]
-fn an_unknown_name_is_found_in_every_branch() {
+fn unknown_template_filters_and_functions_are_rejected_at_parse_time() {
     for used in ["x|shout", "x is loud", "shout(x)", "x.shout()"] {
         let text = format!("{{% for x in node %}}\n{{{{ {used} }}}}{{% endfor %}}");
         let error = Template::parse("t", &text).unwrap_err().to_string();

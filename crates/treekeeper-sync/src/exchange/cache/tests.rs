@@ -141,7 +141,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, ..ProptestConfig::default() })]
 
     #[test]
-    fn whatever_is_written_when_a_look_shows_the_tree(events in events()) {
+    fn cache_matches_the_live_tree_after_any_sequence_of_writes(events in events()) {
         let (mut cache, mut server) = (TreeCache::default(), Server::default());
         for event in events {
             match event {
@@ -168,7 +168,7 @@ proptest! {
 }
 
 #[test]
-fn only_what_was_written_is_read_again() {
+fn only_modified_znodes_are_reread() {
     let (mut cache, mut server) = (TreeCache::default(), Server::default());
     let scope = Scope::new(vec![path(&[1]), path(&[2])], Vec::new());
     for names in [&[1_u8][..], &[1, 1], &[2], &[2, 1]] {
@@ -182,7 +182,7 @@ fn only_what_was_written_is_read_again() {
 }
 
 #[test]
-fn what_was_to_be_read_and_was_not_is_read_next_time() {
+fn invalidated_znodes_stay_pending_until_they_are_read() {
     let (mut cache, mut server) = (TreeCache::default(), Server::default());
     let scope = Scope::new(vec![path(&[1])], Vec::new());
     server.edit(&path(&[1]), false);
@@ -194,7 +194,7 @@ fn what_was_to_be_read_and_was_not_is_read_next_time() {
 }
 
 #[test]
-fn what_was_asked_before_reports_were_lost_is_no_answer_after_it() {
+fn read_started_before_a_cache_reset_is_discarded() {
     let (mut cache, scope) = (TreeCache::default(), Scope::default());
     let missing = cache.missing(&scope);
     cache.forget();
@@ -202,7 +202,7 @@ fn what_was_asked_before_reports_were_lost_is_no_answer_after_it() {
 }
 
 #[test]
-fn znodes_that_may_not_be_read_are_asked_for_each_time() {
+fn unreadable_znodes_are_never_cached() {
     let mut cache = TreeCache::default();
     let scope = Scope::new(vec![path(&[1])], Vec::new());
     let missing = cache.missing(&scope);

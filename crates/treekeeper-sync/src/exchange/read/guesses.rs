@@ -76,12 +76,12 @@ mod tests {
     }
 
     #[test]
-    fn children_that_were_there_when_the_parent_answered_are_all_of_them() {
+    fn guess_is_confirmed_when_all_children_predate_the_parent_read() {
         assert_eq!(verdict(&[Some(7), Some(3), Some(-1)]), GuessState::Fine);
     }
 
     #[test]
-    fn a_child_that_is_gone_or_younger_proves_nothing() {
+    fn guess_is_refuted_by_a_missing_or_newer_child() {
         for wrong in [None, Some(8)] {
             assert_eq!(verdict(&[wrong]), GuessState::Wrong);
             assert_eq!(verdict(&[wrong, Some(3)]), GuessState::Wrong);

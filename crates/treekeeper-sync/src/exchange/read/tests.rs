@@ -125,7 +125,7 @@ fn read(mut server: Server, expected: &Expected, change: Option<(usize, Change)>
 const TREE: [&str; 4] = ["/a", "/a/x", "/a/x/1", "/a/y"];
 
 #[test]
-fn what_is_as_expected_is_never_listed() {
+fn tree_matching_the_expectation_is_read_without_listing_children() {
     let (tree, asked) = read(Server::of(&TREE), &expected(&TREE), None);
     insta::assert_snapshot!(tree, @"/a /a/x /a/x/1 /a/y");
     insta::assert_snapshot!(asked, @"get /a, guess /a/x, guess /a/y, guess /a/x/1");
@@ -135,7 +135,7 @@ fn what_is_as_expected_is_never_listed() {
 }
 
 #[test]
-fn a_wrong_guess_is_put_right_by_a_listing() {
+fn wrong_guess_falls_back_to_listing_children() {
     let (tree, asked) = read(Server::of(&TREE), &expected(&["/a/x/1", "/a/z"]), None);
     insta::assert_snapshot!(tree, @"/a /a/x /a/x/1 /a/y");
     insta::assert_snapshot!(asked, @"get /a, guess /a/x, guess /a/z, guess /a/x/1, ls /a, get /a/y");
@@ -145,7 +145,7 @@ fn a_wrong_guess_is_put_right_by_a_listing() {
 }
 
 #[test]
-fn a_guessed_child_that_is_younger_than_its_parents_answer_proves_nothing() {
+fn child_created_after_the_parent_read_forces_a_listing() {
     // When the parent answers, it has x and b; then y replaces b.
     let server = Server::of(&["/a", "/a/x", "/a/b"]);
     let change: Change = |server| {
@@ -216,7 +216,7 @@ fn slow_link_reads_an_expected_tree_of_any_depth_in_two_waves() {
 }
 
 #[test]
-fn slow_link_finds_the_live_tree_whatever_is_expected() {
+fn slow_link_read_returns_the_live_tree_for_any_expected_tree() {
     let all = ["/a", "/a/x", "/a/x/1", "/a/x/2", "/a/y", "/a/y/1"];
     let subset = |bits: usize| -> Vec<&str> {
         let has = |path: &str| (0..all.len()).all(|at| !path.starts_with(all[at]) || bits >> at & 1 == 1);
@@ -305,7 +305,7 @@ fn read_large(
 }
 
 #[test]
-fn the_replies_in_flight_are_bounded_whatever_the_files_expect() {
+fn bytes_in_flight_are_bounded_with_or_without_an_expected_tree() {
     for expects in [false, true] {
         let (bytes, _) = read_large(expects, false, 1_000_000, 0);
         assert!(bytes.iter().all(|bytes| *bytes <= window::WORST_CASE_BYTES_MAX));
@@ -315,7 +315,7 @@ fn the_replies_in_flight_are_bounded_whatever_the_files_expect() {
 }
 
 #[test]
-fn a_slow_link_or_an_oversized_znode_makes_the_reader_ask_for_sizes() {
+fn reader_requests_sizes_on_a_slow_link_or_after_an_oversized_znode() {
     for round_trip_ms in [5, 20] {
         let (steps, _) = read_large(true, false, 1, round_trip_ms);
         assert!(steps.len() < 30, "{}", steps.len());
@@ -331,7 +331,7 @@ fn slow_link_has_the_same_bound_on_bytes_in_flight() {
 }
 
 #[test]
-fn no_multi_read_follows_one_that_was_lost() {
+fn multi_reads_are_disabled_after_a_lost_multi_read() {
     let (bytes, multi_reads) = read_large(true, true, 1_000_000, 0);
     let bytes = bytes.into_iter().max().unwrap();
     assert!(
@@ -341,7 +341,7 @@ fn no_multi_read_follows_one_that_was_lost() {
 }
 
 #[test]
-fn data_that_are_as_expected_are_kept_once_and_others_as_they_were_read() {
+fn live_data_equal_to_the_desired_data_shares_its_allocation() {
     let node = |data: &str| treekeeper_model::DesiredNode {
         data: data.as_bytes().into(),
     };
@@ -363,7 +363,7 @@ fn data_that_are_as_expected_are_kept_once_and_others_as_they_were_read() {
 }
 
 #[test]
-fn without_a_stated_limit_only_the_znodes_of_a_commit_are_read_without_their_sizes() {
+fn unexpected_znodes_are_sized_before_reading_when_the_limit_is_assumed() {
     let names = |prefix: &str| Vec::from_iter((0..40).map(|number| format!("/a/{prefix}{number}")));
     let paths = [vec!["/a".to_owned()], names("known"), names("other")].concat();
     let paths: Vec<&str> = paths.iter().map(String::as_str).collect();

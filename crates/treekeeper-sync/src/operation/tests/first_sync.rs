@@ -14,7 +14,7 @@ fn world() -> World {
 }
 
 #[test]
-fn what_no_file_names_is_not_deleted_by_the_first_sync() {
+fn first_sync_refuses_to_delete_znodes_that_are_not_in_git() {
     insta::assert_snapshot!(world().sync(), @"
     read fetch relate files read lock read observe files release
     refused: /a was never synced by treekeeper, and contains 1 znode and 1 property that are not in git
@@ -26,7 +26,7 @@ fn what_no_file_names_is_not_deleted_by_the_first_sync() {
 }
 
 #[test]
-fn an_operator_takes_it_over_by_name_or_by_number() {
+fn take_over_or_allow_delete_permits_deletes_in_the_first_sync() {
     let by_name = |name: &'static str| {
         world().sync_with(move |options, _| options.policy.overrides.take_over = vec![path(name)])
     };
@@ -39,7 +39,7 @@ fn an_operator_takes_it_over_by_name_or_by_number() {
 }
 
 #[test]
-fn a_first_sync_that_only_adds_or_changes_needs_no_allowance() {
+fn first_sync_without_deletes_needs_no_override() {
     let world = World {
         live: live(&[("/a", "{\"v\":1}")]),
         files: vec![("a.zk", "/a\n  v = 2\n  /new\n")],
@@ -49,7 +49,7 @@ fn a_first_sync_that_only_adds_or_changes_needs_no_allowance() {
 }
 
 #[test]
-fn an_import_takes_nothing_over() {
+fn import_is_not_blocked_by_the_first_sync_gate() {
     let world = World {
         live: live(&[("/a", "{\"v\":1}")]),
         ..world()

@@ -40,7 +40,7 @@ fn lagging() -> ClusterReading {
 }
 
 #[test]
-fn the_whole_road() {
+fn successful_sync_runs_every_step_in_order() {
     insta::assert_snapshot!(World::new().sync(), @"
     read fetch relate files read lock read observe files commit
     applied
@@ -48,7 +48,7 @@ fn the_whole_road() {
 }
 
 #[test]
-fn all_stop_comes_before_everything() {
+fn all_stop_refuses_a_sync_before_the_fetch() {
     insta::assert_snapshot!(first(at("null")).sync(), @"
     read
     refused: the cluster is stopped, by a host or by hand
@@ -57,7 +57,7 @@ fn all_stop_comes_before_everything() {
 }
 
 #[test]
-fn all_stop_inside_the_lock() {
+fn all_stop_detected_under_the_lock_refuses_the_sync() {
     insta::assert_snapshot!(inside(at("null")).sync(), @"
     read fetch relate files read lock read release
     refused: the cluster is stopped, by a host or by hand
@@ -66,7 +66,7 @@ fn all_stop_inside_the_lock() {
 }
 
 #[test]
-fn force_lifts_the_stop_that_it_read() {
+fn force_overrides_an_existing_stop() {
     insta::assert_snapshot!(first(at("null")).sync_with(|options, _| options.policy.overrides.force = true), @"
     read fetch relate files read lock read observe files commit
     applied
@@ -75,7 +75,7 @@ fn force_lifts_the_stop_that_it_read() {
 }
 
 #[test]
-fn force_does_not_lift_a_later_stop() {
+fn force_does_not_override_a_stop_raised_during_the_sync() {
     insta::assert_snapshot!(inside(at("null")).sync_with(|options, _| options.policy.overrides.force = true), @"
     read fetch relate files read lock read release
     refused: the cluster is stopped, by a host or by hand
@@ -93,7 +93,7 @@ fn force_does_not_lift_a_later_stop() {
 }
 
 #[test]
-fn hosts_that_cannot_be_judged_fail_even_forced() {
+fn invalid_hosts_znode_fails_the_sync_even_with_force() {
     for data in ["[]", "{}", "{\"version\":true}"] {
         let reading = cluster(data, clean());
         let reported = first(reading.clone()).sync_with(|options, _| options.policy.overrides.force = true);
@@ -107,7 +107,7 @@ fn hosts_that_cannot_be_judged_fail_even_forced() {
 }
 
 #[test]
-fn a_state_that_cannot_be_read_fails() {
+fn unreadable_state_znode_fails_the_sync() {
     let reading = ClusterReading {
         state: StateReading::new(b"{\"schema\":99}", DataVersion(5), Zxid(1)),
         ..old()
@@ -120,7 +120,7 @@ fn a_state_that_cannot_be_read_fails() {
 }
 
 #[test]
-fn an_equal_version_ends_it_before_the_files() {
+fn already_deployed_commit_is_in_sync_without_reading_files() {
     insta::assert_snapshot!(first(cluster(&format!("{{\"version\":\"{NEW}\"}}"), finished("x"))).sync(), @"
     read fetch
     in sync
@@ -128,7 +128,7 @@ fn an_equal_version_ends_it_before_the_files() {
 }
 
 #[test]
-fn an_equal_version_is_not_the_end_while_batches_are_left() {
+fn incomplete_batches_are_applied_even_if_the_version_matches() {
     let world = first(cluster(
         &format!("{{\"version\":\"{NEW}\"}}"),
         applying("dead", 1, 2),
@@ -140,7 +140,7 @@ fn an_equal_version_is_not_the_end_while_batches_are_left() {
 }
 
 #[test]
-fn somebody_faster_is_met_inside_the_lock() {
+fn concurrent_sync_is_detected_under_the_lock() {
     let world = inside(cluster(&format!("{{\"version\":\"{NEW}\"}}"), finished("x")));
     insta::assert_snapshot!(world.sync(), @"
     read fetch relate files read lock read release
@@ -149,7 +149,7 @@ fn somebody_faster_is_met_inside_the_lock() {
 }
 
 #[test]
-fn wrong_files_end_it_before_anything_is_prepared() {
+fn invalid_files_fail_the_sync_before_the_lock_is_taken() {
     let world = World {
         files: vec![("a.zk", "/a\n  v = \n"), ("b.zk", "/hosts\n")],
         ..World::new()
@@ -161,7 +161,7 @@ fn wrong_files_end_it_before_anything_is_prepared() {
 }
 
 #[test]
-fn a_lagging_host_refuses_before_anything_is_prepared_and_inside_the_lock() {
+fn lagging_host_blocks_the_sync_before_and_under_the_lock() {
     insta::assert_snapshot!(first(lagging()).sync(), @"
     read fetch relate files read
     refused: host web has not converged (older -> OLD)
@@ -179,7 +179,7 @@ fn a_lagging_host_refuses_before_anything_is_prepared_and_inside_the_lock() {
 }
 
 #[test]
-fn a_repair_waits_for_no_host() {
+fn repair_is_not_blocked_by_lagging_hosts() {
     let mut reading = at(&format!("\"{NEW}\""));
     reading.hosts = vec![host("web", "older")];
     insta::assert_snapshot!(first(reading.clone()).reading(reading).sync_with(|options, _| options.policy.intent = Intent::Repair), @"
@@ -189,7 +189,7 @@ fn a_repair_waits_for_no_host() {
 }
 
 #[test]
-fn a_lagging_host_does_not_refuse_while_the_version_is_false() {
+fn lagging_host_does_not_block_a_sync_while_the_version_is_false() {
     let reading = ClusterReading {
         hosts: vec![host("web", "older")],
         ..at("false")
@@ -201,7 +201,7 @@ fn a_lagging_host_does_not_refuse_while_the_version_is_false() {
 }
 
 #[test]
-fn an_older_commit_is_fetched_once_more_and_refused() {
+fn older_commit_is_refused_after_a_second_fetch() {
     let world = || World {
         relation: Relation::Backward,
         ..World::new()
@@ -240,7 +240,7 @@ fn every_blocker_is_reported_at_once() {
 }
 
 #[test]
-fn adopt_lifts_repository_and_lock_style() {
+fn adopt_overrides_repository_and_lock_style_mismatches() {
     let reading = with_state(|state| {
         state.repository = Some(revision(OLD));
         state.lock = LockStyle::Kazoo;
@@ -270,7 +270,7 @@ fn too_many_deletes_are_refused_inside_the_lock() {
 }
 
 #[test]
-fn a_grant_counts_again_for_the_commit_that_it_was_given_for() {
+fn recorded_delete_override_is_reused_only_for_the_same_commit() {
     let mut state = applying("dead", 1, 2);
     state.grants.commit = Some(revision(NEW));
     state.grants.allow_delete = Some(2);
@@ -294,7 +294,7 @@ fn a_grant_counts_again_for_the_commit_that_it_was_given_for() {
 }
 
 #[test]
-fn a_grant_for_one_commit_is_nothing_to_the_one_that_the_sync_turns_to() {
+fn recorded_delete_override_is_dropped_when_the_sync_switches_commits() {
     let mut state = applying("dead", 1, 2);
     state.grants.commit = Some(revision(NEW));
     state.grants.allow_delete = Some(2);
@@ -328,7 +328,7 @@ fn a_grant_for_one_commit_is_nothing_to_the_one_that_the_sync_turns_to() {
 }
 
 #[test]
-fn what_hosts_names_comes_before_what_it_named_before_batches() {
+fn version_in_hosts_takes_precedence_over_the_pre_batch_version() {
     let mut state = applying("dead", 1, 2);
     (state.commit, state.from) = (None, Some(format!("\"{OLD}\"")));
     let deployed = |version: &str| {
@@ -340,7 +340,7 @@ fn what_hosts_names_comes_before_what_it_named_before_batches() {
 }
 
 #[test]
-fn a_lock_that_is_held_ends_it() {
+fn sync_fails_when_another_client_holds_the_lock() {
     let world = World {
         lock: LockAnswer::Busy(LockHeld {
             holder: None,
@@ -365,7 +365,7 @@ fn a_dry_run_takes_no_lock() {
 }
 
 #[test]
-fn a_plan_is_made_whatever_would_refuse_it() {
+fn plan_is_computed_even_when_a_gate_would_refuse_the_sync() {
     let reading = ClusterReading {
         hosts: vec![host("web", "older")],
         ..at("null")
@@ -381,7 +381,7 @@ fn a_plan_is_made_whatever_would_refuse_it() {
 }
 
 #[test]
-fn batches_ask_the_acls_first() {
+fn batched_sync_checks_acls_before_writing() {
     let world = || World {
         files: vec![("a.zk", "/a\n  v = 2\n  /b\n")],
         denied: vec![Denial::of(Right::CreateIn, &ZnodePath::parse("/a").unwrap())],
@@ -403,7 +403,7 @@ fn batches_ask_the_acls_first() {
 }
 
 #[test]
-fn nodes_that_vanish_after_they_were_prepared_are_prepared_again_but_not_for_ever() {
+fn deleted_state_znodes_are_recreated_a_bounded_number_of_times() {
     let gone = ClusterReading {
         state: Observed::Known(StateNode::Absent),
         ..old()
@@ -420,7 +420,7 @@ fn nodes_that_vanish_after_they_were_prepared_are_prepared_again_but_not_for_eve
 }
 
 #[test]
-fn an_edit_asks_only_for_the_stop_and_the_lock() {
+fn edit_is_gated_only_by_the_stop_and_the_lock() {
     insta::assert_snapshot!(World::new().edit(), @"
     read lock read observe commit
     applied

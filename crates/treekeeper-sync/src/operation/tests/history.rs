@@ -14,7 +14,7 @@ fn at_new(edit: impl FnOnce(&mut ClusterState)) -> ClusterReading {
 }
 
 #[test]
-fn what_fell_out_already_is_left_alone() {
+fn history_pruning_moves_on_to_the_next_entry_after_a_rejected_delete() {
     let full = |first: u64| {
         let mut reading = cluster(&format!("{{\"version\":\"{OLD}\"}}"), clean());
         reading.history = Some((first..first + 100).collect());
@@ -50,7 +50,7 @@ fn what_fell_out_already_is_left_alone() {
 }
 
 #[test]
-fn entries_that_cannot_be_deleted_never_fail_a_sync() {
+fn undeletable_history_entries_do_not_fail_a_sync() {
     let mut reading = cluster(&format!("{{\"version\":\"{OLD}\"}}"), clean());
     reading.history = Some((1..=200).collect());
     let undeletable = || {
@@ -81,7 +81,7 @@ fn entries_that_cannot_be_deleted_never_fail_a_sync() {
 }
 
 #[test]
-fn batches_that_landed_before_are_counted() {
+fn history_entry_counts_previously_applied_batches() {
     let mut left = applying(SYNC, 1, 2);
     left.from = Some(format!("\"{OLD}\""));
     let mut world = World {
@@ -110,7 +110,7 @@ fn batches_that_landed_before_are_counted() {
 }
 
 #[test]
-fn the_kind_of_a_deployment() {
+fn history_entry_records_the_deployment_kind() {
     let kind = |reading: ClusterReading, edit: fn(&mut SyncOptions)| {
         let mut world = World {
             readings: VecDeque::from([reading]),
@@ -143,7 +143,7 @@ fn the_kind_of_a_deployment() {
 }
 
 #[test]
-fn a_rollback_needs_no_leave_of_history_or_of_the_pin() {
+fn rollback_bypasses_the_rewind_and_pin_gates() {
     let world = World {
         readings: VecDeque::from([cluster(
             &format!("{{\"version\":\"{OLD}\"}}"),
@@ -180,7 +180,7 @@ fn pinned_by(commitment: &Commitment) -> Vec<Option<String>> {
 }
 
 #[test]
-fn a_rollback_pins_with_its_first_transaction_and_its_last() {
+fn rollback_records_the_pin_from_its_first_transaction_to_its_last() {
     let mut world = World::new();
     world.play(|options, _| options.policy.intent = Intent::Rollback);
     assert_eq!(
@@ -201,7 +201,7 @@ fn a_rollback_pins_with_its_first_transaction_and_its_last() {
 }
 
 #[test]
-fn a_rollback_to_what_is_deployed_pins_it_once() {
+fn rollback_to_the_deployed_commit_pins_it_once() {
     let world = |reading: ClusterReading| World {
         live: live(&[("/a", "{\"v\":2}")]),
         readings: VecDeque::from([reading]),

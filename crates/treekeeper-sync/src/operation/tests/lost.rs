@@ -64,7 +64,7 @@ pub(super) fn two_batches(world: World) -> String {
 }
 
 #[test]
-fn a_conflict_is_planned_again() {
+fn write_conflict_triggers_a_new_plan() {
     insta::assert_snapshot!(World::new().answers([rejected(0, 3, OpFault::BadVersion)]).sync(), @"
     read fetch relate files read lock read observe files commit read observe commit
     applied
@@ -72,7 +72,7 @@ fn a_conflict_is_planned_again() {
 }
 
 #[test]
-fn five_more_plans_are_made_and_the_place_is_reported() {
+fn repeated_conflicts_fail_after_five_retries_and_report_the_path() {
     let conflicts = (0..6).map(|_| rejected(0, 3, OpFault::NoNode));
     insta::assert_snapshot!(World::new().answers(conflicts).sync(), @"
     read fetch relate files read lock read observe files commit read observe commit read observe commit read observe commit read observe commit read observe commit release
@@ -82,7 +82,7 @@ fn five_more_plans_are_made_and_the_place_is_reported() {
 }
 
 #[test]
-fn every_kind_of_conflict_is_planned_again_and_nothing_else_is() {
+fn only_conflict_errors_trigger_a_new_plan() {
     for cause in [
         OpFault::NoNode,
         OpFault::NodeExists,
@@ -107,7 +107,7 @@ fn every_kind_of_conflict_is_planned_again_and_nothing_else_is() {
 }
 
 #[test]
-fn a_candidate_that_is_gone_ends_it_without_a_release() {
+fn lost_lock_fails_the_sync_without_a_release() {
     for cause in [OpFault::NoNode, OpFault::BadVersion] {
         insta::allow_duplicates! {
             insta::assert_snapshot!(World::new().answers([rejected(0, 0, cause)]).sync(), @"
@@ -120,7 +120,7 @@ fn a_candidate_that_is_gone_ends_it_without_a_release() {
 }
 
 #[test]
-fn a_request_that_is_refused_as_a_whole_is_not_a_lost_lock() {
+fn rejection_of_the_whole_request_is_not_reported_as_a_lost_lock() {
     let cause = OpFault::Other("throttled".to_owned());
     let answer = Answer::Commit(CommitAnswer::Rejected {
         transaction: 0,
@@ -135,7 +135,7 @@ fn a_request_that_is_refused_as_a_whole_is_not_a_lost_lock() {
 }
 
 #[test]
-fn a_denied_change_is_listed_with_the_others() {
+fn acl_denial_reports_the_denied_operations() {
     let world = World {
         denied: vec![Denial::of(Right::Set, &ZnodePath::parse("/a").unwrap())],
         ..World::new()
@@ -153,7 +153,7 @@ fn a_denied_change_is_listed_with_the_others() {
 }
 
 #[test]
-fn a_lost_reply_of_a_whole_plan_is_a_success() {
+fn sync_succeeds_when_the_plan_was_applied_but_the_reply_was_lost() {
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, whole())]).sync(), @"
     read fetch relate files read lock read observe files commit barrier
     applied
@@ -161,7 +161,7 @@ fn a_lost_reply_of_a_whole_plan_is_a_success() {
 }
 
 #[test]
-fn a_lost_request_is_planned_again() {
+fn lost_request_triggers_a_new_plan() {
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(true, before())]).sync(), @"
     read fetch relate files read lock read observe files commit barrier observe commit
     applied
@@ -175,7 +175,7 @@ fn a_lost_request_is_planned_again() {
 }
 
 #[test]
-fn a_lost_request_without_the_lock_wrote_nothing() {
+fn lost_request_and_lost_lock_report_that_nothing_was_written() {
     insta::assert_snapshot!(World::new().answers([lost(), barrier_answered(false, before())]).sync(), @"
     read fetch relate files read lock read observe files commit barrier
     failed: the cluster lock was lost while the plan was being applied
@@ -191,7 +191,7 @@ fn a_lost_request_without_the_lock_wrote_nothing() {
 }
 
 #[test]
-fn lost_batches_are_counted_by_the_state() {
+fn applied_batches_are_counted_from_the_state_after_a_lost_reply() {
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(true, half())])), @"
     read fetch relate files read lock read observe files access commit barrier observe access commit
     applied
@@ -208,7 +208,7 @@ fn lost_batches_are_counted_by_the_state() {
 }
 
 #[test]
-fn an_all_stop_is_met_after_a_lost_reply() {
+fn all_stop_is_detected_after_a_lost_reply() {
     let stopped = cluster("{\"version\":null}", applying(SYNC, 1, 2));
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(true, stopped)])), @"
     read fetch relate files read lock read observe files access commit barrier release
@@ -219,7 +219,7 @@ fn an_all_stop_is_met_after_a_lost_reply() {
 }
 
 #[test]
-fn batches_that_landed_are_reported_however_it_ends() {
+fn applied_batches_are_reported_for_every_kind_of_failure() {
     let world = || World {
         readings: VecDeque::from([before(), before(), half()]),
         ..World::new()
@@ -273,7 +273,7 @@ fn batches_that_landed_are_reported_however_it_ends() {
 }
 
 #[test]
-fn batches_go_on_behind_a_marker_that_is_and_end_at_one_that_was_changed() {
+fn batches_continue_only_while_the_marker_is_intact() {
     let run = |reading| {
         let world = World {
             readings: VecDeque::from([before(), before(), before(), reading]),
@@ -337,7 +337,7 @@ fn a_lost_session_is_reopened() {
 }
 
 #[test]
-fn an_edit_is_looked_for_in_the_tree() {
+fn lost_edit_reply_is_resolved_by_rereading_the_tree() {
     let done = live(&[("/a", "{\"v\":2}")]);
     let run = |answer: Answer, live: LiveTree| {
         World { live, ..World::new() }.answers([
@@ -385,7 +385,7 @@ fn an_edit_is_looked_for_in_the_tree() {
 }
 
 #[test]
-fn a_failed_release_changes_nothing() {
+fn failed_lock_release_does_not_change_the_result() {
     let world = World {
         live: live(&[("/a", ""), ("/a/x", "")]),
         ..World::new()
@@ -403,7 +403,7 @@ fn a_failed_release_changes_nothing() {
 }
 
 #[test]
-fn a_failure_before_anything_was_sent_gives_the_lock_back_unless_the_session_is_gone() {
+fn failure_before_the_commit_releases_the_lock_unless_the_session_is_lost() {
     for request in ["read", "fetch", "relate", "files", "lock"] {
         let reported = World::new().answers([broken(request)]).sync();
         assert!(
@@ -422,7 +422,7 @@ fn a_failure_before_anything_was_sent_gives_the_lock_back_unless_the_session_is_
 }
 
 #[test]
-fn what_is_ended_by_hand_releases_the_lock_and_says_what_has_landed() {
+fn interrupted_sync_releases_the_lock_and_reports_its_progress() {
     let interrupted = |request| (request, Answer::Failed(Failure::interrupted()));
     insta::assert_snapshot!(World::new().answers([interrupted("fetch")]).sync(), @"
     read fetch

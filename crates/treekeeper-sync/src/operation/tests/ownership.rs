@@ -20,7 +20,7 @@ fn from(path: &'static str) -> impl FnOnce(&mut SyncOptions, &mut Context) {
 }
 
 #[test]
-fn the_same_repository_read_differently_is_refused_before_anything_is_prepared() {
+fn changed_path_or_overlay_mode_is_refused_before_the_lock_is_taken() {
     insta::assert_snapshot!(production(OLD).sync_with(from("staging")), @"
     read fetch relate files read
     refused: earlier syncs of this tree read the files in production, but this one would read the files in staging
@@ -40,7 +40,7 @@ fn the_same_repository_read_differently_is_refused_before_anything_is_prepared()
 }
 
 #[test]
-fn the_same_commit_with_another_meaning_is_not_in_sync() {
+fn deployed_commit_with_a_different_path_is_not_in_sync() {
     insta::assert_snapshot!(production(NEW).sync_with(from("production")), @"
     read fetch
     in sync
@@ -52,7 +52,7 @@ fn the_same_commit_with_another_meaning_is_not_in_sync() {
 }
 
 #[test]
-fn another_meaning_is_adopted_and_recorded_also_at_the_same_commit() {
+fn adopt_records_a_new_path_even_at_the_deployed_commit() {
     let mut world = production(NEW);
     world.play(|options, _| {
         options.path = "staging".to_owned();
@@ -67,7 +67,7 @@ fn another_meaning_is_adopted_and_recorded_also_at_the_same_commit() {
 }
 
 #[test]
-fn a_state_that_does_not_say_how_files_were_read_is_taken_over() {
+fn sync_records_path_and_overlay_mode_when_the_state_has_none() {
     let mut state = clean();
     state.meaning = None;
     let mut world = World {

@@ -37,7 +37,7 @@ fn remembered(world: &World) -> Vec<Vec<String>> {
 }
 
 #[test]
-fn what_is_protected_is_never_deleted_whoever_protects_it() {
+fn protected_znodes_are_never_deleted_regardless_of_the_rule_source() {
     let by_configuration = world().sync_with(|options, context| {
         context.protect = globs(&["/a/keep/**"]);
         options.policy.overrides.allow_delete = Some(100);
@@ -65,7 +65,7 @@ fn what_is_protected_is_never_deleted_whoever_protects_it() {
 }
 
 #[test]
-fn what_is_protected_and_was_in_no_file_belongs_to_others() {
+fn protected_znodes_that_git_never_defined_are_spared() {
     let protecting = |deployed_files: Vec<(&'static str, &'static str)>| {
         let mut world = World {
             protect: vec!["/a/keep/**"],
@@ -98,7 +98,7 @@ fn what_is_protected_and_was_in_no_file_belongs_to_others() {
 }
 
 #[test]
-fn every_offended_glob_is_reported_beside_the_budget() {
+fn every_violated_protect_glob_is_reported_with_the_delete_limit() {
     let world = World {
         protect: vec!["/a/gone"],
         readings: VecDeque::from([remembering(&["/a/keep"], clean())]),
@@ -111,7 +111,7 @@ fn every_offended_glob_is_reported_beside_the_budget() {
 }
 
 #[test]
-fn a_plan_shows_what_is_protected() {
+fn plan_reports_deletes_of_protected_znodes() {
     let world = World {
         protect: vec!["/a/keep"],
         ..world()
@@ -123,7 +123,7 @@ fn a_plan_shows_what_is_protected() {
 }
 
 #[test]
-fn the_cluster_remembers_the_lists_of_the_commit_and_the_configuration() {
+fn state_records_protect_globs_from_the_commit_and_the_configuration() {
     let mut world = World {
         protect: vec!["/b", "/a"],
         live: live(&[("/a", "{\"v\":1}")]),
@@ -135,7 +135,7 @@ fn the_cluster_remembers_the_lists_of_the_commit_and_the_configuration() {
 }
 
 #[test]
-fn batches_protect_the_old_and_the_new_until_all_is_there() {
+fn old_and_new_protect_globs_both_apply_until_the_last_batch() {
     let mut world = World {
         files: vec![("a.zk", "/a\n  v = 2\n  /new\n")],
         protect: vec!["/new/**"],
@@ -155,7 +155,7 @@ fn batches_protect_the_old_and_the_new_until_all_is_there() {
 }
 
 #[test]
-fn an_import_heeds_the_configuration_and_what_the_cluster_remembers() {
+fn import_honors_configured_and_recorded_protect_globs() {
     let reported = |by_configuration: bool| {
         let mut context = context();
         let mut reading = cluster(&format!("{{\"version\":\"{OLD}\"}}"), clean());
@@ -199,7 +199,7 @@ fn an_import_heeds_the_configuration_and_what_the_cluster_remembers() {
 }
 
 #[test]
-fn a_glob_that_nobody_can_read_is_never_taken_for_nothing() {
+fn invalid_protect_glob_in_the_state_fails_the_sync() {
     let world = World {
         readings: VecDeque::from([remembering(&["a"], clean())]),
         ..world()

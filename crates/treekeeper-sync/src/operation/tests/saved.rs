@@ -62,7 +62,7 @@ fn apply_with(
 }
 
 #[test]
-fn a_saved_plan_is_applied_as_a_sync_applies_it() {
+fn saved_plan_produces_the_same_transactions_as_a_sync() {
     insta::assert_snapshot!(apply(World::new()), @"
     read fetch relate files read lock read observe files commit
     applied
@@ -79,7 +79,7 @@ fn a_saved_plan_is_applied_as_a_sync_applies_it() {
 }
 
 #[test]
-fn a_node_that_changed_is_reported_from_inside_the_lock() {
+fn changed_znode_makes_a_saved_plan_stale_under_the_lock() {
     let world = World {
         live: live(&[("/a", "{\"v\":1}"), ("/a/b", "")]),
         ..World::new()
@@ -93,7 +93,7 @@ fn a_node_that_changed_is_reported_from_inside_the_lock() {
 }
 
 #[test]
-fn own_nodes_that_changed_are_reported_without_taking_the_lock() {
+fn changed_hosts_version_makes_a_plan_stale_without_taking_the_lock() {
     let world = World {
         readings: VecDeque::from([cluster("{\"version\":\"another\"}", clean())]),
         ..World::new()
@@ -107,7 +107,7 @@ fn own_nodes_that_changed_are_reported_without_taking_the_lock() {
 }
 
 #[test]
-fn a_plan_that_was_applied_is_reported_so() {
+fn already_applied_plan_is_reported_as_stale() {
     let mut state = clean();
     state.generation += 1;
     let world = World {
@@ -126,7 +126,7 @@ fn a_plan_that_was_applied_is_reported_so() {
 }
 
 #[test]
-fn a_conflict_is_reported_and_never_planned_around() {
+fn write_conflict_makes_a_saved_plan_stale_instead_of_replanning() {
     let world = World::new().answers([rejected(0, 3, OpFault::NotEmpty)]);
     insta::assert_snapshot!(apply(world), @"
     read fetch relate files read lock read observe files commit read observe release
@@ -137,7 +137,7 @@ fn a_conflict_is_reported_and_never_planned_around() {
 }
 
 #[test]
-fn a_lost_reply_is_decided_and_the_same_plan_sent_again() {
+fn saved_plan_is_resent_after_a_lost_request() {
     let before = || cluster(&format!("{{\"version\":\"{OLD}\"}}"), clean());
     let world = World::new().answers([lost(), barrier_answered(true, before())]);
     insta::assert_snapshot!(apply(world), @"
@@ -147,7 +147,7 @@ fn a_lost_reply_is_decided_and_the_same_plan_sent_again() {
 }
 
 #[test]
-fn the_gates_are_those_of_a_sync() {
+fn apply_has_the_same_gates_as_sync() {
     let stopped = || World {
         readings: VecDeque::from([cluster("{\"version\":null}", clean())]),
         ..World::new()
@@ -187,7 +187,7 @@ fn the_gates_are_those_of_a_sync() {
 }
 
 #[test]
-fn another_repository_is_no_place_to_apply_a_plan_from() {
+fn plan_from_a_different_repository_is_rejected() {
     let other = Answer::Fetched {
         branch: None,
         revision: revision(NEW),

@@ -77,7 +77,7 @@ fn rejected(transaction: usize, operation: usize, cause: OpFault) -> (&'static s
 }
 
 #[test]
-fn the_very_transaction_is_asked_about_without_the_lock() {
+fn server_check_sends_the_real_transaction_without_taking_the_lock() {
     insta::assert_snapshot!(check_on_server(three_kinds(), |_, _| {}), @r#"
     read fetch relate files read observe files check read done
     planned
@@ -96,7 +96,7 @@ fn the_very_transaction_is_asked_about_without_the_lock() {
 }
 
 #[test]
-fn of_batches_what_is_alone_is_asked_about_and_of_the_rest_the_acls() {
+fn server_check_tests_independent_batches_and_checks_acls_for_the_rest() {
     insta::assert_snapshot!(check_on_server(three_kinds(), tiny), @r#"
     read fetch relate files read observe files check access read done
     planned
@@ -117,7 +117,7 @@ fn of_batches_what_is_alone_is_asked_about_and_of_the_rest_the_acls() {
 }
 
 #[test]
-fn a_first_sync_is_asked_about_as_if_its_nodes_were_there() {
+fn server_check_of_a_first_sync_assumes_the_state_znodes_exist() {
     let world = World {
         readings: VecDeque::from([ClusterReading {
             hosts_node: None,
@@ -144,7 +144,7 @@ fn a_first_sync_is_asked_about_as_if_its_nodes_were_there() {
 }
 
 #[test]
-fn what_the_server_would_refuse_is_reported_with_its_place() {
+fn server_check_reports_the_rejected_operation_and_its_path() {
     let reported = |cause: OpFault| {
         let mut world = three_kinds().answers([rejected(0, 5, cause)]);
         world.denied = vec![Denial::of(Right::DeleteIn, &ZnodePath::parse("/a").unwrap())];
@@ -188,7 +188,7 @@ fn what_the_server_would_refuse_is_reported_with_its_place() {
 }
 
 #[test]
-fn a_plan_of_nothing_asks_nobody() {
+fn empty_plan_skips_the_server_check() {
     let world = World {
         readings: VecDeque::from([cluster(&format!("{{\"version\":\"{NEW}\"}}"), {
             let mut state = clean();

@@ -24,7 +24,7 @@ fn tiny(_: &mut SyncOptions, context: &mut Context) {
 }
 
 #[test]
-fn a_plan_that_fits_is_one_transaction() {
+fn small_plan_is_applied_in_one_transaction() {
     insta::assert_snapshot!(shape(three_kinds(), |_, _| {}), @r#"
     transaction 0
       check /lock/ours @0
@@ -39,7 +39,7 @@ fn a_plan_that_fits_is_one_transaction() {
 }
 
 #[test]
-fn with_two_locks_both_are_checked_and_given_back_in_reverse() {
+fn both_locks_are_checked_and_released_in_reverse_order() {
     let world = World {
         lock: held(&["/one/c1", "/two/c2"]),
         ..World::new()
@@ -58,7 +58,7 @@ fn with_two_locks_both_are_checked_and_given_back_in_reverse() {
 }
 
 #[test]
-fn a_plan_that_does_not_fit_is_chained_behind_a_marker() {
+fn large_plan_is_applied_in_chained_batches_behind_a_marker() {
     insta::assert_snapshot!(shape(three_kinds(), tiny), @r#"
     transaction 0
       check /lock/ours @0
@@ -89,7 +89,7 @@ fn a_plan_that_does_not_fit_is_chained_behind_a_marker() {
 }
 
 #[test]
-fn a_marker_that_was_left_keeps_what_the_version_was_before() {
+fn resumed_batches_preserve_the_original_previous_version() {
     let mut left = applying("dead", 1, 4);
     left.from = Some("\"the first\"".to_owned());
     let world = World {
@@ -127,7 +127,7 @@ fn a_marker_that_was_left_keeps_what_the_version_was_before() {
 
 /// A syncer that knows no state overwrote batches that were left; the simulator's seed 106124.
 #[test]
-fn a_commit_that_others_deployed_over_batches_is_kept_by_the_next_marker() {
+fn new_marker_records_the_commit_that_a_legacy_syncer_deployed() {
     let mut left = applying("dead", 1, 4);
     (left.commit, left.from) = (None, Some("false".to_owned()));
     let world = World {
@@ -143,7 +143,7 @@ fn a_commit_that_others_deployed_over_batches_is_kept_by_the_next_marker() {
 }
 
 #[test]
-fn a_tree_that_is_right_already_still_takes_the_version() {
+fn version_is_updated_even_if_the_tree_already_matches() {
     let world = World {
         live: live(&[("/a", "{\"v\":2}")]),
         ..World::new()
@@ -159,7 +159,7 @@ fn a_tree_that_is_right_already_still_takes_the_version() {
 }
 
 #[test]
-fn nothing_to_do_is_no_transaction() {
+fn repair_without_changes_sends_no_transaction() {
     let world = World {
         live: live(&[("/a", "{\"v\":2}")]),
         readings: VecDeque::from([cluster(
@@ -175,7 +175,7 @@ fn nothing_to_do_is_no_transaction() {
 }
 
 #[test]
-fn batches_are_in_flight_together_since_versions_chain_them() {
+fn version_chained_batches_are_pipelined() {
     let mut world = three_kinds();
     world.play(tiny);
     assert_eq!(world.commitments[0].in_flight_max(), 4);

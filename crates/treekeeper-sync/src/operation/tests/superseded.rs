@@ -5,7 +5,7 @@ use super::lost::{barrier_answered, before, half, lost, rejected, reopened, sess
 use super::*;
 
 #[test]
-fn batches_that_another_sync_went_over_are_not_said_to_be_unwritten() {
+fn batches_overwritten_by_another_sync_are_not_reported_as_unwritten() {
     let theirs = || cluster(&format!("{{\"version\":\"{NEW}\"}}"), finished("theirs"));
     insta::assert_snapshot!(two_batches(World::new().answers([lost(), barrier_answered(false, theirs())])), @"
     read fetch relate files read lock read observe files access commit barrier
@@ -28,7 +28,7 @@ fn batches_that_another_sync_went_over_are_not_said_to_be_unwritten() {
 }
 
 #[test]
-fn the_one_transaction_that_ends_batches_counts_them_when_it_is_lost() {
+fn lost_final_transaction_does_not_report_earlier_batches_as_unwritten() {
     let theirs = || {
         let mut state = finished("theirs");
         state.generation = 3;
@@ -53,7 +53,7 @@ fn the_one_transaction_that_ends_batches_counts_them_when_it_is_lost() {
 }
 
 #[test]
-fn a_state_that_was_made_again_shows_nothing() {
+fn outcome_is_unknown_when_the_state_znode_was_recreated() {
     let recreated = || {
         let mut state = ClusterState::initial(LockStyle::Zktools, "somebody@else", "later");
         state.sync_id = "theirs".to_owned();
@@ -72,7 +72,7 @@ fn a_state_that_was_made_again_shows_nothing() {
 }
 
 #[test]
-fn a_state_that_somebody_else_wrote_after_it_was_made_again_shows_nothing() {
+fn outcome_is_unknown_when_another_sync_wrote_a_recreated_state() {
     let recreated = || {
         let mut state = finished("theirs");
         state.created = Some(Zxid(99));
@@ -86,7 +86,7 @@ fn a_state_that_somebody_else_wrote_after_it_was_made_again_shows_nothing() {
 }
 
 #[test]
-fn a_state_that_has_forgotten_shows_nothing() {
+fn outcome_is_unknown_after_more_than_eight_later_syncs() {
     let later = |generations: u64| {
         let mut state = finished("theirs");
         state.generation = 1 + generations;

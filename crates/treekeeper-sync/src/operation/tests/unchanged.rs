@@ -39,7 +39,7 @@ fn at_old() -> String {
 }
 
 #[test]
-fn a_unchanged_tree_is_noted_and_nothing_is_looked_at() {
+fn commit_with_an_unchanged_tree_is_recorded_without_reading_the_live_tree() {
     let mut world = same_tree(&at_old(), |_| {});
     world.play(by_tree);
     insta::assert_snapshot!(world.reported(), @"
@@ -61,7 +61,7 @@ fn a_unchanged_tree_is_noted_and_nothing_is_looked_at() {
 }
 
 #[test]
-fn what_was_seen_is_not_read_again() {
+fn already_seen_commit_is_in_sync_without_reading_files() {
     let world = same_tree(&at_old(), |state| state.see(&revision(NEW)));
     insta::assert_snapshot!(world.sync_with(by_tree), @"
     read fetch relate
@@ -70,7 +70,7 @@ fn what_was_seen_is_not_read_again() {
 }
 
 #[test]
-fn a_note_that_was_edited_is_not_believed() {
+fn tampered_seen_commit_record_is_ignored() {
     let forged: [fn(&mut ClusterState); 3] = [
         |state| state.seen = Some(revision(NEW)),
         |state| {
@@ -93,7 +93,7 @@ fn a_note_that_was_edited_is_not_believed() {
 }
 
 #[test]
-fn by_default_the_version_moves() {
+fn unchanged_tree_still_bumps_the_version_by_default() {
     let mut world = same_tree(&at_old(), |state| state.seen = Some(revision(NEW)));
     world.play(|_, _| {});
     let state = written(&world.commitments[0]);
@@ -107,21 +107,21 @@ fn by_default_the_version_moves() {
 }
 
 #[test]
-fn another_tree_moves_the_version() {
+fn changed_tree_bumps_the_version() {
     let mut world = same_tree(&at_old(), |state| state.tree_sha256 = Some("another".to_owned()));
     world.play(by_tree);
     assert_eq!(written(&world.commitments[0]).commit, Some(revision(NEW)));
 }
 
 #[test]
-fn a_version_that_somebody_else_set_is_not_changed_back() {
+fn externally_set_version_is_replaced_by_the_new_commit() {
     let mut world = same_tree("\"by hand\"", |_| {});
     world.play(by_tree);
     assert_eq!(written(&world.commitments[0]).commit, Some(revision(NEW)));
 }
 
 #[test]
-fn a_version_that_somebody_else_set_before_batches_is_not_changed_back() {
+fn version_set_externally_before_batches_is_replaced_by_the_new_commit() {
     let cut = |from: &str| {
         let mut world = same_tree("false", |state| {
             let digest = state.tree_sha256.take();
@@ -136,14 +136,14 @@ fn a_version_that_somebody_else_set_before_batches_is_not_changed_back() {
 }
 
 #[test]
-fn a_rollback_that_was_cut_off_ends_at_its_commit_whatever_the_tree_is() {
+fn interrupted_rollback_finishes_at_its_commit_even_with_an_unchanged_tree() {
     let mut world = same_tree("false", |state| state.pinned = Some(pin(NEW)));
     world.play(by_tree);
     assert_eq!(written(&world.commitments[0]).commit, Some(revision(NEW)));
 }
 
 #[test]
-fn a_repair_at_a_unchanged_tree_goes_back_to_the_deployed_version_also_in_batches() {
+fn batched_repair_of_an_unchanged_tree_restores_the_deployed_version() {
     let mut world = same_tree("false", |_| {});
     world.live = live(&[("/a", "{\"v\":1}"), ("/a/extra", "")]);
     world.play(|options, context| {
@@ -177,7 +177,7 @@ fn a_repair_at_a_unchanged_tree_goes_back_to_the_deployed_version_also_in_batche
 }
 
 #[test]
-fn gates_hold_for_a_unchanged_tree_but_for_hosts_that_lag() {
+fn unchanged_tree_is_blocked_by_a_pin_but_not_by_lagging_hosts() {
     let mut world = same_tree(&at_old(), |state| state.pinned = Some(pin(OLD)));
     world.readings[0].hosts = vec![host("web", "older")];
     insta::assert_snapshot!(world.sync_with(by_tree), @"

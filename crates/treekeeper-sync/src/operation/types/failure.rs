@@ -128,7 +128,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_cause_is_found_and_counts_for_nothing() {
+    fn failure_exposes_its_cause_without_affecting_equality_or_display() {
         let failure = Failure::new("it broke").with_cause(fmt::Error);
         assert!(failure.source().is_some_and(|cause| cause.is::<fmt::Error>()));
         assert_eq!(failure, Failure::new("it broke"));

@@ -121,7 +121,7 @@ mod tests {
     }
 
     #[test]
-    fn only_a_holder_that_may_hang_is_said_to_be_breakable() {
+    fn lock_break_is_suggested_only_for_a_possibly_stuck_holder() {
         let alice = r#"{"by":"alice@ops-1","pid":25339}"#;
         insta::assert_snapshot!(said(alice, Some(7), 3), @"
         the lock is held by alice@ops-1 (pid 25339) for 3 s

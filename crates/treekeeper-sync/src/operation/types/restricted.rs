@@ -48,7 +48,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_can_read_what_is_new() {
+    fn restricted_acl_message_lists_who_can_read_new_znodes() {
         let of = |readers: Option<&[&str]>, znodes| Restricted {
             acl: vec!["digest:keeper:cdrwa".to_owned()],
             readers: readers.map(|some| some.iter().map(|who| (*who).to_owned()).collect()),

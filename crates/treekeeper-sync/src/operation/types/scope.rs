@@ -77,7 +77,7 @@ mod tests {
     }
 
     #[test]
-    fn no_znode_is_read_twice_and_ancestors_of_mounts_alone() {
+    fn scope_merges_nested_subtrees_and_reads_mount_ancestors_without_children() {
         assert_eq!(read(&["b", "a"]), "subtrees /a /b, nodes");
         assert_eq!(
             read(&["a", "a/b", "a-/b/c", "c"]),

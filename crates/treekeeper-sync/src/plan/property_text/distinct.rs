@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn what_looks_the_same_is_escaped() {
+    fn visually_identical_characters_are_escaped() {
         assert_eq!(both("a  ", "a "), r"a\x20\x20 | a\x20");
         assert_eq!(both("caf\u{e9}", "cafe\u{301}"), "caf\u{e9} | cafe\\u0301");
         assert_eq!(both("db-1.c\u{43e}m", "db-1.com"), r"db-1.c\u043em | db-1.com");
@@ -115,7 +115,7 @@ mod tests {
     }
 
     #[test]
-    fn what_differs_visibly_is_left_alone() {
+    fn visibly_different_texts_are_not_escaped() {
         for (one, other) in [
             ("a ", "b "),
             ("caf\u{e9}", "cafe"),

@@ -116,7 +116,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn long_texts_are_cut_and_still_show_what_differs() {
+    fn truncated_text_keeps_the_difference_visible() {
         let cut = |text: &str, width| cut(text.to_owned(), width);
         assert_eq!(cut("abcdefghij", Some(7)), "abcd…ij");
         assert_eq!(cut("abcdefg", Some(7)), "abcdefg");
@@ -128,7 +128,7 @@ mod tests {
     }
 
     #[test]
-    fn no_escape_is_split() {
+    fn truncation_never_splits_an_escape_sequence() {
         assert_eq!(cut(r"ab\u200bcd\x09ef".to_owned(), Some(7)), r"ab…ef");
         let with = |last: &str| format!(r"{}\u200{last}{}", "x".repeat(9), "y".repeat(9));
         assert_eq!(beside(&with("b"), &with("c"), Some(3)), r"…\u200by…");
@@ -137,7 +137,7 @@ mod tests {
     }
 
     #[test]
-    fn texts_that_differ_never_look_the_same() {
+    fn different_texts_never_render_identically() {
         let both = |one: &str, other: &str| {
             let width = Some(12);
             format!("{} | {}", beside(one, other, width), beside(other, one, width))

@@ -221,7 +221,7 @@ mod tests {
     }
 
     #[test]
-    fn items_are_aligned() {
+    fn list_diff_detects_added_removed_moved_and_changed_items() {
         assert_eq!(changes("[1,2,3,4,5]", "[1,3,4,5,6]"), "-1 +4");
         assert_eq!(changes("[1,2,3,4,5]", "[2,3,4,1,5]"), "0>3");
         assert_eq!(changes("[1,2,3]", "[1,7,3]"), "1~1");
@@ -231,7 +231,7 @@ mod tests {
     }
 
     #[test]
-    fn an_item_changes_into_the_one_that_is_most_like_it() {
+    fn changed_item_is_paired_with_the_most_similar_item() {
         let old = r#"[{"n":"a","p":1,"q":1},{"n":"b","p":1,"q":1},0]"#;
         assert_eq!(
             changes(old, r#"[{"n":"b","p":1,"q":2},{"n":"c","p":7,"q":1},0]"#),
@@ -247,13 +247,13 @@ mod tests {
     }
 
     #[test]
-    fn one_close_match_beats_a_weak_one_that_comes_later() {
+    fn close_match_is_preferred_over_a_later_weak_match() {
         let old = r#"[{"n":"a","p":1,"q":1},{"n":"b","p":2,"q":1}]"#;
         assert_eq!(changes(old, r#"[{"n":"a","p":3,"q":1}]"#), "0~0 -1");
     }
 
     #[test]
-    fn very_long_lists_are_compared_by_place() {
+    fn very_long_lists_are_compared_by_index() {
         let list = |start: usize| {
             format!(
                 "[{}0]",

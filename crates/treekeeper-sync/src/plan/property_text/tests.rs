@@ -40,7 +40,7 @@ fn numbered(line: impl Fn(usize) -> String) -> String {
 }
 
 #[test]
-fn values_with_keys_are_compared_key_by_key() {
+fn nested_objects_are_compared_key_by_key() {
     let keys =
         numbered(|it| format!("\"k{it}\":{{\"host\":\"h{it}\",\"password\":\"x{it}\",\"l\":[{it},1]}},"));
     let old = format!("{{\"cfg\":{{{keys}\"z\":1}}}}");
@@ -72,7 +72,7 @@ fn values_with_keys_are_compared_key_by_key() {
 }
 
 #[test]
-fn what_is_beside_a_value_can_make_it_secret() {
+fn value_is_masked_when_an_adjacent_name_marks_it_as_secret() {
     let long = numbered(|it| format!("\"item {it}\","));
     let data = |token: &str, port: &str| {
         format!(
@@ -153,7 +153,7 @@ fn texts_are_compared_line_by_line() {
 }
 
 #[test]
-fn bytes_are_counted_and_hashed() {
+fn binary_values_are_shown_as_size_and_hash() {
     let view = PropertyView {
         is_drift: false,
         secrets: Secrets::Masked(SecretNames::built_in()),
@@ -186,7 +186,7 @@ fn quoted(text: &str) -> String {
 }
 
 #[test]
-fn one_item_of_a_list_is_one_line() {
+fn list_diff_prints_one_line_per_changed_item() {
     let list = |places: &[usize]| {
         let item = |it: &usize| format!("{{\"name\":\"svc{it}\",\"port\":80{it:02},\"token\":\"t{it}\"}}");
         format!("[{}]", places.iter().map(item).collect::<Vec<_>>().join(","))
@@ -217,7 +217,7 @@ fn one_item_of_a_list_is_one_line() {
 }
 
 #[test]
-fn changes_of_formatting_are_said_in_words() {
+fn whitespace_and_line_ending_changes_are_summarized() {
     let text = numbered(|it| format!("- name: n{it}\n  port: {it}\n"));
     let indented = text.replace("  port", "\tport").replace("n399\n", "n399 \n");
     insta::assert_snapshot!(change(&text, &indented), @r"
@@ -254,7 +254,7 @@ fn changes_of_formatting_are_said_in_words() {
 }
 
 #[test]
-fn what_cannot_be_seen_is_written_out_where_nothing_else_differs() {
+fn invisible_characters_are_escaped_when_they_are_the_only_difference() {
     let text = numbered(|it| format!("key{it}: v \n"));
     let new = text
         .replace("key7: v ", "key7: v")
@@ -302,7 +302,7 @@ fn what_cannot_be_seen_is_written_out_where_nothing_else_differs() {
 }
 
 #[test]
-fn long_texts_are_cut_around_what_differs() {
+fn long_texts_are_truncated_around_the_difference() {
     let text = |middle: &str| {
         quoted(&format!(
             "{}{middle}{}",
@@ -318,7 +318,7 @@ fn long_texts_are_cut_around_what_differs() {
 }
 
 #[test]
-fn json_in_a_text_is_compared_as_what_it_is() {
+fn embedded_json_strings_are_compared_structurally() {
     let json = format!("{{\"hosts\": [{}0], \"z\": 1}}", numbered(|it| format!("{it}, ")));
     let compact = json.replace(' ', "");
     let reordered = format!("{{\"z\":1,{}}}", &compact[1..compact.len() - 7]);
@@ -343,7 +343,7 @@ fn json_in_a_text_is_compared_as_what_it_is() {
 }
 
 #[test]
-fn secrets_stay_masked_however_a_value_changed() {
+fn secrets_are_masked_in_every_kind_of_diff() {
     let line = |it: usize, secret: &str| format!("host: h{it} # postgres://u:{secret}@db{it}/x\n");
     let text = |secret: &str, blank: &str| numbered(|it| format!("{blank}{}", line(it, secret)));
     let (old, new) = (text("hunter2", ""), text("hunter3", ""));
@@ -374,7 +374,7 @@ fn secrets_stay_masked_however_a_value_changed() {
 }
 
 #[test]
-fn the_hash_of_a_snapshot_is_not_compared_as_a_text() {
+fn snapshot_hash_is_not_diffed_as_text() {
     insta::assert_snapshot!(change(&format!("{MASK}0123456789abcdef"), "a\nb\n"), @"
     ~ text: changed; the snapshot has only a hash of the old text
       + 1  a

@@ -98,7 +98,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn any_part_may_be_masked_but_none_may_be_false() {
+    fn masked_properties_match_only_if_every_hash_and_literal_is_correct() {
         let key = HashKey::parse(&"7".repeat(32)).unwrap();
         let mask = |text: &str| {
             Secrets::Hashed(SecretNames::built_in(), &key).masked(&Value::String(Text::from(text)))

@@ -139,7 +139,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, ..ProptestConfig::default() })]
 
     #[test]
-    fn a_plan_that_remembers_is_the_plan(steps in edits()) {
+    fn cached_plan_equals_the_full_plan(steps in edits()) {
         let (mut desired, mut live) = (desired(&[], &[]), live(&[]));
         let (mut memory, mut number) = (DiffCache::default(), 0);
         for (edits, wish) in steps {
@@ -176,7 +176,7 @@ proptest! {
 }
 
 #[test]
-fn a_subtree_below_the_one_root_is_not_compared_again_until_it_is_edited() {
+fn unchanged_subtree_is_served_from_the_diff_cache() {
     let nodes = ["/r", "/r/a", "/r/a/x", "/r/a/y", "/r/b", "/r/b/x", "/r/b/y"].map(|path| (path, "1"));
     let (desired, mut live) = (desired(&nodes, &[]), live(&nodes));
     let (mut memory, options) = (DiffCache::default(), DiffOptions::default());

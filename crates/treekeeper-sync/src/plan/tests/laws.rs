@@ -100,7 +100,7 @@ proptest! {
     #![proptest_config(ProptestConfig { cases: 1_000, ..ProptestConfig::default() })]
 
     #[test]
-    fn an_applied_plan_gives_the_desired_tree_and_spares_all_else(
+    fn applying_a_plan_yields_the_desired_tree_and_preserves_unmanaged_znodes(
         wanted in sketches(),
         found in sketches(),
         keep in any::<bool>(),
@@ -182,7 +182,7 @@ proptest! {
     }
 
     #[test]
-    fn an_import_below_a_base_writes_nothing_else(wanted in sketches(), found in sketches(), trim in any::<bool>()) {
+    fn import_writes_only_below_its_base_path(wanted in sketches(), found in sketches(), trim in any::<bool>()) {
         let base = "/a/c";
         let shifted = |node: &Sketch| Sketch { path: [vec![0, 2], node.path.clone()].concat(), ..*node };
         let found: Vec<Sketch> = found.iter().map(shifted).collect();
@@ -209,7 +209,7 @@ proptest! {
     }
 
     #[test]
-    fn batches_are_the_changes_in_order_and_within_their_limits(
+    fn batches_preserve_change_order_and_respect_size_limits(
         sizes in proptest::collection::vec(0..3_000usize, 0..60),
         fence_bytes in 0..500usize,
         transaction_bytes_max in 1_000..60_000usize,

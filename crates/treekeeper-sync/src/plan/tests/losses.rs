@@ -48,7 +48,7 @@ fn refusal(plan: &Plan, granted: Option<usize>) -> String {
 }
 
 #[test]
-fn the_budget_counts_each_top_level_znode_by_itself() {
+fn delete_percentage_limit_applies_per_top_level_znode() {
     // 20 of 21, and 30 of 101: few, or a small part.
     assert_eq!(refusal(&trimmed(&[("/a", 0, 20), ("/b", 70, 100)]), None), "");
     // A large tree beside it does not make 21 of 41 few.
@@ -56,7 +56,7 @@ fn the_budget_counts_each_top_level_znode_by_itself() {
 }
 
 #[test]
-fn the_budget_counts_all_deletions_too() {
+fn delete_count_limit_applies_to_the_whole_plan() {
     let plan = trimmed(&[("/a", 950, 1_000), ("/b", 949, 1_000)]);
     insta::assert_snapshot!(refusal(&plan, Some(100)), @"
     the plan deletes 101 znodes; the limit is 100
@@ -67,7 +67,7 @@ fn the_budget_counts_all_deletions_too() {
 }
 
 #[test]
-fn removed_properties_count_like_znodes() {
+fn removed_properties_count_toward_the_delete_limits() {
     let nodes = |counts: [usize; 2]| {
         let [top, below] = counts.map(numbered);
         [("/a".to_owned(), top), ("/a/b".to_owned(), below)]
@@ -84,7 +84,7 @@ fn removed_properties_count_like_znodes() {
 }
 
 #[test]
-fn what_no_file_names_is_listed_for_trees_that_were_never_synced() {
+fn takeover_losses_are_listed_only_for_never_synced_roots() {
     let wanted = [("/a", r#"{"x":1}"#), ("/b", ""), ("/c", "")];
     let found = [
         ("/a", r#"{"owner":"ops","x":2}"#),
@@ -114,7 +114,7 @@ fn what_no_file_names_is_listed_for_trees_that_were_never_synced() {
 }
 
 #[test]
-fn a_long_list_is_cut_and_counted() {
+fn long_takeover_loss_list_is_truncated_with_a_count() {
     let plan = trimmed(&[("/a", 0, 50)]);
     let found = TakeoverLosses::of(&plan, &Default::default()).unwrap();
     let details = found.details();
@@ -123,7 +123,7 @@ fn a_long_list_is_cut_and_counted() {
 }
 
 #[test]
-fn only_deleted_znodes_add_up_across_the_roots_that_need_an_allowance() {
+fn znode_deletes_add_up_across_roots_but_property_removals_do_not() {
     let excessive = |lost| {
         let over = OverBudget {
             lost,

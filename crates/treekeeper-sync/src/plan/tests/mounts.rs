@@ -32,7 +32,7 @@ fn text(plan: &Plan) -> String {
 const SHOP: [(&str, &str); 3] = [("/configs", ""), ("/configs/shop", ""), ("/configs/shop/a", "1")];
 
 #[test]
-fn only_what_is_mounted_is_trimmed_and_ancestors_stay_as_they_are() {
+fn mount_trims_its_own_subtree_and_does_not_modify_ancestors() {
     let live = live(&[
         ("/configs", "of others"),
         ("/configs/other", "x"),
@@ -68,7 +68,7 @@ fn absent_ancestors_are_created() {
 }
 
 #[test]
-fn other_bytes_are_other_data_and_secrets_in_them_stay_hidden() {
+fn mounted_files_are_compared_bytewise_with_secrets_masked() {
     let of = |old: &str, new: &str| {
         let live = live(&[("/a", old)]);
         text(&diff(
@@ -101,7 +101,7 @@ fn other_bytes_are_other_data_and_secrets_in_them_stay_hidden() {
 }
 
 #[test]
-fn each_mount_counts_alone() {
+fn deletes_are_counted_per_mount() {
     let files = [("/c", ""), ("/c/a", ""), ("/c/b", "")];
     let live = live(&[
         ("/c", ""),
@@ -125,7 +125,7 @@ fn each_mount_counts_alone() {
 }
 
 #[test]
-fn a_mount_that_is_given_up_is_an_orphan_and_one_that_became_a_root_is_not() {
+fn removed_mount_is_an_orphan_unless_a_managed_root_covers_it() {
     let live = live(&[("/c", ""), ("/c/a", ""), ("/c/a/1", ""), ("/d", ""), ("/d/x", "")]);
     let options = |roots: &[&str], prune: &[&str]| DiffOptions {
         deployed_roots: names(roots),

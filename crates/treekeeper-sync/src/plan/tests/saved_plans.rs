@@ -111,7 +111,7 @@ fn plan(nodes: &[(&str, &str)]) -> Plan {
 }
 
 #[test]
-fn a_saved_plan_is_readable_and_holds_no_secret() {
+fn saved_plan_is_readable_and_contains_no_secrets() {
     let text = text(&plan(&LIVE), &usual());
     assert!(!text.contains(CANARY), "{text}");
     assert!(text.is_ascii());
@@ -147,7 +147,7 @@ fn a_saved_plan_is_readable_and_holds_no_secret() {
 }
 
 #[test]
-fn what_is_read_is_what_was_written() {
+fn saved_plan_round_trips() {
     let plan = plan(&LIVE);
     let saved = saved(&plan);
     assert_eq!(saved.revision, revision(COMMIT));
@@ -167,7 +167,7 @@ fn what_is_read_is_what_was_written() {
 }
 
 #[test]
-fn an_edited_file_is_refused_and_one_with_other_blanks_is_not() {
+fn saved_plan_digest_detects_edits_but_ignores_whitespace() {
     let text = text(&plan(&LIVE), &usual());
     for same in [
         text.replace('\n', "\r\n"),
@@ -198,7 +198,7 @@ fn an_edited_file_is_refused_and_one_with_other_blanks_is_not() {
 }
 
 #[test]
-fn what_is_no_plan_of_this_release_is_refused_with_a_next_step() {
+fn invalid_saved_plan_is_rejected_with_a_hint() {
     let text = text(&plan(&LIVE), &usual());
     let said = |text: &str| match SavedPlan::read(text) {
         Ok(_) => "fine".to_owned(),
@@ -236,7 +236,7 @@ fn what_is_no_plan_of_this_release_is_refused_with_a_next_step() {
 
 /// Whoever approves a plan has read nothing else than what is applied.
 #[test]
-fn a_plan_that_shows_something_else_is_not_applied() {
+fn saved_plan_that_misrepresents_its_changes_is_rejected() {
     let plan = plan(&LIVE);
     let text = text(&plan, &usual());
     let misleads = |from: &str, to: &str| {
@@ -266,7 +266,7 @@ fn a_plan_that_shows_something_else_is_not_applied() {
 }
 
 #[test]
-fn a_word_that_this_release_does_not_know_is_not_taken_for_another() {
+fn unknown_option_values_in_a_saved_plan_are_rejected() {
     let read = |overlay, bump| {
         let text = format!(r#"{{"path":".","overlay":"{overlay}","prune_roots":false,"bump":"{bump}"}}"#);
         serde_json::from_str::<SavedOptions>(&text).is_ok()
@@ -294,7 +294,7 @@ fn but(path: &str, data: Option<&'static str>) -> Vec<(&'static str, &'static st
 }
 
 #[test]
-fn every_kind_of_move_is_reported() {
+fn every_kind_of_live_tree_change_is_reported_as_stale() {
     // Versions and creations are numbered by position in the list.
     let mut longer = vec![("/a", "{\"n\":1}"), ("/a/0", "")];
     longer.extend(&LIVE[1..]);
@@ -316,7 +316,7 @@ fn every_kind_of_move_is_reported() {
 }
 
 #[test]
-fn a_commit_that_reads_differently_is_reported() {
+fn saved_plan_is_stale_when_its_commit_yields_different_data() {
     let saved = saved(&plan(&LIVE));
     let other = desired(
         &[
@@ -343,7 +343,7 @@ fn a_commit_that_reads_differently_is_reported() {
 }
 
 #[test]
-fn what_batches_have_done_has_not_changed() {
+fn already_applied_batches_do_not_make_a_plan_stale() {
     let saved = saved(&plan(&LIVE));
     let rest = but("/a/old", None);
     let (plan, live) = (plan(&rest), live(&rest));
@@ -356,7 +356,7 @@ fn what_batches_have_done_has_not_changed() {
 }
 
 #[test]
-fn the_clusters_own_nodes_are_compared() {
+fn changed_hosts_or_state_znode_makes_a_plan_stale() {
     let saved = |cluster: &ClusterReading| SavedPlan::read(&text(&Plan::default(), cluster)).unwrap();
     let reported = |before: &ClusterReading, now: &ClusterReading| -> String {
         let found = saved(before).stale_cluster(now);

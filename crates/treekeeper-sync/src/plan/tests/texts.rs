@@ -63,7 +63,7 @@ fn of_each_kind() -> Plan {
 }
 
 #[test]
-fn a_plan_shows_creates_and_changes_then_deletes_then_what_stays() {
+fn plan_lists_creates_and_changes_then_deletes_then_spared_znodes() {
     insta::assert_snapshot!(text(&of_each_kind()), @"
     ~ /app
         + added = 'new'
@@ -93,7 +93,7 @@ fn a_plan_shows_creates_and_changes_then_deletes_then_what_stays() {
 }
 
 #[test]
-fn secrets_are_shown_only_when_asked_for() {
+fn secrets_are_masked_unless_explicitly_shown() {
     let shown = DisplayOptions {
         secrets: Secrets::Shown,
         ..DisplayOptions::default()
@@ -162,7 +162,7 @@ fn changed_secrets_are_distinguished_by_hashes() {
 }
 
 #[test]
-fn a_plan_as_json_says_the_same() {
+fn json_plan_contains_every_change() {
     let plan = of_each_kind();
     let mut out = String::new();
     let batches = batches(&plan, &BatchLimits::default()).unwrap();
@@ -196,7 +196,7 @@ fn a_plan_as_json_says_the_same() {
 }
 
 #[test]
-fn colours_frame_lines_and_nothing_else() {
+fn color_output_differs_from_plain_output_only_by_ansi_codes() {
     let plan = planned(&[("/a", "{\"x\":1}"), ("/a/b", "")], &[("/a", ""), ("/a/c", "")]);
     let ansi = text_with(
         &plan,
@@ -219,7 +219,7 @@ fn colours_frame_lines_and_nothing_else() {
 }
 
 #[test]
-fn nothing_from_outside_reaches_the_terminal_raw() {
+fn control_characters_are_escaped_in_plan_output() {
     let found = [
         ("/a", ""),
         ("/a/\u{1b}[2J\u{202e}x\\", "\u{1b}]0;x\u{7}"),
@@ -244,7 +244,7 @@ fn nothing_from_outside_reaches_the_terminal_raw() {
 }
 
 #[test]
-fn long_values_are_cut_in_the_middle_and_still_show_that_they_differ() {
+fn long_values_are_truncated_around_the_difference() {
     let data = |middle: &str| format!("{{\"x\":\"{}{middle}{}\"}}", "a".repeat(100), "b".repeat(100));
     let (old, new) = (data("1"), data("2"));
     let plan = planned(&[("/a", &new)], &[("/a", &old)]);
@@ -268,7 +268,7 @@ fn long_values_are_cut_in_the_middle_and_still_show_that_they_differ() {
 }
 
 #[test]
-fn a_plan_of_nothing_is_one_sentence() {
+fn empty_plan_prints_a_single_summary_line() {
     let same = [("/a", "{\"x\":1,\"y\":2}"), ("/a/b", "{}")];
     let plan = planned(&same, &[("/a", "{\"y\": 2, \"x\": 1}"), ("/a/b", "")]);
     insta::assert_snapshot!(text(&plan), @"Nothing to change: 2 znodes are in sync.");
@@ -276,7 +276,7 @@ fn a_plan_of_nothing_is_one_sentence() {
 }
 
 #[test]
-fn a_node_below_an_ephemeral_one_is_an_obstacle() {
+fn child_of_an_ephemeral_znode_is_reported_as_an_obstacle() {
     let wanted = [("/a", ""), ("/a/e", ""), ("/a/e/x", ""), ("/a/e/x/y", "")];
     let plan = planned(&wanted, &[("/a", ""), ("/a/e!", "")]);
     insta::assert_snapshot!(text(&plan), @"
@@ -286,7 +286,7 @@ fn a_node_below_an_ephemeral_one_is_an_obstacle() {
 }
 
 #[test]
-fn numbers_have_commas() {
+fn plan_summary_uses_thousands_separators() {
     let big = "x".repeat(1_000_000);
     let plan = planned(&[("/a", &big)], &[]);
     assert_eq!(
@@ -296,7 +296,7 @@ fn numbers_have_commas() {
 }
 
 #[test]
-fn pruned_orphans_are_deleted_but_for_what_must_stay() {
+fn prune_deletes_orphans_unless_they_are_in_use() {
     let found = [
         ("/old", ""),
         ("/old/a", ""),
@@ -346,7 +346,7 @@ fn children_of_a_declared_role_lock_are_never_trimmed_nor_reported() {
 }
 
 #[test]
-fn live_parents_are_neither_written_nor_trimmed_and_must_exist() {
+fn live_parents_must_exist_and_are_never_modified() {
     let wanted = desired(
         &[("/a", ""), ("/a/b", "{\"x\":1}"), ("/c", ""), ("/c/d", "")],
         &[],
@@ -381,7 +381,7 @@ fn live_parents_are_neither_written_nor_trimmed_and_must_exist() {
 }
 
 #[test]
-fn a_change_that_no_request_can_hold_is_named() {
+fn oversized_change_fails_with_its_path_and_the_server_limit() {
     let wire = WireSizes::default();
     let path = ZnodePath::parse("/a").unwrap();
     let room = 1_048_575 - WireSizes::REQUEST - wire.create(&path, b"");
@@ -401,7 +401,7 @@ fn a_change_that_no_request_can_hold_is_named() {
 
 /// A commit that changes `/a` and adds `/a/new`, over a tree in which others have changed `/a`, `/b` and `/c`.
 #[test]
-fn drift_is_shown_apart_from_what_the_commit_changes() {
+fn drift_is_shown_separately_from_commit_changes() {
     let deployed = [
         ("/a", r#"{"n":1,"m":1}"#),
         ("/a/gone", ""),

@@ -66,7 +66,7 @@ fn status(flags: &[&str]) -> Value {
 }
 
 #[test]
-fn the_segments_decide() {
+fn index_segments_determine_whether_a_type_change_blocks() {
     let [int, long, float, ignored] = &["pint", "plong", "pfloat", "ignored"].map(price);
     let key = "<uniqueKey>id</uniqueKey>";
     let cases: [(&str, &str, &[&str], bool); 16] = [
@@ -103,7 +103,7 @@ fn the_segments_decide() {
 }
 
 #[test]
-fn included_fields_with_one_cause_are_one_finding() {
+fn included_fields_with_the_same_change_share_one_finding() {
     let [before, after] = ["pint", "plong"].map(|kind| {
         let fields = format!(
             "\u{feff}<fields>\r\n{}<dynamicField name='*_i' type='{kind}'/></fields>",
@@ -126,7 +126,7 @@ fn included_fields_with_one_cause_are_one_finding() {
 }
 
 #[test]
-fn only_the_words_of_a_resource_count() {
+fn word_list_diff_ignores_comments_order_and_whitespace() {
     let with = |words| files(&price("text"), &[("stop.txt", words)]);
     assert_eq!(
         messages(&with("a\nthe\n"), &with("\u{feff}# Articles\r\nthe \r\n\r\na")),
@@ -136,7 +136,7 @@ fn only_the_words_of_a_resource_count() {
 }
 
 #[test]
-fn an_unknown_part_is_reported_only_if_it_changed() {
+fn uncheckable_schema_part_is_reported_only_if_it_changed() {
     let laughs = format!(
         "<!DOCTYPE a [<!ENTITY a 'ha'><!ENTITY b '{}'><!ENTITY c '{}'>]><a>{}</a>",
         "&a;".repeat(99),
@@ -183,7 +183,7 @@ fn an_unknown_part_is_reported_only_if_it_changed() {
 }
 
 #[test]
-fn parameters_may_use_aliases_macros_and_local_parameters() {
+fn handler_check_supports_aliases_macros_and_local_parameters() {
     let with = |parameters: &str| {
         let config = format!(
             "<config><requestHandler name='/a'><lst name='defaults'>{parameters}</lst></requestHandler></config>"
@@ -209,7 +209,7 @@ fn parameters_may_use_aliases_macros_and_local_parameters() {
 }
 
 #[test]
-fn the_defaults_that_solr_writes_out_for_a_nest_path_are_no_change() {
+fn explicit_nest_path_defaults_are_not_reported_as_a_change() {
     let schema = |attributes| {
         files(
             &format!(
@@ -227,7 +227,7 @@ fn the_defaults_that_solr_writes_out_for_a_nest_path_are_no_change() {
 }
 
 #[test]
-fn every_opened_segment_counts_and_responses_complete_each_other() {
+fn segment_information_is_merged_across_responses() {
     let opened = json!({"fields": {"price": {"flags": INT}}});
     let shard = |first: &Value| json!({"leader": {"segInfos": {"segments": {"_0": first, "_1": opened}}}});
     let mut index = Index::of(&json!({"shards": {"a": shard(&json!({})), "b": shard(&json!({}))}}));
@@ -243,7 +243,7 @@ fn every_opened_segment_counts_and_responses_complete_each_other() {
 }
 
 #[test]
-fn the_note_names_a_parameter_unless_only_verified_fields_have_changed() {
+fn changed_handler_parameters_are_noted_unless_fully_verified() {
     let version = |list: &str, name: &str, value: &str| {
         let parameter = if value.is_empty() {
             String::new()
@@ -282,7 +282,7 @@ fn the_note_names_a_parameter_unless_only_verified_fields_have_changed() {
 }
 
 #[test]
-fn the_note_names_changes_that_only_look_harmless() {
+fn seemingly_harmless_changes_are_reported_as_not_checked() {
     let version = |from: &str, to: &str| {
         let [fields, config, synonyms] = [
             "<fieldType name='t' class='solr.TextField'><analyzer type='index'/><analyzer type='query'>\

@@ -78,7 +78,7 @@ fn filled(command: &str) -> Option<String> {
 }
 
 #[test]
-fn the_commands_in_messages_parse() {
+fn commands_suggested_in_messages_are_valid() {
     let mut commands = Vec::new();
     for name in ["", "-app", "-core", "-daemon", "-sources", "-sync"] {
         collect(
@@ -96,7 +96,7 @@ fn the_commands_in_messages_parse() {
 }
 
 #[test]
-fn every_command_gets_the_options_that_lead_to_its_cluster() {
+fn suggested_commands_include_the_options_that_select_the_cluster() {
     const WITHOUT_CLUSTER: &str = "completions demo dev-server explain fmt man parse token validate";
 
     let mut reader = Invocation::default();

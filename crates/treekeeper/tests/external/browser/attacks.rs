@@ -20,7 +20,7 @@ fn outcome(answer: &str) -> String {
 }
 
 #[test]
-fn every_attempt_is_refused() {
+fn forged_browser_requests_are_rejected() {
     let mut site = Site::new(&[]);
     let token = site.token("ada", "admin");
     let same = format!("Origin: http://{}\r\n", site.address);
@@ -159,7 +159,7 @@ fn every_attempt_is_refused() {
 
 /// Markup in what is asked, and in what is kept and shown to the next one.
 #[test]
-fn what_is_sent_is_never_markup() {
+fn user_input_is_escaped_on_every_page() {
     let mut site = Site::new(&[]);
     let browser = Browser::start(Setup::default());
     site.log_in(&browser, "admin");

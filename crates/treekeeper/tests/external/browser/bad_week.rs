@@ -170,7 +170,7 @@ fn health(treekeeper: &Treekeeper) -> String {
 }
 
 #[test]
-fn one_person_gets_a_fleet_through_a_bad_week() {
+fn operator_recovers_a_fleet_from_failures_on_the_pipeline_page() {
     let [steady, mut shaky] = [(); 2].map(|()| ZooKeeper::start_with(&[], &[]));
     let chroot = |name| {
         (

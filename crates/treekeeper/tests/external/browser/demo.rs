@@ -5,7 +5,7 @@ use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
-fn the_demo_shows_every_state() {
+fn demo_dashboard_shows_every_state() {
     let treekeeper = Treekeeper::offline();
     let mut demo = Foreground::start(&treekeeper, &["demo", "--keep", "--fast"]);
     let address = demo.line_with("The dashboard: ").replace("The dashboard: ", "");

@@ -4,7 +4,7 @@ use super::driver::{Browser, Setup, wait};
 use super::site::Site;
 
 #[test]
-fn names_and_values_are_text_that_can_be_seen() {
+fn hostile_znode_names_and_values_are_rendered_as_visible_text() {
     let mut site = Site::new(&[]);
     let browser = Browser::start(Setup::default());
     site.log_in(&browser, "viewer");

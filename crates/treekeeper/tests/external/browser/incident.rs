@@ -25,7 +25,7 @@ fn agent(connect: &str, repository: &Repository, name: &str) -> (Foreground, Tre
 }
 
 #[test]
-fn a_failed_canary_is_fixed_from_the_page_after_the_leader_has_died() {
+fn failed_canary_is_fixed_from_the_dashboard_after_a_leader_failover() {
     let (connect, repository) = (Server::shared().chroot(), Repository::new());
     let push = |threads: usize| repository.commit(&[("app.zk", &format!("/app\n  threads = {threads}\n"))]);
     let (good, session) = (push(4), OtherClient::connect(&connect));

@@ -9,7 +9,7 @@ use super::site::Site;
 const LISTENERS: &str = "return navigator.locks.query().then((it) => [it.held.length, it.pending.length])";
 
 #[test]
-fn six_tabs_have_one_stream_and_all_of_them_follow() {
+fn six_tabs_share_one_event_stream_and_all_update() {
     let mut site = Site::new(&[]);
     let browser = Browser::start(Setup::default());
     site.log_in(&browser, "viewer");
@@ -32,7 +32,7 @@ fn six_tabs_have_one_stream_and_all_of_them_follow() {
 }
 
 #[test]
-fn a_server_that_goes_is_missed_and_found_again() {
+fn page_reports_a_server_outage_and_reconnects() {
     let mut site = Site::new(&[]);
     let browser = Browser::start(Setup::default());
     let browser = &browser;
@@ -47,7 +47,7 @@ fn a_server_that_goes_is_missed_and_found_again() {
 }
 
 #[test]
-fn a_token_that_ends_ends_the_stream() {
+fn revoking_a_token_closes_the_event_stream() {
     let mut site = Site::new(&[]);
     let browser = Browser::start(Setup::default());
     site.log_in(&browser, "viewer");

@@ -14,7 +14,7 @@ fn send(browser: &Browser, answer: &str) {
 }
 
 #[test]
-fn an_admin_orders_everything() {
+fn admin_can_run_actions_from_the_dashboard() {
     let mut site = Site::new(&["--drift", "report"]);
     let browser = Browser::start(Setup::default());
     site.log_in(&browser, "admin");
@@ -83,7 +83,7 @@ fn an_admin_orders_everything() {
 }
 
 #[test]
-fn a_page_offers_what_its_reader_may_do() {
+fn action_forms_are_shown_only_to_authorized_roles() {
     let mut site = Site::new(&[]);
     let mut table = String::new();
     for role in ["viewer", "operator", "admin"] {
@@ -133,7 +133,7 @@ fn a_page_offers_what_its_reader_may_do() {
 
 /// Whoever asks for what isn't there learns why, and still has the way to a stop.
 #[test]
-fn a_way_back_that_there_is_not_is_explained() {
+fn invalid_rollback_target_shows_an_error_and_keeps_the_stop_link() {
     let mut site = Site::new(&[]);
     let headers = site.cookie("admin") + "Accept: text/html\r\n";
     let ask = |target: &str| site.exchange(&format!("GET /orders/rollback?target={target}"), &headers, "");

@@ -42,7 +42,7 @@ pub(super) fn assert_usable(browser: &Browser, width: u32, about: &str) {
 }
 
 #[test]
-fn every_page_fits_and_is_accessible() {
+fn every_page_fits_the_viewport_and_is_accessible() {
     let mut site = Site::new(&[]);
     site.session
         .create("/hosts/web-1", b"{\"version\":\"older\",\"error\":\"disk full\"}");
@@ -98,7 +98,7 @@ fn every_page_works_without_scripts() {
 
 /// A person without a mouse reaches everything, and sees where the focus is.
 #[test]
-fn a_keyboard_is_enough() {
+fn dashboard_is_usable_with_only_a_keyboard() {
     let mut site = Site::new(&[]);
     let browser = Browser::start(Setup::default());
     site.log_in(&browser, "operator");
@@ -129,7 +129,7 @@ fn a_keyboard_is_enough() {
 
 /// What a page says is what the commands print at the same moment.
 #[test]
-fn pages_say_what_commands_print() {
+fn page_content_matches_command_output() {
     let mut site = Site::new(&["--sync", "manual"]);
     let browser = Browser::start(Setup::default());
     site.log_in(&browser, "viewer");

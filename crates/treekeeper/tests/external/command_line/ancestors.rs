@@ -74,7 +74,7 @@ fn is_at(fixture: &Fixture, name: &str, version: &Value) -> bool {
 }
 
 #[test]
-fn new_agents_follow_an_old_syncer_which_waits_for_them() {
+fn legacy_syncer_drives_and_waits_for_new_agents() {
     let fixture = Fixture::new();
     fixture.session().create("/hosts", br#"{"version": "1"}"#);
     let keys = "deploy = ['/bin/sh', '-c', 'test -e ../go || sleep 20']\nrole = 'web'";
@@ -92,7 +92,7 @@ fn new_agents_follow_an_old_syncer_which_waits_for_them() {
 }
 
 #[test]
-fn old_agents_follow_a_new_syncer_which_waits_for_them() {
+fn new_syncer_drives_and_waits_for_legacy_agents() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let first = fixture.session().json("/hosts")["version"].clone();
     let machine = Treekeeper::without_repository(fixture.connect());
@@ -121,7 +121,7 @@ fn old_agents_follow_a_new_syncer_which_waits_for_them() {
 }
 
 #[test]
-fn each_monitor_reads_the_others_agent() {
+fn legacy_and_new_monitors_agree_on_both_kinds_of_agent() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let version = fixture.session().json("/hosts")["version"].clone();
     let new = configured(
@@ -182,7 +182,7 @@ fn each_monitor_reads_the_others_agent() {
 }
 
 #[test]
-fn old_and_new_hosts_take_turns_for_one_lock() {
+fn new_agent_waits_for_a_lock_held_by_a_legacy_agent() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let web = configured(&fixture, "web-1", "deploy = ['true']\nlock = '/shop/web'");
     let old = Original::start(&fixture, "lock", "/shop/web");

@@ -70,7 +70,7 @@ fn owners(session: &OtherClient, path: &str) -> Vec<String> {
 }
 
 #[test]
-fn a_sync_over_tls() {
+fn sync_over_tls_succeeds_only_with_a_trusted_ca() {
     let keys = Keys::make();
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
     let fixture = Fixture::builder().on(&zookeeper.address()).build();
@@ -106,7 +106,7 @@ fn a_sync_over_tls() {
 }
 
 #[test]
-fn a_server_with_another_name_is_refused() {
+fn tls_hostname_mismatch_is_rejected() {
     let keys = Keys::make_for("DNS:zookeeper.example.com");
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
     let fixture = Fixture::builder().on(&zookeeper.address()).build();
@@ -122,7 +122,7 @@ fn a_server_with_another_name_is_refused() {
 }
 
 #[test]
-fn a_client_certificate() {
+fn mutual_tls_requires_a_client_certificate_and_key() {
     let keys = Keys::make();
     let zookeeper = start_with_tls(&keys, ClientCertificate::Required);
     let fixture = Fixture::builder().on(&zookeeper.address()).build();
@@ -145,7 +145,7 @@ fn a_client_certificate() {
 }
 
 #[test]
-fn sasl() {
+fn sasl_login_succeeds_only_with_the_correct_password() {
     let (zookeeper, _jaas) = start_with_sasl("keeper", CANARY);
     let fixture = Fixture::builder().on(&zookeeper.address()).build();
     fixture.commit("first", &[("a.zk", GOOD)]);
@@ -175,7 +175,7 @@ fn sasl() {
 }
 
 #[test]
-fn sasl_that_the_servers_lack() {
+fn sync_fails_when_servers_do_not_support_sasl() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     let file = fixture.treekeeper.file("sasl", format!("keeper:{CANARY}\n"));
@@ -188,7 +188,7 @@ fn sasl_that_the_servers_lack() {
 }
 
 #[test]
-fn requests_that_the_servers_drop() {
+fn sync_reports_requests_dropped_for_exceeding_the_server_limit() {
     let zookeeper = ZooKeeper::start_with(&[], &["-Djute.maxbuffer=100000".to_owned()]);
     let fixture = Fixture::builder().on(&zookeeper.address()).build();
     let value = "x".repeat(1_000);
@@ -205,7 +205,7 @@ fn requests_that_the_servers_drop() {
 }
 
 #[test]
-fn digest_with_the_creators_acl() {
+fn creator_acl_restricts_new_znodes_to_the_digest_identity() {
     let connect = Server::shared().chroot();
     let fixture = Fixture::builder().on(&connect).build();
     fixture.commit("first", &[("a.zk", GOOD)]);
@@ -265,7 +265,7 @@ fn digest_with_the_creators_acl() {
 }
 
 #[test]
-fn open_acls_when_they_are_asked_for() {
+fn open_acl_setting_creates_world_readable_znodes() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     let secret = fixture.treekeeper.file("digest", format!("keeper:{CANARY}\n"));
@@ -282,7 +282,7 @@ fn open_acls_when_they_are_asked_for() {
 }
 
 #[test]
-fn settings_that_contradict_each_other() {
+fn invalid_auth_settings_are_rejected() {
     let fixture = Fixture::new();
     let said = |config: &str| run(&fixture, config, &["tree"], 1);
     assert_snapshot!(said("[auth]\nacl = 'creator'\n"), @r#"error[TK1110]: acl = "creator" in [auth] requires credentials"#);
@@ -297,7 +297,7 @@ fn settings_that_contradict_each_other() {
 
 /// What only the server can check fails in the middle: the marker stays, and the next sync repairs.
 #[test]
-fn a_denial_that_no_one_foresaw_leaves_a_marked_tree() {
+fn acl_denial_during_batches_leaves_the_marker_until_the_next_sync() {
     let (zookeeper, _jaas) = start_with_sasl("keeper", CANARY);
     let fixture = Fixture::builder().on(&zookeeper.address()).build();
     let tree = |number: usize| {

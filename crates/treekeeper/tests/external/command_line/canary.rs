@@ -177,7 +177,7 @@ const LOOKS: &[&[&str]] = &[
 ];
 
 #[test]
-fn a_secret_is_seen_nowhere() {
+fn secrets_never_appear_in_output_files_or_state_znodes() {
     let fixture = fixture();
     fixture.treekeeper.file("f.zk", tree("five"));
     let mut law = Law::default();
@@ -229,7 +229,7 @@ fn a_secret_is_seen_nowhere() {
 }
 
 #[test]
-fn errors_of_the_server_show_no_secret() {
+fn server_errors_do_not_leak_secrets() {
     let fixture = fixture();
     let mut law = Law::default();
     let asks: &[&[&str]] = &[

@@ -23,7 +23,7 @@ fn run(arguments: &[&str]) {
 }
 
 #[test]
-fn alerts_fire_when_they_should() {
+fn prometheus_alert_rules_pass_their_unit_tests() {
     run(&["check", "rules", "rules.yaml"]);
     run(&["test", "rules", "rules_test.yaml"]);
 }

@@ -11,7 +11,7 @@ use crate::support::keys::Keys;
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
-fn every_configuration_in_the_documents_is_ok() {
+fn every_documented_configuration_passes_config_check() {
     let treekeeper = Treekeeper::offline();
     let home = treekeeper.home();
     // Create the files that the examples refer to, in the test's home directory instead of /etc.

@@ -96,7 +96,7 @@ pub fn synced_with_key() -> Fixture {
 }
 
 #[test]
-fn mounts_leaves_and_values_are_decrypted_once_each() {
+fn each_encrypted_file_is_decrypted_once_per_command() {
     let fixture = with_key();
     commit_encrypted(&fixture, "one", &[]);
     assert_snapshot!(fixture.transcript("plan", 0), @r#"
@@ -126,7 +126,7 @@ fn mounts_leaves_and_values_are_decrypted_once_each() {
 }
 
 #[test]
-fn encrypting_again_writes_nothing() {
+fn reencrypting_the_same_plaintext_changes_no_znode() {
     let fixture = synced_with_key();
     let written = || ["/app", "/solr", "/spring"].map(|path| fixture.keeper().mzxids(path));
     let before = written();
@@ -152,7 +152,7 @@ fn encrypting_again_writes_nothing() {
 }
 
 #[test]
-fn without_the_key_reviews_work_and_a_sync_fails() {
+fn plan_works_without_the_key_but_sync_fails() {
     let fixture = synced_with_key();
     let snapshot = fixture.repository.place("snapshot.json");
     fixture.transcript(&format!("export --snapshot {}", snapshot.display()), 0);
@@ -195,7 +195,7 @@ fn without_the_key_reviews_work_and_a_sync_fails() {
 }
 
 #[test]
-fn plaintext_that_age_quotes_is_shown_only_on_a_terminal_that_asks_for_it() {
+fn decrypter_errors_are_shown_only_with_show_secrets_on_a_terminal() {
     let fixture = with_key();
     commit_encrypted(&fixture, "one", &[("motto.age", &format!("{PLANTED}\n"))]);
     let treekeeper = &fixture.treekeeper;
@@ -220,7 +220,7 @@ fn plaintext_that_age_quotes_is_shown_only_on_a_terminal_that_asks_for_it() {
 }
 
 #[test]
-fn a_program_that_fails_hangs_or_floods_stops_the_sync() {
+fn sync_fails_if_the_decrypter_fails_times_out_or_exceeds_the_size_limit() {
     let fixture = with_key();
     commit_encrypted(&fixture, "one", &[]);
     let programs = [
@@ -248,7 +248,7 @@ fn a_program_that_fails_hangs_or_floods_stops_the_sync() {
 }
 
 #[test]
-fn plaintext_goes_only_where_the_machine_allows_and_no_error_quotes_it() {
+fn plaintext_is_limited_to_allowed_paths_and_never_quoted_in_errors() {
     let fixture = synced_with_key();
     let bare = encrypt(&fixture, PLANTED);
     let as_properties = SETTINGS.replace("app.yaml.age", "app.properties.age");
@@ -279,7 +279,7 @@ fn plaintext_goes_only_where_the_machine_allows_and_no_error_quotes_it() {
 }
 
 #[test]
-fn a_znode_that_anyone_may_read_gets_no_plaintext() {
+fn plaintext_is_not_written_to_a_world_readable_znode() {
     let fixture = with_key();
     commit_encrypted(&fixture, "one", &[("treekeeper.toml", SETTINGS)]);
     let mut said = vec![fixture.refused("sync", 3)];
@@ -309,7 +309,7 @@ fn a_znode_that_anyone_may_read_gets_no_plaintext() {
 }
 
 #[test]
-fn a_schema_is_not_applied_to_plaintext() {
+fn schema_validation_skips_decrypted_data() {
     let fixture = with_key();
     let validate =
         "[[validate]]\npaths = ['/solr/*.json', '/app']\nformat = 'properties'\nschema = 'no.json'\n";
@@ -323,7 +323,7 @@ fn a_schema_is_not_applied_to_plaintext() {
 }
 
 #[test]
-fn capture_takes_other_drift_and_leaves_the_encrypted_files() {
+fn capture_skips_drift_in_encrypted_files_and_captures_the_rest() {
     let fixture = synced_with_key();
     let clone = fixture.repository.place("clone");
     fixture.repository.git(&[
@@ -354,7 +354,7 @@ fn capture_takes_other_drift_and_leaves_the_encrypted_files() {
 }
 
 #[test]
-fn a_daemon_decrypts_each_blob_once_heals_it_and_shows_it_nowhere() {
+fn daemon_decrypts_each_blob_once_and_heals_without_leaking_plaintext() {
     let fixture = synced_with_key();
     let (keeper, before) = (fixture.keeper(), age_runs(&fixture));
     commit_encrypted(&fixture, "two", &[]);
@@ -393,7 +393,7 @@ fn a_daemon_decrypts_each_blob_once_heals_it_and_shows_it_nowhere() {
 }
 
 #[test]
-fn closing_an_exposed_secret_leaves_no_open_copy_and_a_restore_does_not_open_it() {
+fn backup_and_restore_do_not_expose_a_secret_after_its_acl_is_fixed() {
     let fixture = synced_with_key();
     configure_age(&fixture, "mode = 'enforce'\n", "");
     fixture.keeper().set("/solr/conf.json", b"rotated by hand");

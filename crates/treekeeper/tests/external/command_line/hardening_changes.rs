@@ -9,7 +9,7 @@ use crate::support::treekeeper::Treekeeper;
 use treekeeper_testkit::waiting::wait as until;
 
 #[test]
-fn hosts_with_a_certificate_each_deploy_and_present_a_renewed_one() {
+fn agents_deploy_with_client_certificates_and_pick_up_renewals() {
     let keys = Keys::make();
     let mut zookeeper = start_with_tls(&keys, ClientCertificate::Required);
     let fixture = Fixture::builder().on(&zookeeper.address()).build();

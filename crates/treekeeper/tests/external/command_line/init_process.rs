@@ -8,7 +8,7 @@ use crate::support::fixture::{APP_FILES, Fixture};
 
 /// A subreaper inherits orphans as process 1 does.
 #[test]
-fn as_the_init_process_it_reaps_orphans_and_passes_signals_on() {
+fn daemon_as_init_reaps_orphans_and_forwards_signals() {
     let fixture = Fixture::builder()
         .files(APP_FILES)
         .webhook("a secret of some length")

@@ -48,7 +48,7 @@ fn configset(place: &Path) -> String {
 }
 
 #[test]
-fn a_configset_of_solr_is_adopted_and_copied_byte_by_byte() {
+fn solr_configset_is_adopted_and_copied_byte_for_byte() {
     let (server, copy) = (Server::shared().chroot(), Server::shared().chroot());
     let repository = Repository::new();
     let uploaded = configset(&repository.place("conf"));
@@ -73,7 +73,7 @@ fn a_configset_of_solr_is_adopted_and_copied_byte_by_byte() {
 }
 
 #[test]
-fn keys_are_where_spring_dubbo_curator_and_clickhouse_read_them() {
+fn mounts_produce_the_spring_dubbo_curator_and_clickhouse_layouts() {
     let server = Server::shared().chroot();
     let repository = Repository::new();
     let mount = |at: &str, from: &str, layout: &str| {

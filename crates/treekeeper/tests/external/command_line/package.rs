@@ -29,7 +29,7 @@ fn package(format: &str, directory: &Path) -> String {
 }
 
 #[test]
-fn the_debian_package_is_clean_and_works_from_a_folder() {
+fn debian_package_passes_lintian_and_runs_when_unpacked() {
     let directory = tempfile::tempdir().unwrap();
     let package = package("deb", directory.path());
 
@@ -99,7 +99,7 @@ fn the_debian_package_is_clean_and_works_from_a_folder() {
 
 /// Runs the script of docs/deploy/pull-requests.md, with a wrong checksum and with the right one.
 #[test]
-fn the_script_for_ci_installs_the_tarball_only_with_its_checksum() {
+fn ci_install_script_verifies_the_tarball_checksum() {
     let directory = tempfile::tempdir().unwrap();
     let directory = directory.path();
     let package = package("tar", directory);
@@ -139,7 +139,7 @@ fn postinst(arguments: &[&str]) -> String {
 }
 
 #[test]
-fn an_installation_starts_nothing_and_an_upgrade_waits_for_no_unit() {
+fn install_starts_no_service_and_upgrade_restarts_without_blocking() {
     let installation = "adduser --system --group --quiet --home /var/lib/treekeeper treekeeper\n\
                         systemctl --system daemon-reload\n";
     assert_eq!(postinst(&["configure"]), installation);
@@ -151,7 +151,7 @@ fn an_installation_starts_nothing_and_an_upgrade_waits_for_no_unit() {
 
 /// At each start systemd gives a state directory, with everything in it, to the unit's user.
 #[test]
-fn only_units_of_the_daemons_user_own_its_home() {
+fn only_units_running_as_treekeeper_declare_its_state_directory() {
     for name in ["agent", "serve", "sync"] {
         let unit = read(&format!("contrib/systemd/treekeeper-{name}.service"));
         let has = |wanted: &str| unit.lines().any(|line| line == wanted);
@@ -160,7 +160,7 @@ fn only_units_of_the_daemons_user_own_its_home() {
 }
 
 #[test]
-fn the_manifests_for_kubernetes_are_valid_and_set_known_keys() {
+fn kubernetes_manifests_are_valid_and_use_known_keys() {
     let directory = Path::new(env!("CARGO_MANIFEST_DIR")).join("../../contrib/kubernetes");
     let entries = std::fs::read_dir(&directory)
         .unwrap()

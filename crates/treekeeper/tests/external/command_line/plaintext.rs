@@ -43,7 +43,7 @@ fn assert_marker_is_nowhere(fixture: &Fixture) {
 }
 
 #[test]
-fn a_hook_that_decrypted_data_triggers_is_reported_without_its_output() {
+fn output_of_hooks_triggered_by_decrypted_data_is_withheld() {
     for (section, status) in [
         ("[[before_sync]]\npaths = ['/spring/**']\n", 3),
         ("[[after_sync]]\npaths = ['/spring/**']\n", 0),
@@ -70,7 +70,7 @@ fn a_hook_that_decrypted_data_triggers_is_reported_without_its_output() {
 }
 
 #[test]
-fn a_hook_of_other_znodes_keeps_its_reason() {
+fn output_of_hooks_on_unencrypted_znodes_is_reported() {
     let fixture = synced_with_key();
     configure_age(
         &fixture,
@@ -86,7 +86,7 @@ fn a_hook_of_other_znodes_keeps_its_reason() {
 }
 
 #[test]
-fn an_agent_keeps_the_output_about_decrypted_data_in_its_log() {
+fn agent_writes_check_output_for_decrypted_data_only_to_its_local_log() {
     let deploy = |from: &str, others: &[(&str, &str)]| {
         let fixture = with_key();
         commit_encrypted(&fixture, "one", others);
@@ -113,7 +113,7 @@ fn an_agent_keeps_the_output_about_decrypted_data_in_its_log() {
 }
 
 #[test]
-fn a_stranger_who_recreates_a_znode_gets_no_decrypted_data() {
+fn decrypted_data_is_not_leaked_to_a_client_that_recreates_the_znode() {
     // The second ACL hides behind our user name, since ZooKeeper masks the hashes for a client without ADMIN.
     let others = Acl::new(Permissions::ALL, "digest", "keeper:AAAAAAAAAAAAAAAAAAAAAAAAAAA=");
     let ours = Acl::new(
@@ -146,7 +146,7 @@ fn a_stranger_who_recreates_a_znode_gets_no_decrypted_data() {
 }
 
 #[test]
-fn a_stranger_who_replaces_a_znode_after_the_check_of_its_acl_gets_no_decrypted_data() {
+fn decrypted_data_is_not_leaked_if_the_znode_is_replaced_after_the_acl_check() {
     let (mut replaced, mut prevented) = (0, 0);
     // The first transaction places a guard, and the second is the sync's own.
     for moment in 0..2 {
@@ -201,7 +201,7 @@ fn decrypted_data_is_not_written_to_a_znode_that_cannot_be_guarded() {
 }
 
 #[test]
-fn neither_a_backup_nor_a_restore_opens_decrypted_data_to_an_address() {
+fn backup_and_restore_do_not_expose_decrypted_data_to_an_ip_acl() {
     let fixture = synced_with_key();
     let stranger = fixture.session().client();
     let open = [Acl::new(Permissions::ALL, "ip", "127.0.0.1")];
@@ -258,7 +258,7 @@ fn a_decrypter_may_contact_only_the_configured_vault() {
 }
 
 #[test]
-fn a_syncer_without_credentials_keeps_the_copy_of_a_secret_to_its_address() {
+fn anonymous_syncer_restricts_secret_backups_to_its_ip_address() {
     let fixture = Fixture::new();
     fixture
         .configure("[acl.principals]\nops = 'ip:127.0.0.1'\n[decrypt.age]\nrun = ['cat']\npaths = ['/app']");

@@ -87,7 +87,7 @@ impl BackedUp {
 }
 
 #[test]
-fn a_running_daemon_writes_a_lost_stop_again_and_no_replica_repeats_that() {
+fn daemon_reapplies_a_stop_lost_in_a_restore_exactly_once() {
     let mut cluster = BackedUp::new();
     cluster.run(&["stop --reason fire"]);
     let held_back = cluster.fixture.push(2);
@@ -113,7 +113,7 @@ fn a_running_daemon_writes_a_lost_stop_again_and_no_replica_repeats_that() {
 }
 
 #[test]
-fn each_restore_gets_one_response() {
+fn each_restore_is_handled_once_across_replicas() {
     let mut cluster = BackedUp::new();
     cluster.fixture.push(2);
     cluster.run(&["sync"]);
@@ -139,7 +139,7 @@ fn each_restore_gets_one_response() {
 }
 
 #[test]
-fn a_stop_that_was_lifted_while_the_daemon_was_away_stays_lifted() {
+fn stop_lifted_while_the_daemon_was_offline_is_not_reapplied() {
     let mut cluster = BackedUp::new();
     cluster.fixture.push(2);
     cluster.run(&["sync", "stop"]);
@@ -157,7 +157,7 @@ fn a_stop_that_was_lifted_while_the_daemon_was_away_stays_lifted() {
 }
 
 #[test]
-fn a_restore_that_lost_only_a_pause_is_noticed() {
+fn restore_that_lost_only_a_pause_is_detected() {
     let mut cluster = BackedUp::new();
     cluster.visit("only");
     cluster.copy = cluster.server.back_up();
@@ -170,7 +170,7 @@ fn a_restore_that_lost_only_a_pause_is_noticed() {
 }
 
 #[test]
-fn the_znodes_of_a_new_replica_do_not_hide_a_lost_pause() {
+fn lost_pause_is_detected_after_a_new_replica_joins() {
     let mut cluster = BackedUp::new();
     cluster.run(&["pause --sync --until 1h"]);
     cluster.visit("only");
@@ -196,7 +196,7 @@ fn a_pause_of_a_cluster_that_was_never_synced_survives_a_restore() {
 }
 
 #[test]
-fn deleting_the_pauses_is_no_restore() {
+fn deleting_the_pauses_znode_is_not_treated_as_a_restore() {
     let cluster = BackedUp::new();
     cluster.run(&["pause --sync --until 1h"]);
     cluster.visit("only");
@@ -207,7 +207,7 @@ fn deleting_the_pauses_is_no_restore() {
 }
 
 #[test]
-fn after_a_restore_the_plan_comes_before_any_deployment() {
+fn status_after_a_restore_suggests_a_plan_before_resuming() {
     let mut cluster = BackedUp::new();
     cluster.run(&["pause --sync --until 1h"]);
     cluster.fixture.push(2);
@@ -225,7 +225,7 @@ fn after_a_restore_the_plan_comes_before_any_deployment() {
 }
 
 #[test]
-fn a_restore_is_noticed_after_a_timer_has_caught_up() {
+fn restore_is_detected_even_after_a_later_sync() {
     let mut cluster = BackedUp::new();
     cluster.fixture.push(2);
     cluster.run(&["sync", "stop"]);
@@ -238,7 +238,7 @@ fn a_restore_is_noticed_after_a_timer_has_caught_up() {
 }
 
 #[test]
-fn a_copy_from_before_the_first_sync_does_not_lift_a_stop() {
+fn stop_survives_a_restore_from_before_the_first_sync() {
     let mut cluster = BackedUp::before_the_first_sync();
     cluster.run(&["stop"]);
     cluster.visit("only");
@@ -249,7 +249,7 @@ fn a_copy_from_before_the_first_sync_does_not_lift_a_stop() {
 }
 
 #[test]
-fn a_copy_from_before_the_first_sync_does_not_end_a_pause() {
+fn pause_survives_a_restore_from_before_the_first_sync() {
     let mut cluster = BackedUp::before_the_first_sync();
     cluster.run(&["pause --sync --until 1h"]);
     let held_back = cluster.fixture.push(2);
@@ -269,7 +269,7 @@ fn a_copy_from_before_the_first_sync_does_not_end_a_pause() {
 }
 
 #[test]
-fn a_copy_from_before_the_first_sync_does_not_deploy_a_failed_commit() {
+fn failed_commit_is_not_redeployed_after_a_restore_to_an_empty_cluster() {
     let mut cluster = BackedUp::before_the_first_sync();
     cluster
         .fixture
@@ -285,7 +285,7 @@ fn a_copy_from_before_the_first_sync_does_not_deploy_a_failed_commit() {
 }
 
 #[test]
-fn an_empty_server_is_a_new_cluster_if_nothing_was_held_back() {
+fn empty_server_is_treated_as_a_new_cluster_if_there_were_no_holds() {
     let mut cluster = BackedUp::before_the_first_sync();
     cluster.run(&["pause --sync --until 1h", "resume --sync"]);
     cluster.visit("only");
@@ -298,7 +298,7 @@ fn an_empty_server_is_a_new_cluster_if_nothing_was_held_back() {
 }
 
 #[test]
-fn a_restore_that_lost_only_a_pause_of_the_hosts_is_noticed() {
+fn restore_that_lost_only_a_host_pause_is_detected() {
     let mut cluster = BackedUp::new();
     cluster.run(&["pause"]);
     cluster.visit("only");
@@ -328,7 +328,7 @@ fn a_cluster_at_a_new_address_is_recognized_by_its_data() {
 }
 
 #[test]
-fn only_a_named_version_takes_a_host_back_to_the_copy() {
+fn agent_reverts_to_the_restored_version_only_when_it_is_named_explicitly() {
     let mut cluster = BackedUp::new();
     let old = cluster.fixture.version().as_str().unwrap().to_owned();
     let new = cluster.fixture.push(2);

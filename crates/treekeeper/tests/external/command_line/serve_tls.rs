@@ -8,7 +8,7 @@ use insta::assert_snapshot;
 use treekeeper_testkit::waiting::wait;
 
 #[test]
-fn people_without_zookeeper_ask_the_daemon() {
+fn cli_reaches_the_daemon_over_tls_without_zookeeper_access() {
     let fixture = Fixture::for_daemon();
     let token = fixture.token("ada --role admin");
     let keys = Keys::make();

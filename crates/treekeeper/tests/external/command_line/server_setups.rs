@@ -43,7 +43,7 @@ fn failure(fixture: &Fixture, arguments: &[&str]) -> String {
 }
 
 #[test]
-fn local_sessions_without_upgrading_are_named() {
+fn local_sessions_without_upgrading_produce_a_specific_error() {
     let ensemble =
         treekeeper_testkit::launcher::Ensemble::start(2, &["localSessionsEnabled=true".to_owned()], &[]);
     let fixture = fixture_on(&ensemble.members[0]);
@@ -63,7 +63,7 @@ fn local_sessions_without_upgrading_are_named() {
 }
 
 #[test]
-fn server_that_skips_acls_is_reported_and_takes_a_sync_in_batches() {
+fn server_with_skip_acl_is_reported_and_accepts_a_batched_sync() {
     let zookeeper = ZooKeeper::start_with(&["skipACL=yes".to_owned()], &[]);
     let fixture = Fixture::builder().on(&zookeeper.address()).build();
     let login = fixture.treekeeper.file("login", "ops:a-long-word");
@@ -93,7 +93,7 @@ fn server_that_skips_acls_is_reported_and_takes_a_sync_in_batches() {
 }
 
 #[test]
-fn ip_entry_that_admits_this_machine_is_no_evidence_of_skipped_acls() {
+fn matching_ip_acl_is_not_mistaken_for_skip_acl() {
     let zookeeper = ZooKeeper::start_with(&[], &[]);
     let fixture = fixture_on(&zookeeper);
     create_for_addresses(&fixture, "/a", "127.0.0.0/8");
@@ -132,7 +132,7 @@ fn without_persistent_watches_the_daemon_warns_and_rescans() {
 }
 
 #[test]
-fn a_certificate_with_only_a_cn_is_explained() {
+fn certificate_without_a_subject_alt_name_fails_with_a_hint() {
     let keys = Keys::make_for("");
     let zookeeper = start_with_tls(&keys, ClientCertificate::NotAsked);
     let fixture = fixture_on(&zookeeper);
@@ -148,7 +148,7 @@ fn a_certificate_with_only_a_cn_is_explained() {
 }
 
 #[test]
-fn a_server_that_admits_failed_logins_gets_no_anonymous_sync() {
+fn failed_sasl_login_does_not_fall_back_to_an_anonymous_sync() {
     let (mut zookeeper, _jaas) =
         start_with_sasl_and("ops", "word", &["-Dzookeeper.allowSaslFailedClients=true"]);
     let fixture = fixture_on(&zookeeper);
@@ -176,7 +176,7 @@ fn a_server_that_admits_failed_logins_gets_no_anonymous_sync() {
 }
 
 #[test]
-fn a_server_that_requires_authentication_is_named() {
+fn missing_credentials_are_reported_when_the_server_requires_authentication() {
     let (zookeeper, _jaas) =
         start_with_sasl_and("ops", "word", &["-Dzookeeper.sessionRequireClientSASLAuth=true"]);
     let said = Treekeeper::without_repository(&zookeeper.address())
@@ -204,7 +204,7 @@ fn resolve(treekeeper: &Treekeeper, addresses: &[&str], age: Duration) -> String
 }
 
 #[test]
-fn a_session_follows_its_server_to_another_address_past_a_silent_one() {
+fn session_survives_a_dns_change_and_skips_an_unresponsive_address() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let server = Server::shared().address();
     let port = server.rsplit(':').next().unwrap();
@@ -252,7 +252,7 @@ fn a_session_follows_its_server_to_another_address_past_a_silent_one() {
 }
 
 #[test]
-fn a_quota_that_the_server_enforces() {
+fn exceeded_server_quota_is_reported_with_a_hint() {
     let lines = ["enforceQuota=true".to_owned()];
     let zookeeper = ZooKeeper::start_with(&lines, &[]);
     let fixture = Fixture::builder().on(&zookeeper.address()).build();
@@ -293,7 +293,7 @@ const KEEPING_MOUNT: (&str, &str) = (
 );
 
 #[test]
-fn a_limit_below_the_default_is_found_before_the_first_batch() {
+fn lowered_request_size_limit_is_detected_before_the_first_batch() {
     let (_server, fixture) = with_request_limit(200_000);
     let line = "a, b\n";
     fixture.commit(
@@ -310,7 +310,7 @@ fn a_limit_below_the_default_is_found_before_the_first_batch() {
 }
 
 #[test]
-fn a_machine_without_the_raised_limit_reads_deployed_commits() {
+fn deployed_commits_stay_readable_without_the_raised_jute_maxbuffer() {
     let (_server, fixture) = with_request_limit(4_000_000);
     let model = "a, b\n".repeat(300_000);
     let commit = |value| {

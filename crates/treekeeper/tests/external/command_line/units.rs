@@ -18,7 +18,7 @@ use crate::support::treekeeper::Treekeeper;
 const EXPOSURE_MAX: f64 = 2.0;
 
 #[test]
-fn the_daemon_and_the_sync_have_a_low_exposure() {
+fn serve_and_sync_units_have_a_low_exposure_score() {
     for name in ["serve", "sync"] {
         let mut analyze = Command::new("systemd-analyze");
         let report = printed(analyze.args(["security", "--offline=true"]).arg(unit(name)));
@@ -29,7 +29,7 @@ fn the_daemon_and_the_sync_have_a_low_exposure() {
 }
 
 #[test]
-fn the_sync_has_the_sandbox_of_the_daemon() {
+fn sync_and_serve_units_use_the_same_sandbox() {
     let from_the_user = |name| {
         let text = fs::read_to_string(unit(name)).unwrap();
         let (_, rest) = text.split_once("\nUser=").unwrap();
@@ -39,7 +39,7 @@ fn the_sync_has_the_sandbox_of_the_daemon() {
 }
 
 #[test]
-fn no_unit_dumps_core() {
+fn all_units_disable_core_dumps() {
     for name in ["agent", "serve", "sync"] {
         let text = fs::read_to_string(unit(name)).unwrap();
         assert!(text.lines().any(|line| line == "LimitCORE=0"), "{name}");

@@ -26,7 +26,7 @@ const SEQUENCES: u64 = 500;
 const REPORTS_MAX: usize = 3;
 
 #[test]
-fn random_sequences_get_the_same_replies() {
+fn memkeeper_and_zookeeper_reply_identically_to_random_requests() {
     let (first, count) = asked();
     let seeds = first..first + count;
     let begin = Instant::now();

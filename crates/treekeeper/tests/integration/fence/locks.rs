@@ -8,7 +8,7 @@ use crate::support::treekeeper::Treekeeper;
 const REFUSED: &str = "ERROR Refused to update zookeeper tree, couldn't obtain cluster lock";
 
 #[test]
-fn other_holders_refuse_us_and_we_refuse_them() {
+fn lock_is_mutually_exclusive_with_zktools_and_kazoo_clients() {
     for (lock, styles) in [
         ("zktools", &[Style::Zktools][..]),
         ("kazoo", &[Style::Kazoo]),
@@ -59,7 +59,7 @@ fn other_holders_refuse_us_and_we_refuse_them() {
 }
 
 #[test]
-fn lock_wait_gets_the_lock_when_the_holder_goes() {
+fn lock_wait_acquires_the_lock_after_release() {
     let (fixture, [_, after]) = fixture();
     let mut other_client = OtherClientLock::new(Style::Zktools, fixture.connect());
     other_client.hold();
@@ -73,7 +73,7 @@ fn lock_wait_gets_the_lock_when_the_holder_goes() {
 }
 
 #[test]
-fn lock_wait_ends() {
+fn lock_wait_times_out_while_the_lock_is_held() {
     let (fixture, [before, _]) = fixture();
     let mut other_client = OtherClientLock::new(Style::Zktools, fixture.connect());
     other_client.hold();
@@ -90,7 +90,7 @@ fn lock_wait_ends() {
 }
 
 #[test]
-fn another_lock_style_is_refused_until_it_is_adopted() {
+fn changing_the_lock_style_requires_adopt() {
     let (fixture, [before, after]) = fixture();
     let output = fixture.sync(&["--lock", "kazoo"]).expect(3);
     insta::assert_snapshot!(talk(&output), @"
@@ -110,7 +110,7 @@ fn another_lock_style_is_refused_until_it_is_adopted() {
 }
 
 #[test]
-fn treekeepers_exclude_each_other() {
+fn concurrent_syncs_are_mutually_exclusive() {
     let (fixture, [_, after]) = fixture();
     let other = Treekeeper::new(fixture.connect(), fixture.repository.path());
     fixture

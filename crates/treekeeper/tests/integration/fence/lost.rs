@@ -24,22 +24,22 @@ fn survive(fate: Fate, multis: usize) -> Fixture {
 }
 
 #[test]
-fn a_lost_reply_of_an_applied_transaction_is_read_from_the_state() {
+fn applied_transaction_with_a_lost_reply_is_confirmed_from_the_state() {
     survive(Fate::After, 1);
 }
 
 #[test]
-fn a_connection_cut_before_the_server_got_it_is_planned_again() {
+fn disconnect_before_the_transaction_arrives_triggers_a_replan() {
     survive(Fate::Before, 2);
 }
 
 #[test]
-fn half_a_frame_is_planned_again() {
+fn truncated_request_frame_triggers_a_replan() {
     survive(Fate::HalfFrame, 2);
 }
 
 #[test]
-fn a_stall_longer_than_the_clients_patience_is_reported_correctly() {
+fn stalled_transaction_is_applied_once_after_a_reconnect() {
     let (fixture, [_, after]) = fixture_with(Some(SHORT));
     fixture.proxy().hold(0);
     let running = fixture.start_sync(&[]);
@@ -71,7 +71,7 @@ fn expire_in_flight(fate: Fate, status: i32) -> (Fixture, [String; 2], String) {
 }
 
 #[test]
-fn a_session_that_expires_after_the_transaction_was_applied_is_a_success() {
+fn sync_succeeds_when_the_session_expires_after_the_transaction() {
     let (fixture, [_, after], talk) = expire_in_flight(Fate::AfterAndDark, 0);
     insta::assert_snapshot!(talk, @r#"
     warning: the session was lost after everything had been applied
@@ -84,7 +84,7 @@ fn a_session_that_expires_after_the_transaction_was_applied_is_a_success() {
 }
 
 #[test]
-fn a_session_that_expires_before_the_transaction_arrived_is_a_failure() {
+fn sync_fails_when_the_session_expires_before_the_transaction() {
     let (fixture, [before, after], talk) = expire_in_flight(Fate::BeforeAndDark, 1);
     insta::assert_snapshot!(talk, @r"
     error[TK1102]: the session was lost before anything was written
@@ -96,7 +96,7 @@ fn a_session_that_expires_before_the_transaction_arrived_is_a_failure() {
 }
 
 #[test]
-fn a_process_that_was_paused_longer_than_its_session_writes_nothing_more() {
+fn process_suspended_past_its_session_timeout_writes_nothing() {
     let (fixture, [before, _]) = fixture_with(Some(SHORT));
     fixture.proxy().hold(0);
     let running = fixture.start_sync(&[]);
@@ -111,7 +111,7 @@ fn a_process_that_was_paused_longer_than_its_session_writes_nothing_more() {
 }
 
 #[test]
-fn a_server_that_is_gone_for_good_leaves_the_outcome_unknown() {
+fn permanently_unreachable_server_leaves_the_outcome_unknown() {
     side_by_side([Fate::AfterAndDark, Fate::BeforeAndDark], |fate| {
         let (fixture, [before, after]) = fixture_with(Some(IMPATIENT));
         fixture.proxy().script(0, fate);

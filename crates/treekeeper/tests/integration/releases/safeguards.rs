@@ -34,7 +34,7 @@ fn columns(list: &Value, fields: &[&str]) -> Value {
 }
 
 #[test]
-fn the_backups_of_a_repair_an_edit_and_a_restore_are_restored() {
+fn repair_edit_and_restore_backups_from_earlier_releases_can_be_restored() {
     for release in Release::with_safeguards() {
         let cluster = Cluster::restore(&release, "backups.json");
         assert_eq!(
@@ -68,7 +68,7 @@ fn the_backups_of_a_repair_an_edit_and_a_restore_are_restored() {
 }
 
 #[test]
-fn hardening_closes_the_backups_and_keeps_their_saved_acls() {
+fn hardening_restricts_backups_and_preserves_their_saved_acls() {
     for release in Release::with_safeguards() {
         let cluster = Cluster::restore(&release, "backups.json");
         let digest = cluster.treekeeper.file("digest", "keeper:secret");
@@ -98,7 +98,7 @@ fn hardening_closes_the_backups_and_keeps_their_saved_acls() {
 }
 
 #[test]
-fn every_ledger_is_written_back_as_it_was_read() {
+fn ledgers_from_earlier_releases_round_trip_unchanged() {
     for release in Release::with_safeguards() {
         for scene in ["failed", "promoted-dev", "promoted-prod"] {
             let znodes: Vec<Value> =
@@ -115,7 +115,7 @@ fn every_ledger_is_written_back_as_it_was_read() {
 }
 
 #[test]
-fn the_audit_log_is_listed_and_continued() {
+fn audit_log_from_earlier_releases_can_be_listed_and_appended_to() {
     for release in Release::with_safeguards() {
         let cluster = Cluster::restore(&release, "backups.json");
         cluster.json(0, &["pause", "--reason", "upgrade"]);
@@ -137,7 +137,7 @@ fn the_audit_log_is_listed_and_continued() {
 }
 
 #[test]
-fn a_failed_verdict_still_refuses_its_commit() {
+fn stored_failed_verdict_still_blocks_its_commit() {
     for release in Release::with_safeguards() {
         let cluster = Cluster::restore(&release, "failed.json");
         cluster.treekeeper.configure("[health]\nrun = ['true']\n");
@@ -157,7 +157,7 @@ fn a_failed_verdict_still_refuses_its_commit() {
 }
 
 #[test]
-fn a_passed_verdict_and_an_approval_admit_their_commit_to_the_next_stage() {
+fn stored_verdict_and_approval_promote_a_commit_to_the_next_stage() {
     for release in Release::with_safeguards() {
         let dev = Cluster::restore(&release, "promoted-dev.json");
         let sync_to = |prod: &Cluster, status: i32| {
@@ -200,7 +200,7 @@ fn a_recorded_identity_is_not_locked_out() {
 }
 
 #[test]
-fn the_backup_of_an_acl_is_restored() {
+fn acl_backup_from_earlier_releases_can_be_restored() {
     for release in Release::with_safeguards() {
         let cluster = logged_in(&release, "acls.json", "repository-acls.txt");
         let acl = || wait(cluster.session.client().get_acl("/db")).unwrap().0;
@@ -211,7 +211,7 @@ fn the_backup_of_an_acl_is_restored() {
 }
 
 #[test]
-fn a_decrypted_znode_is_in_sync_with_its_file() {
+fn znode_decrypted_by_an_earlier_release_shows_no_drift() {
     for release in Release::with_safeguards() {
         let cluster = logged_in(&release, "encrypted.json", "repository-encrypted.txt");
         cluster
@@ -239,7 +239,7 @@ fn a_decrypted_znode_stays_masked_after_its_file_is_removed() {
 }
 
 #[test]
-fn an_owed_reload_is_done_by_the_next_sync() {
+fn owed_reload_is_performed_by_the_next_sync() {
     for release in Release::with_owed_reloads() {
         let cluster = Cluster::restore_with(&release, "owed.json", "repository-owed.txt");
         let status = cluster.treekeeper.stdout(&["status"]);
@@ -262,7 +262,7 @@ fn an_owed_reload_is_done_by_the_next_sync() {
 }
 
 #[test]
-fn an_agent_closes_its_znodes_to_the_recorded_principals() {
+fn agent_restricts_its_znodes_to_the_recorded_principals() {
     for release in Release::with_owed_reloads() {
         let cluster = logged_in(&release, "hardened.json", "repository.txt");
         let agent = Treekeeper::without_repository(&cluster.connect)
@@ -284,7 +284,7 @@ fn an_agent_closes_its_znodes_to_the_recorded_principals() {
 }
 
 #[test]
-fn a_stored_stop_reaches_the_cluster_that_missed_it() {
+fn stored_stop_propagates_to_a_cluster_that_was_offline() {
     for release in Release::with_owed_reloads() {
         let up = Cluster::restore(&release, "stored-stop.json");
         let down = Cluster::restore(&release, "synced.json");
@@ -304,7 +304,7 @@ fn a_stored_stop_reaches_the_cluster_that_missed_it() {
 }
 
 #[test]
-fn the_recorded_branch_is_followed_and_a_rollback_crosses_a_move() {
+fn recorded_branch_is_followed_and_rollback_works_across_a_path_change() {
     for release in Release::with_branches() {
         let cluster = Cluster::restore_with(&release, "moved.json", "repository-moved.txt");
         assert_eq!(cluster.json(0, &["sync", "--path", "trees"])["branch"], "release");
@@ -315,7 +315,7 @@ fn the_recorded_branch_is_followed_and_a_rollback_crosses_a_move() {
 }
 
 #[test]
-fn a_skipped_replica_is_still_named() {
+fn status_reports_a_replica_skipped_by_an_earlier_release() {
     for release in Release::with_branches() {
         let cluster = Cluster::restore_with(&release, "skipped.json", "repository-owed.txt");
         let status = cluster.treekeeper.stdout(&["status"]);
@@ -324,7 +324,7 @@ fn a_skipped_replica_is_still_named() {
 }
 
 #[test]
-fn a_remembered_pin_is_written_again_after_a_restore() {
+fn daemon_reapplies_a_stored_pin_after_a_restore() {
     const FILE: &str = "mirror.seen.daemon.json";
     for release in Release::with_branches() {
         let cluster = Cluster::restore(&release, "synced.json");
@@ -341,7 +341,7 @@ fn a_remembered_pin_is_written_again_after_a_restore() {
 }
 
 #[test]
-fn a_remembered_stop_is_written_again_after_a_restore() {
+fn daemon_reapplies_a_stored_stop_after_a_restore() {
     for release in Release::with_remembered_stops() {
         let cluster = Cluster::restore(&release, "before-stop.json");
         let remembered = release
@@ -357,7 +357,7 @@ fn a_remembered_stop_is_written_again_after_a_restore() {
 }
 
 #[test]
-fn an_agent_keeps_the_version_that_it_held_after_a_restore() {
+fn agent_honors_a_restore_hold_from_an_earlier_release() {
     for release in Release::with_holding_agents() {
         let cluster = Cluster::restore(&release, "holding.json");
         let created_ms = cluster.session.try_get("/hosts").unwrap().1.ctime.to_string();
@@ -385,7 +385,7 @@ fn an_agent_keeps_the_version_that_it_held_after_a_restore() {
 }
 
 #[test]
-fn the_reasons_of_holds_are_shown() {
+fn status_shows_hold_reasons_stored_by_earlier_releases() {
     for release in Release::with_holding_agents() {
         let cluster = Cluster::restore(&release, "reasons.json");
         // The note of the pause names a write of `/hosts` by its time, which a copy of the znodes lacks.

@@ -115,7 +115,7 @@ fn changes_of_second_commit() -> Value {
 }
 
 #[test]
-fn a_synced_cluster_keeps_its_history_and_takes_the_next_commit() {
+fn upgraded_cluster_keeps_its_history_and_syncs_the_next_commit() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "synced.json");
         let status = cluster.json(0, &["status", "--exit-code"]);
@@ -129,7 +129,7 @@ fn a_synced_cluster_keeps_its_history_and_takes_the_next_commit() {
 }
 
 #[test]
-fn an_upgrade_sets_no_new_version_for_the_same_tree() {
+fn upgrade_does_not_bump_the_version_of_an_unchanged_tree() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "synced.json");
         let (repository, sync) = (&cluster.repository, ["sync"]);
@@ -150,7 +150,7 @@ fn an_upgrade_sets_no_new_version_for_the_same_tree() {
 }
 
 #[test]
-fn a_half_applied_sync_is_finished() {
+fn half_applied_sync_is_completed_after_an_upgrade() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "half-applied.json");
         let state = &cluster.json(0, &["status"])["state"];
@@ -165,7 +165,7 @@ fn a_half_applied_sync_is_finished() {
 }
 
 #[test]
-fn a_stop_holds_with_its_reason_and_resumes_at_its_version() {
+fn stored_stop_keeps_its_reason_and_resumes_at_the_previous_version() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "stopped.json");
         assert_eq!(
@@ -179,7 +179,7 @@ fn a_stop_holds_with_its_reason_and_resumes_at_its_version() {
 }
 
 #[test]
-fn a_pin_holds_until_it_is_lifted() {
+fn stored_pin_blocks_syncs_until_unpinned() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "pinned.json");
         assert_eq!(cluster.json(0, &["status"])["state"]["pinned"]["commit"], FIRST);
@@ -195,7 +195,7 @@ fn a_pin_holds_until_it_is_lifted() {
 }
 
 #[test]
-fn a_pause_is_shown_and_ends_with_the_next_sync() {
+fn stored_pause_is_reported_and_ends_with_the_next_sync() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "paused.json");
         assert_eq!(cluster.json(0, &["status"])["paused"], true);
@@ -205,7 +205,7 @@ fn a_pause_is_shown_and_ends_with_the_next_sync() {
 }
 
 #[test]
-fn a_snapshot_gives_the_plan_of_the_live_tree() {
+fn plan_against_a_stored_snapshot_matches_the_live_plan() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "synced.json");
         let snapshot = release.path("snapshot.json");
@@ -227,7 +227,7 @@ fn a_snapshot_gives_the_plan_of_the_live_tree() {
 }
 
 #[test]
-fn a_saved_plan_is_applied() {
+fn plan_saved_by_an_earlier_release_can_be_applied() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "synced.json");
         // As it was written, it passes every check of the file and is refused for its servers.
@@ -280,7 +280,7 @@ fn sealed(plan: &str) -> String {
 }
 
 #[test]
-fn a_configuration_with_every_default_is_accepted() {
+fn default_configuration_of_earlier_releases_is_accepted() {
     for release in Release::all() {
         let cluster = Cluster::restore(&release, "synced.json");
         cluster.json(0, &["sync", "--config", &release.path("configuration.toml")]);
@@ -289,7 +289,7 @@ fn a_configuration_with_every_default_is_accepted() {
 }
 
 #[test]
-fn the_roster_and_the_pauses_are_read() {
+fn roster_and_pauses_from_earlier_releases_are_readable() {
     for release in Release::with_services() {
         let cluster = Cluster::restore(&release, "services.json");
         let host = &cluster.json(0, &["hosts"])["hosts"][0];
@@ -303,7 +303,7 @@ fn the_roster_and_the_pauses_are_read() {
 }
 
 #[test]
-fn a_daemon_sends_the_outbox_and_admits_the_tokens() {
+fn daemon_delivers_the_stored_outbox_and_accepts_stored_tokens() {
     for release in Release::with_services() {
         let cluster = Cluster::restore(&release, "services.json");
         let received = cluster.treekeeper.file("received", "");
@@ -359,7 +359,7 @@ fn a_daemon_sends_the_outbox_and_admits_the_tokens() {
 }
 
 #[test]
-fn an_agent_knows_from_its_run_directory_what_its_host_runs() {
+fn agent_reads_the_deployed_version_from_a_stored_run_directory() {
     for release in Release::with_services() {
         let cluster = Cluster::restore(&release, "services.json");
         let (home, treekeeper) = (cluster.treekeeper.home(), &cluster.treekeeper);

@@ -35,7 +35,7 @@ clusters:
 "#;
 
 #[test]
-fn clusters_stages_and_solr_become_a_configuration_that_the_program_accepts() {
+fn cluster_stage_and_solr_values_render_a_valid_configuration() {
     let objects = rendered(SECTIONS);
     assert_eq!(
         object(&objects, "ConfigMap")["data"]["treekeeper.toml"],
@@ -75,7 +75,7 @@ zookeeper = "zk-prod:2181/solr"
 }
 
 #[test]
-fn a_commit_passes_the_stages_and_the_probes_and_prometheus_get_answers() {
+fn rendered_daemon_promotes_a_commit_and_serves_probes_and_metrics() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a\n  n = 1\n")]);
     let [dev, prod] = [(); 2].map(|()| Server::shared().chroot());
@@ -123,7 +123,7 @@ fn a_commit_passes_the_stages_and_the_probes_and_prometheus_get_answers() {
 }
 
 #[test]
-fn the_daemon_answers_for_a_wildcard_host() {
+fn daemon_accepts_requests_for_a_wildcard_ingress_host() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a\n")]);
     let (connect, url) = (Server::shared().chroot(), repository.path());

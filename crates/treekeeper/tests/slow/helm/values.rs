@@ -27,7 +27,7 @@ serviceAccount: {create: true, annotations: {role: decrypt}, automountToken: tru
 "#;
 
 #[test]
-fn platform_values_reach_the_pod() {
+fn platform_values_are_rendered_into_the_pod_spec() {
     let objects = rendered(PLATFORM_VALUES);
     let pod = manifests::pod(object(&objects, "Deployment")).unwrap();
     let expected = json!({
@@ -77,7 +77,7 @@ fn an_existing_service_account_is_used_but_not_created() {
 }
 
 #[test]
-fn the_disruption_budget_has_one_limit() {
+fn disruption_budget_sets_either_min_available_or_max_unavailable() {
     let limits = |values: &str| {
         let objects = rendered(&format!("podDisruptionBudget: {{enabled: true, {values}}}"));
         let budget = &object(&objects, "PodDisruptionBudget")["spec"];
@@ -104,7 +104,7 @@ fn the_service_monitor_selects_the_service_and_sends_a_token() {
 }
 
 #[test]
-fn a_changed_section_replaces_the_pods() {
+fn configuration_change_updates_the_pod_annotations() {
     let annotations = |soak: &str| -> Value {
         let objects = rendered(&format!(
             "stages: [{{name: a, soak: {soak}}}]\nclusters: {{a: {{stage: a}}}}"
@@ -115,7 +115,7 @@ fn a_changed_section_replaces_the_pods() {
 }
 
 #[test]
-fn the_values_of_the_manual_are_valid() {
+fn documented_example_values_are_valid() {
     let pages = ["contrib/helm/treekeeper/README.md", "docs/adopt/solr-operator.md"];
     let all: Vec<String> = pages.into_iter().flat_map(examples).collect();
     assert_eq!(all.len(), 7);
@@ -125,7 +125,7 @@ fn the_values_of_the_manual_are_valid() {
 }
 
 #[test]
-fn unknown_values_and_values_that_cannot_work_are_refused() {
+fn unknown_and_invalid_values_are_rejected() {
     for (values, key) in [
         ("nodeselector: {a: b}", "nodeselector"),
         ("image: {sha: a}", "sha"),

@@ -144,7 +144,7 @@ fn play(seed: u64) -> (usize, usize) {
 }
 
 #[test]
-fn every_overwritten_value_comes_back_unless_its_eviction_was_announced() {
+fn every_overwritten_value_is_restorable_unless_its_eviction_was_reported() {
     let seeds = std::env::var("TREEKEEPER_BACKUP_SEEDS").map_or(3, |count| count.parse().unwrap());
     for seed in 0..seeds {
         let (restored, evicted) = play(seed);

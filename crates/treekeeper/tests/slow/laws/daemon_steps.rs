@@ -250,13 +250,13 @@ fn check(cluster: &'static str, on_failure: &str) {
 }
 
 #[test]
-fn all_screens_of_a_single_cluster_lead_to_a_passed_commit() {
+fn suggested_steps_for_a_single_cluster_lead_to_a_passed_commit() {
     check("only", "rollback");
     check("only", "stop");
 }
 
 #[test]
-fn all_screens_of_a_stage_lead_to_a_passed_commit() {
+fn suggested_steps_for_a_stage_lead_to_a_passed_commit() {
     check("prod-1", "rollback");
     check("prod-1", "report");
 }

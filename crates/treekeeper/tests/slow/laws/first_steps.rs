@@ -220,17 +220,17 @@ fn check(clusters: &'static [&'static str]) {
 }
 
 #[test]
-fn the_first_step_of_a_single_cluster_is_safe_and_ends() {
+fn first_suggested_step_for_a_single_cluster_is_safe_and_converges() {
     check(&["only"]);
 }
 
 #[test]
-fn the_first_step_in_a_stage_is_safe_and_ends() {
+fn first_suggested_step_for_a_stage_is_safe_and_converges() {
     check(&["prod-1", "prod-2"]);
 }
 
 #[test]
-fn a_failed_value_that_outlasts_its_rollback_leads_to_a_restart() {
+fn status_suggests_a_restart_when_a_failure_persists_after_rollback() {
     for (clusters, is_reverted_first) in [
         (&["only"][..], false),
         (&["only"], true),

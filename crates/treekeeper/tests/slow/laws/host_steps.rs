@@ -296,31 +296,31 @@ const SEEN: &str = "[hosts]\ngate = 'seen'\n";
 const LISTED: &str = "[hosts]\ngate = 'listed'\nlist = ['web-1', 'web-2', 'web-3']\n";
 
 #[test]
-fn live_hosts_get_safe_steps() {
+fn suggested_steps_are_safe_for_live_hosts() {
     check(&[]);
 }
 
 #[test]
-fn live_hosts_get_safe_steps_with_health_checks_in_a_stage() {
+fn suggested_steps_are_safe_for_live_hosts_with_health_checks_in_a_stage() {
     check(&[HEALTH, STAGE]);
 }
 
 #[test]
-fn seen_hosts_get_safe_steps_in_a_stage() {
+fn suggested_steps_are_safe_for_seen_hosts_in_a_stage() {
     check(&[SEEN, STAGE]);
 }
 
 #[test]
-fn seen_hosts_get_safe_steps_with_health_checks() {
+fn suggested_steps_are_safe_for_seen_hosts_with_health_checks() {
     check(&[SEEN, HEALTH]);
 }
 
 #[test]
-fn listed_hosts_get_safe_steps() {
+fn suggested_steps_are_safe_for_listed_hosts() {
     check(&[LISTED]);
 }
 
 #[test]
-fn listed_hosts_get_safe_steps_with_health_checks() {
+fn suggested_steps_are_safe_for_listed_hosts_with_health_checks() {
     check(&[LISTED, HEALTH]);
 }

@@ -106,7 +106,7 @@ fn await_approval(fixture: &Fixture) {
 }
 
 #[test]
-fn every_front_end_gives_the_same_answer_in_every_state() {
+fn all_front_ends_report_the_same_status_in_every_state() {
     std::thread::scope(|scope| {
         for cases in CASES.chunks(5) {
             scope.spawn(|| cases.iter().for_each(check));
@@ -373,7 +373,7 @@ impl Comparison<'_> {
 }
 
 #[test]
-fn a_hint_repeats_the_options_that_reach_the_cluster_and_name_the_commit() {
+fn hint_includes_the_connection_options_and_the_refused_commit() {
     let fixture = Fixture::builder().clusters(&["one"]).build();
     fixture.push(1);
     let options = format!(

@@ -140,7 +140,7 @@ fn files(random: &mut Random) -> Vec<(String, String)> {
 }
 
 #[test]
-fn a_host_that_may_not_be_read_is_not_missed() {
+fn unreadable_new_host_fails_a_cached_sync() {
     let mut daemon = Daemon::new();
     daemon.fixture.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
     assert!(matches!(daemon.sync().outcome, Outcome::Applied));
@@ -154,7 +154,7 @@ fn a_host_that_may_not_be_read_is_not_missed() {
 }
 
 #[test]
-fn a_host_that_may_no_longer_be_read_is_not_believed() {
+fn cached_host_that_becomes_unreadable_fails_the_sync() {
     let mut daemon = Daemon::new();
     let commit = daemon.fixture.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
     assert!(matches!(daemon.sync().outcome, Outcome::Applied));
@@ -172,7 +172,7 @@ fn a_host_that_may_no_longer_be_read_is_not_believed() {
 }
 
 #[test]
-fn what_is_below_a_znode_that_may_not_be_read_is_not_taken_for_absent() {
+fn children_of_an_unreadable_znode_are_not_treated_as_absent() {
     let mut daemon = Daemon::new();
     daemon.fixture.repository.commit(&[("a.zk", "/a\n  x = 1\n")]);
     assert!(matches!(daemon.sync().outcome, Outcome::Applied));
@@ -188,7 +188,7 @@ fn what_is_below_a_znode_that_may_not_be_read_is_not_taken_for_absent() {
 }
 
 #[test]
-fn acls_follow_their_rules_whichever_syncer_has_changed_them_before() {
+fn acl_rules_are_enforced_after_changes_by_another_syncer() {
     let mut daemon = Daemon::with("[acl]\nmode = 'enforce'\nprincipals.near = 'ip:192.0.2.1'\n");
     let (mut random, mut rights) = (Random::new(5), [0; 2]);
     let grants = [("r", Permissions::READ), ("w", Permissions::WRITE)];
@@ -224,7 +224,7 @@ fn acls_follow_their_rules_whichever_syncer_has_changed_them_before() {
 }
 
 #[test]
-fn thousands_of_roots_share_a_watch_that_reports_only_them() {
+fn thousands_of_roots_share_one_watch_that_ignores_unmanaged_znodes() {
     let mut daemon = Daemon::new();
     let text: String = (0..2_500).map(|root| format!("/r{root}\n")).collect();
     daemon.fixture.deploy(&text);
@@ -254,7 +254,7 @@ fn thousands_of_roots_share_a_watch_that_reports_only_them() {
 }
 
 #[test]
-fn what_is_remembered_is_what_a_new_session_reads() {
+fn cached_tree_matches_a_fresh_read() {
     let mut daemon = Daemon::new();
     let (mut random, mut deployed) = (Random::new(23), 0);
     for round in 0..ROUNDS {
@@ -289,7 +289,7 @@ fn what_is_remembered_is_what_a_new_session_reads() {
 }
 
 #[test]
-fn a_plan_from_the_cache_of_another_session_is_current_and_reads_only_what_was_written() {
+fn plan_from_a_shared_cache_is_current_and_rereads_only_changed_znodes() {
     let mut daemon = Daemon::new();
     let chain: String = (0..30).map(|depth| format!("{:depth$}/n\n", "")).collect();
     daemon.fixture.repository.commit(&[("a.zk", &chain)]);

@@ -260,12 +260,12 @@ fn agree(choices: &[(&'static str, &'static [&'static str])], path: &str, format
 }
 
 #[test]
-fn a_revised_commit_of_one_directory_is_the_commit() {
+fn incremental_read_of_one_directory_equals_the_full_read() {
     agree(&FILES, "base", "sha256", 1);
 }
 
 #[test]
-fn a_revised_commit_of_layers_is_the_commit() {
+fn incremental_read_of_layers_equals_the_full_read() {
     agree(&FILES, "base:prod", "sha1", 2);
 }
 
@@ -275,7 +275,7 @@ fn incremental_read_of_a_leaves_directory_equals_the_full_read() {
 }
 
 #[test]
-fn a_revised_commit_is_validated_again_where_data_rules_or_schemas_change() {
+fn incremental_read_revalidates_when_data_rules_or_schemas_change() {
     let repository = Repository::new();
     let lasting = source(&repository, "base").with_cache();
     let settings = "mount = [{ at = '/m', from = 'm', layout = 'files' }]\n\

@@ -66,7 +66,7 @@ fn edit_shared(shared: &mut Value) {
 }
 
 #[test]
-fn a_rollback_undoes_exactly_the_commit() {
+fn rollback_reverts_only_the_changes_of_the_commit() {
     for seed in 0..SEEDS {
         let mut random = Random::new(seed);
         let is_automatic = seed % 2 == 0;
@@ -132,7 +132,7 @@ fn commit_directory(fixture: &Fixture, services: &BTreeMap<String, (String, u64)
 }
 
 #[test]
-fn directory_files_are_added_removed_and_rolled_back_beside_other_znodes() {
+fn directory_mount_changes_and_rollbacks_preserve_unmanaged_znodes() {
     const FOREIGN: [&str; 4] = [
         "/config",
         "/config/topics",

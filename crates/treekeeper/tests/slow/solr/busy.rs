@@ -74,7 +74,7 @@ fn publish(session: &OtherClient, state: &str) {
 }
 
 #[test]
-fn a_sick_node_holds_back_neither_a_verdict_nor_a_fix() {
+fn unresponsive_node_does_not_block_a_verdict_or_a_fix() {
     let connect = Server::shared().chroot();
     let session = OtherClient::connect(&connect);
     let one = SolrNode::start(&connect, "");

@@ -35,7 +35,7 @@ fn edit(fixture: &Fixture, name: &str, from: &str, to: &str) -> String {
 }
 
 #[test]
-fn an_empty_cluster_gets_a_collection_that_answers_and_a_second_run_changes_nothing() {
+fn collections_create_makes_a_working_collection_and_is_idempotent() {
     for version in [SOLR_9, SOLR_10] {
         let fixture = example();
         let solr = SolrNode::of_version(version, fixture.connect(), "");
@@ -69,7 +69,7 @@ fn an_empty_cluster_gets_a_collection_that_answers_and_a_second_run_changes_noth
 }
 
 #[test]
-fn the_script_passes_a_good_change_and_names_the_cause_of_a_bad_one() {
+fn script_passes_valid_changes_and_reports_the_cause_of_failures() {
     for (version, name, from, to, code, words) in [
         (SOLR_9, "stopwords.txt", "with", "and", 0, "The change works."),
         (SOLR_10, "stopwords.txt", "with", "and", 0, "The change works."),
@@ -162,7 +162,7 @@ fn select(list: &str, parameters: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn script_passes_a_harmless_change_of_unusual_configsets() {
+fn script_accepts_a_harmless_change_to_unusual_configsets() {
     let chain = |processor: &str| {
         format!(
             "{}<updateRequestProcessorChain default='true'>{processor}\
@@ -197,7 +197,7 @@ fn script_passes_a_harmless_change_of_unusual_configsets() {
 }
 
 #[test]
-fn script_fails_a_misspelled_lazy_class() {
+fn script_fails_on_a_misspelled_lazy_handler_class() {
     for (path, class, code, words) in [
         ("/terms", "SearchHandler", 9, "/terms now responds with 500"),
         (
@@ -218,7 +218,7 @@ fn script_fails_a_misspelled_lazy_class() {
 }
 
 #[test]
-fn the_script_passes_a_repair_and_a_retirement_but_no_failing_handler() {
+fn script_accepts_repairs_and_retirements_but_rejects_a_failing_handler() {
     let fixture = example();
     edit(&fixture, "schema.xml", "lowercase", "lowercas");
     edit(&fixture, "schema.xml", "lowercas", "lowercase");
@@ -257,7 +257,7 @@ fn the_script_passes_a_repair_and_a_retirement_but_no_failing_handler() {
 }
 
 #[test]
-fn a_declared_reindex_passes_the_script_and_both_stages_once() {
+fn declared_reindex_is_allowed_once_in_the_script_and_both_stages() {
     let fixture = with_example(Fixture::builder().clusters(&["dev-1", "prod-1"]).build());
     let mut configuration = format!(
         "git.url = {:?}\nallow_from_git = ['reindex']\n[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\napprove = true\n",

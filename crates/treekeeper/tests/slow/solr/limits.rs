@@ -49,7 +49,7 @@ fn a_read_only_collection_is_not_reloaded_until_it_is_writable() {
 }
 
 #[test]
-fn a_file_that_a_node_cannot_read_is_refused() {
+fn file_above_the_jute_maxbuffer_of_a_solr_node_is_refused() {
     let (solr, shop) = open(SOLR_10);
     shop.treekeeper.configure(&format!(
         "solr.url = '{}'\nlimits.jute_maxbuffer = 3000000",
@@ -67,7 +67,7 @@ fn a_file_that_a_node_cannot_read_is_refused() {
 }
 
 #[test]
-fn the_default_handler_is_tried_and_an_unbuilt_suggester_is_only_named() {
+fn default_handler_is_checked_and_an_unbuilt_suggester_only_warns() {
     let (solr, shop) = open(SOLR_9);
     let config = "<config><luceneMatchVersion>9.0</luceneMatchVersion><updateHandler><updateLog/></updateHandler>
         <requestDispatcher handleSelect='true'/><requestHandler name='search' default='true' class='solr.SearchHandler'>

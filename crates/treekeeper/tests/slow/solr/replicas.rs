@@ -21,7 +21,7 @@ pub fn has_synonym(node: &SolrNode, word: &str) -> bool {
 }
 
 #[test]
-fn a_node_that_was_paused_past_its_session_is_reloaded_when_it_returns() {
+fn node_with_an_expired_session_is_reloaded_when_it_rejoins() {
     let connect = Server::shared().chroot();
     let session = OtherClient::connect(&connect);
     let one = SolrNode::start(&connect, "");

@@ -302,11 +302,11 @@ fn check_all(version: &'static str) {
 }
 
 #[test]
-fn every_finding_is_true_on_solr_9() {
+fn schema_findings_match_the_behavior_of_solr_9() {
     check_all(SOLR_9);
 }
 
 #[test]
-fn every_finding_is_true_on_solr_10() {
+fn schema_findings_match_the_behavior_of_solr_10() {
     check_all(SOLR_10);
 }

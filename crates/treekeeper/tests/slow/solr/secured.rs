@@ -102,7 +102,7 @@ fn a_secured_cloud_is_reloaded_while_one_of_two_nodes_is_down() {
 }
 
 #[test]
-fn doctor_names_the_missing_permissions_and_the_health_check_logs_in() {
+fn doctor_reports_missing_permissions_and_the_health_check_authenticates() {
     let connect = Server::shared().chroot();
     let session = OtherClient::connect(&connect);
     session.create("/zookeeper-operator", b"");

@@ -57,7 +57,7 @@ fn said(cluster: &ClusterReading) -> String {
 }
 
 #[test]
-fn the_table_has_missing_hosts_and_says_whom_a_rollout_waits_for() {
+fn hosts_table_shows_missing_hosts_and_rollout_progress() {
     let mut hosts = vec![host("web-1", "old", "deploying"), host("web-2", "old", "waiting")];
     let new = r#"{"version":"new"}"#;
     insta::assert_snapshot!(said(&cluster(new, hosts.clone())), @"

@@ -30,7 +30,7 @@ fn cluster(version: &str, hosts: &[(&str, Option<&str>)]) -> ClusterReading {
 }
 
 #[test]
-fn one_sentence_says_how_the_cluster_is() {
+fn summary_sentence_describes_the_cluster_state() {
     let said = |version, hosts: &[_]| {
         let observed = ReadingWithRecords::without_records(cluster(version, hosts));
         sentence(&observed.cluster, &observed.convergence)
@@ -43,7 +43,7 @@ fn one_sentence_says_how_the_cluster_is() {
 }
 
 #[test]
-fn a_program_reads_the_counts_of_a_drift_or_nothing() {
+fn json_drift_has_counts_or_is_null_when_unknown() {
     let report = |drift| {
         ReadingWithDrift::of(
             ReadingWithRecords::without_records(cluster("\"v1\"", &[("a", None)])),
@@ -69,7 +69,7 @@ fn a_program_reads_the_counts_of_a_drift_or_nothing() {
 }
 
 #[test]
-fn many_hosts_are_summarized_and_those_behind_are_named() {
+fn long_host_list_is_summarized_and_names_lagging_hosts() {
     let names: Vec<String> = (0..30).map(|number| format!("web-{number}")).collect();
     let version = |name: &str| if name == "web-7" { "v0" } else { "v1" };
     let hosts: Vec<_> = names

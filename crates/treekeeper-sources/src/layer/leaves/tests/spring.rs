@@ -95,7 +95,7 @@ fn documents_merge_in_order_and_need_the_mounts_profiles() {
 }
 
 #[test]
-fn profile_expressions_mean_what_they_mean_to_spring() {
+fn profile_expressions_are_evaluated_as_in_spring() {
     let of = |condition: &str| {
         let text = format!("a: no\n---\nspring.config.activate.onProfile: {condition}\na: yes\n");
         reported("a.yaml", text, PROD)
@@ -129,7 +129,7 @@ fn profile_expressions_mean_what_they_mean_to_spring() {
 }
 
 #[test]
-fn a_separator_that_spring_takes_for_a_comment_never_hides_a_profile() {
+fn profile_after_a_comment_like_separator_is_rejected() {
     let of = |between: &str| properties(&format!("a=1\n{between}\nspring.profiles=dev\na=2\n"));
     for separator in ["#---", "!--- ", "# dev\n\n#---", "! dev\n#---"] {
         assert_eq!(of(separator), "a = \"1\"", "{separator}");
@@ -162,7 +162,7 @@ fn aliases_and_merge_keys_expand() {
 }
 
 #[test]
-fn aliases_without_a_bound_or_a_single_meaning_are_refused() {
+fn unbounded_or_invalid_aliases_are_rejected() {
     let level = |level: usize| format!("a{}: &a{0} [{}]\n", level + 1, format!("*a{level}, ").repeat(10));
     let wide = |first: &str| format!("a0: &a0 {first}\n{}", (0..30).map(level).collect::<String>());
     let deep = |level: usize| format!("a{}: &a{0} [*a{level}]\n", level + 1);
@@ -188,13 +188,13 @@ fn aliases_without_a_bound_or_a_single_meaning_are_refused() {
 }
 
 #[test]
-fn properties_that_are_not_utf8_are_latin1() {
+fn non_utf8_properties_are_decoded_as_latin1() {
     assert_eq!(reported("a.PROPERTIES", b"caf\xe9=\xfc\n", SLASH), "café = \"ü\"");
     assert_eq!(properties("café=ü\n"), "café = \"ü\"");
 }
 
 #[test]
-fn byte_order_marks_and_line_endings_change_nothing() {
+fn byte_order_marks_and_line_endings_do_not_affect_parsing() {
     for (name, text) in [
         ("a.properties", "# é\na=1 \\\n  2\na=3\\\n4\n#---\nb=é\n"),
         ("a.yaml", "a: |\n  1\n  2\nb: 'x\n  y'\n---\nc: é\n"),
@@ -213,7 +213,7 @@ fn byte_order_marks_and_line_endings_change_nothing() {
 }
 
 #[test]
-fn a_block_scalar_ends_as_the_file_does() {
+fn block_scalar_keeps_a_final_newline_only_if_the_file_has_one() {
     assert_eq!(yaml("a: |\n  x\n"), r#"a = "x\n""#);
     assert_eq!(yaml("a: |\n  x\n# end"), r#"a = "x\n""#);
     assert_eq!(yaml("a: |\n  é\n  x"), r#"a = "é\nx""#);

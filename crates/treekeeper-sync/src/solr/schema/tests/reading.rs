@@ -64,7 +64,7 @@ fn entity_files_are_part_of_the_schema() {
 }
 
 #[test]
-fn entity_that_names_an_entity_file_is_part_of_the_schema() {
+fn indirectly_referenced_entity_file_is_part_of_the_schema() {
     let schema = |value: &str| {
         format!(
             "<!DOCTYPE schema [<!ENTITY file SYSTEM 'b.xml'><!ENTITY inner \"<!-- x -->&file;\">
@@ -80,7 +80,7 @@ fn entity_that_names_an_entity_file_is_part_of_the_schema() {
 }
 
 #[test]
-fn the_schema_that_a_collection_names_decides() {
+fn check_uses_the_schema_file_configured_for_the_collection() {
     let nested = format!(
         "<!-- <a> --><schema version='1.6'>{TYPES}{}</schema>",
         include("../price.xml")
@@ -107,7 +107,7 @@ fn the_schema_that_a_collection_names_decides() {
 }
 
 #[test]
-fn the_default_of_a_property_only_warns() {
+fn type_change_in_a_property_default_warns_without_blocking() {
     assert_eq!(
         blocks(None, |kind| files(&price(&format!("${{type:{kind}}}")), &[])),
         [false]
@@ -133,7 +133,7 @@ fn names_are_read_in_the_declared_encoding() {
 }
 
 #[test]
-fn repeated_includes_are_bounded_by_their_elements() {
+fn repeated_includes_are_limited_by_total_element_count() {
     let dense = format!("<fields>{}</fields>", "<a/>".repeat(10_000));
     let after = files(&include("dense.xml").repeat(900), &[("dense.xml", &dense)]);
     assert!(messages(&files("", &[]), &after).contains("150000 elements"));

@@ -80,7 +80,7 @@ fn said(edits: &str) -> String {
 }
 
 #[test]
-fn harmless_changes_pass_in_silence() {
+fn harmless_changes_produce_no_findings() {
     let edits = r#"'512' => '9'
         15000 => 60000
         <!--C--> => <!-- A comment -->
@@ -105,7 +105,7 @@ fn harmless_changes_pass_in_silence() {
 }
 
 #[test]
-fn a_change_without_a_rule_is_named() {
+fn change_without_a_rule_is_reported_as_not_checked() {
     let edits = "<!--P--> => <processor class='com.example.Dedupe'/>
         ${tidy:true} => ${other:true}
         >hints< => >de<
@@ -147,7 +147,7 @@ fn a_change_without_a_rule_is_named() {
 }
 
 #[test]
-fn likely_harm_has_a_rule() {
+fn likely_harmful_changes_produce_specific_findings() {
     let edits = r#"<value>public => <value>staff</value><value>public
         SpatialRecursivePrefixTreeFieldType => RptWithGeometrySpatialField
         cosine => euclidean
@@ -203,7 +203,7 @@ fn likely_harm_has_a_rule() {
 }
 
 #[test]
-fn the_note_quotes_nothing_that_is_encrypted() {
+fn not_checked_note_does_not_leak_encrypted_content() {
     let findings = check(
         &configset(),
         &edited("'tidy' => 'hunter2'"),

@@ -50,7 +50,7 @@ fn refused_both_ways(fixture: &Fixture) -> String {
 }
 
 #[test]
-fn a_znode_that_may_not_be_written() {
+fn unwritable_znode_fails_the_sync_before_any_write() {
     let fixture = waiting();
     set_acl(&fixture, "/a/e", &[looking()]);
     assert_snapshot!(refused_both_ways(&fixture), @r"
@@ -105,7 +105,7 @@ fn every_denial_is_reported() {
 }
 
 #[test]
-fn an_identity_of_another_machine_or_user_is_not_ours() {
+fn acl_entries_for_other_identities_do_not_grant_access() {
     let fixture = waiting();
     let elsewhere = |scheme: &str, id: &str| [looking(), Acl::new(Permissions::ALL, scheme, id)];
     set_acl(&fixture, "/a/c", &elsewhere("ip", "10.1.2.3"));
@@ -128,7 +128,7 @@ fn an_identity_of_another_machine_or_user_is_not_ours() {
 }
 
 #[test]
-fn a_znode_that_may_not_be_read() {
+fn unreadable_znode_fails_the_sync_before_any_write() {
     let fixture = waiting();
     set_acl(&fixture, "/a/e", &[world(Permissions::ADMIN)]);
     let before = fixture.session().children("/a");
@@ -159,7 +159,7 @@ fn a_znode_that_may_not_be_read() {
 }
 
 #[test]
-fn hosts_that_may_not_be_written() {
+fn unwritable_hosts_znode_fails_sync_stop_and_pause() {
     let fixture = waiting();
     set_acl(&fixture, "/hosts", &[looking()]);
     assert_snapshot!(refused_both_ways(&fixture), @r"
@@ -181,7 +181,7 @@ fn hosts_that_may_not_be_written() {
 }
 
 #[test]
-fn a_state_that_may_not_be_written() {
+fn unwritable_state_znode_fails_the_sync_before_any_write() {
     let fixture = waiting();
     set_acl(&fixture, "/treekeeper/state", &[looking()]);
     assert_snapshot!(refused_both_ways(&fixture), @r"
@@ -195,7 +195,7 @@ fn a_state_that_may_not_be_written() {
 }
 
 #[test]
-fn a_lock_that_may_not_be_taken() {
+fn sync_fails_without_permission_to_take_the_lock() {
     let fixture = waiting();
     set_acl(&fixture, "/ZktoolsLocks/,hosts", &[looking()]);
     assert_snapshot!(refused_both_ways(&fixture), @r"
@@ -207,7 +207,7 @@ fn a_lock_that_may_not_be_taken() {
 }
 
 #[test]
-fn an_edit_that_is_denied() {
+fn denied_set_and_import_fail_without_writing() {
     let fixture = waiting();
     set_acl(&fixture, "/a/e", &[looking()]);
     assert_snapshot!(fixture.refusal(&["set", "/a/e", "n=3"], 1), @r"
@@ -223,7 +223,7 @@ fn an_edit_that_is_denied() {
 
 /// Large plans are checked by the server, part by part; ACLs are read only in parts that it would refuse.
 #[test]
-fn few_of_many_that_may_not_be_written() {
+fn large_plan_reads_acls_only_for_batches_that_the_server_rejects() {
     const GET_ACL: i32 = 6;
     let tree = |number: usize| {
         let nodes = (100..700).map(|node| format!("  /n{node}\n    n = {number}\n"));
@@ -277,7 +277,7 @@ fn acl(fixture: &Fixture, path: &str) -> Vec<String> {
 }
 
 #[test]
-fn new_znodes_take_the_acl_of_their_parent() {
+fn new_znodes_inherit_the_parent_acl() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n/o\n")]);
     let network = Acl::new(Permissions::ALL, "ip", "127.0.0.0/8");
     set_acl(&fixture, "/a/b", &[world(Permissions::READ), network]);
@@ -294,7 +294,7 @@ fn new_znodes_take_the_acl_of_their_parent() {
 }
 
 #[test]
-fn a_configured_acl_keeps_no_host_from_reading_the_version() {
+fn configured_acl_keeps_the_hosts_znode_readable() {
     let fixture = Fixture::new();
     let secret = fixture.treekeeper.file("digest", "keeper:word\n");
     let configured = |acl: &str| {
@@ -343,7 +343,7 @@ fn a_configured_acl_keeps_no_host_from_reading_the_version() {
 
 /// Whoever reviews a plan learns who will be able to read what is new.
 #[test]
-fn who_can_read_new_znodes_is_reported() {
+fn plan_and_sync_report_who_can_read_new_znodes() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n")]);
     let secret = fixture.treekeeper.file("digest", "keeper:word\n");
     let text = format!(
@@ -377,7 +377,7 @@ fn who_can_read_new_znodes_is_reported() {
 
 /// What may not be read is left out and named.
 #[test]
-fn entries_that_may_not_be_read() {
+fn unreadable_history_entries_are_skipped_with_a_warning() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     for number in 2..4 {
         fixture.commit("next", &[("a.zk", &format!("/a\n  n = {number}\n"))]);
@@ -413,7 +413,7 @@ fn entries_that_may_not_be_read() {
 
 /// A plan over a snapshot ends as one over the live tree, where that has znodes which may not be read.
 #[test]
-fn a_snapshot_has_what_may_not_be_read_as_unread() {
+fn snapshot_plan_treats_unreadable_znodes_like_a_live_plan() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n")]);
     fixture.session().create("/a/private", b"x");
     set_acl(&fixture, "/a/private", &[world(Permissions::ADMIN)]);

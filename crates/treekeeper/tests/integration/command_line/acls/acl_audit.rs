@@ -7,7 +7,7 @@ use crate::support::fixture::Fixture;
 use crate::support::other_client::wait;
 
 #[test]
-fn open_znodes_exposed_secrets_and_blind_spots_are_reported() {
+fn audit_reports_open_znodes_exposed_secrets_and_unreadable_znodes() {
     let fixture = Fixture::new();
     let world = |permissions| vec![Acl::new(permissions, "world", "anyone")];
     let read = Permissions::READ;

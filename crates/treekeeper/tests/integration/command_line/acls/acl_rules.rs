@@ -21,7 +21,7 @@ fn synced(more: &str) -> Fixture {
 }
 
 #[test]
-fn new_znodes_get_the_last_rule_that_matches_and_pass_it_on() {
+fn new_znodes_get_the_last_matching_rule_and_children_inherit_it() {
     let fixture = Fixture::builder().logins("").build();
     let rules = rule("/configs /configs/a", TIGHT)
         + &rule("/*/a", "self = 'rwa', anyone = 'r'")
@@ -53,7 +53,7 @@ fn new_znodes_get_the_last_rule_that_matches_and_pass_it_on() {
 }
 
 #[test]
-fn report_mode_shows_differences_and_changes_none() {
+fn report_mode_shows_acl_differences_without_applying_them() {
     let fixture = synced("");
     fixture.commit_with_settings("second", TREE, &rule("/configs/a", TIGHT));
     assert_snapshot!(fixture.transcript("plan", 0), @r#"
@@ -92,7 +92,7 @@ fn report_mode_shows_differences_and_changes_none() {
 }
 
 #[test]
-fn enforce_sets_an_acl_once_or_around_new_data_and_a_restore_undoes_it() {
+fn enforce_mode_sets_acls_and_restore_reverts_them() {
     let fixture = synced(ENFORCE);
     fixture.commit_with_settings(
         "second",
@@ -144,7 +144,7 @@ fn enforce_sets_an_acl_once_or_around_new_data_and_a_restore_undoes_it() {
 }
 
 #[test]
-fn a_rollback_and_a_commit_that_changes_only_rules_apply_them() {
+fn acl_rules_are_applied_by_rule_only_commits_and_by_rollback() {
     let fixture = Fixture::builder()
         .logins("bump = 'tree';\nmode = 'enforce'\n")
         .build();
@@ -158,7 +158,7 @@ fn a_rollback_and_a_commit_that_changes_only_rules_apply_them() {
 }
 
 #[test]
-fn rules_that_exceed_the_machine_or_lock_treekeeper_out_are_refused() {
+fn rules_that_exceed_machine_policy_or_lock_treekeeper_out_are_refused() {
     let fixture = synced(ENFORCE);
     fixture.keeper().create("/hbase", b"");
     fixture.open("/configs", Permissions::READ);
@@ -203,7 +203,7 @@ fn an_acl_that_the_server_rejects_leaves_no_marker() {
 }
 
 #[test]
-fn only_the_scope_lets_rules_reach_the_znodes_of_others() {
+fn rules_apply_to_unmanaged_znodes_only_within_the_configured_scope() {
     let fixture = Fixture::builder().logins(ENFORCE).build();
     for path in ["/hbase", "/hbase/table", "/other", "/shared", "/shared/theirs"] {
         fixture.keeper().create(path, b"");
@@ -255,7 +255,7 @@ fn only_the_scope_lets_rules_reach_the_znodes_of_others() {
 }
 
 #[test]
-fn removing_an_identity_of_self_needs_adopt() {
+fn removing_an_identity_from_the_self_principal_requires_adopt() {
     let both = format!(
         "{ENFORCE}principals.self = ['digest:{}', 'digest:{}']\n",
         digest("keeper"),
@@ -299,7 +299,7 @@ fn a_saved_plan_is_stale_once_an_acl_or_a_principal_has_changed() {
 }
 
 #[test]
-fn exported_rules_leave_the_acls_as_they_are() {
+fn exported_acl_rules_produce_an_empty_plan() {
     let fixture = Fixture::builder().logins(ENFORCE).build();
     fixture.commit_with_settings(
         "first",
@@ -334,7 +334,7 @@ fn exported_rules_leave_the_acls_as_they_are() {
 }
 
 #[test]
-fn mistakes_in_rules_and_principals_are_named_without_a_password() {
+fn invalid_rules_and_principals_are_reported_without_leaking_passwords() {
     let fixture = Fixture::builder()
         .logins("principals.app = 'digest:app:hunter2'\n")
         .build();
@@ -350,7 +350,7 @@ fn mistakes_in_rules_and_principals_are_named_without_a_password() {
 }
 
 #[test]
-fn a_daemon_heals_an_acl_and_rereads_only_those_whose_version_has_moved() {
+fn daemon_heals_acl_drift_and_rereads_only_changed_acls() {
     let fixture = Fixture::builder()
         .logins("mode = 'enforce'\n[serve]\nrescan = '1s'\ndrift = 'heal'\n")
         .build();
@@ -371,7 +371,7 @@ fn a_daemon_heals_an_acl_and_rereads_only_those_whose_version_has_moved() {
 }
 
 #[test]
-fn a_daemon_applies_a_rule_that_returns_to_an_earlier_value() {
+fn daemon_applies_a_rule_reverted_to_an_earlier_value() {
     let fixture = Fixture::builder()
         .logins("mode = 'enforce'\n[serve]\npoll = '1s'\n")
         .build();
@@ -396,7 +396,7 @@ fn a_daemon_applies_a_rule_that_returns_to_an_earlier_value() {
 }
 
 #[test]
-fn a_commit_of_acls_alone_draws_no_warning_about_drift() {
+fn acl_only_commit_produces_no_drift_warning() {
     let fixture = synced(ENFORCE);
     fixture.commit_with_settings("second", TREE, &rule("/configs/**", TIGHT));
     let said = fixture.transcript("sync --on-drift keep", 0);
@@ -404,7 +404,7 @@ fn a_commit_of_acls_alone_draws_no_warning_about_drift() {
 }
 
 #[test]
-fn an_acl_that_keeper_would_not_store_is_refused() {
+fn acl_unsupported_by_clickhouse_keeper_is_refused() {
     let keeper = treekeeper_testkit::server::memkeeper_as(memkeeper::database::Dialect::Keeper);
     let fixture = Fixture::builder().on(&keeper.address().to_string()).build();
     fixture.configure("acl.principals.local = 'ip:127.0.0.1'");
@@ -422,7 +422,7 @@ fn an_acl_that_keeper_would_not_store_is_refused() {
 }
 
 #[test]
-fn the_rule_that_init_shows_keeps_a_znode_closed_through_a_rollback() {
+fn rule_suggested_by_init_preserves_an_acl_through_a_rollback() {
     let fixture = Fixture::builder().logins("").build();
     for path in ["/shop", "/shop/account"] {
         fixture.session().create(path, br#"{"n":1}"#);

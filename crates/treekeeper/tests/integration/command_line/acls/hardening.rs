@@ -135,7 +135,7 @@ fn close_root(fixture: &Fixture) {
 }
 
 #[test]
-fn an_anonymous_client_can_do_nothing_to_the_znodes_of_any_feature() {
+fn hardening_denies_anonymous_clients_access_to_every_internal_znode() {
     let fixture = Fixture::builder().logins("").build();
     let hook = fixture.repository.place("hook");
     let features = format!(
@@ -264,7 +264,7 @@ fn an_anonymous_client_can_do_nothing_to_the_znodes_of_any_feature() {
 }
 
 #[test]
-fn the_command_shows_applies_and_follows_a_new_host() {
+fn acl_harden_previews_applies_and_admits_a_new_host() {
     let fixture = Fixture::builder().logins("").build();
     let first = commit_numbered(&fixture, 1);
     fixture.transcript("sync", 0);
@@ -364,7 +364,7 @@ fn the_command_shows_applies_and_follows_a_new_host() {
 }
 
 #[test]
-fn a_mistake_in_the_principals_changes_nothing() {
+fn invalid_principals_fail_hardening_without_changing_acls() {
     let fixture = Fixture::builder().logins("").build();
     commit_numbered(&fixture, 1);
     fixture.transcript("sync", 0);
@@ -386,7 +386,7 @@ fn a_mistake_in_the_principals_changes_nothing() {
 }
 
 #[test]
-fn a_cluster_that_was_hardened_by_hand_stays_closed_and_works() {
+fn manually_hardened_cluster_stays_restricted_and_functional() {
     let fixture = Fixture::builder().logins("").build();
     commit_numbered(&fixture, 1);
     fixture.transcript("sync", 0);

@@ -12,7 +12,7 @@ use crate::support::other_client::wait;
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
-fn the_password_of_the_syncers_changes_and_earlier_backups_are_restored() {
+fn earlier_backups_can_be_restored_after_a_syncer_password_rotation() {
     let fixture = Fixture::builder().logins("").build();
     let hash = |password: &str| {
         format!(
@@ -65,7 +65,7 @@ fn the_password_of_the_syncers_changes_and_earlier_backups_are_restored() {
 }
 
 #[test]
-fn no_command_prints_the_hash_in_a_saved_acl() {
+fn no_command_prints_the_digest_hash_of_a_backed_up_acl() {
     let fixture = Fixture::builder().logins("").build();
     commit_numbered(&fixture, 1);
     fixture.transcript("sync", 0);
@@ -102,7 +102,7 @@ fn no_command_prints_the_hash_in_a_saved_acl() {
 }
 
 #[test]
-fn a_changed_acl_of_a_copy_is_not_restored() {
+fn restore_ignores_a_modified_acl_on_the_backup_znode() {
     let fixture = Fixture::builder().logins("").build();
     commit_numbered(&fixture, 1);
     fixture.transcript("sync", 0);
@@ -125,7 +125,7 @@ fn a_changed_acl_of_a_copy_is_not_restored() {
 }
 
 #[test]
-fn a_daemon_follows_the_file_of_a_principal_and_a_reader_sees_its_status() {
+fn daemon_reloads_a_changed_principal_file_and_readers_see_its_status() {
     let fixture = Fixture::builder().logins("").build();
     configure(&fixture, &["web-1"], "");
     fixture.transcript("acl harden --apply", 0);
@@ -160,7 +160,7 @@ fn a_daemon_follows_the_file_of_a_principal_and_a_reader_sees_its_status() {
 }
 
 #[test]
-fn the_plan_of_a_reader_claims_no_drift_below_a_znode_that_it_cannot_read() {
+fn reader_plan_reports_no_drift_below_an_unreadable_znode() {
     let fixture = Fixture::builder().logins("").build();
     let settings = format!(
         "on_drift = 'never-overwrite'\n{}",

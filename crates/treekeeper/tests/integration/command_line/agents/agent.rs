@@ -9,7 +9,7 @@ use crate::support::fixture::Fixture;
 use crate::support::foreground::Foreground;
 
 #[test]
-fn hosts_deploy_what_a_sync_asks_for_and_the_next_sync_waits_for_them() {
+fn agent_deploys_each_synced_version_and_remembers_it_after_a_restart() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let web = machine(
         &fixture,
@@ -64,7 +64,7 @@ fn hosts_deploy_what_a_sync_asks_for_and_the_next_sync_waits_for_them() {
 }
 
 #[test]
-fn a_version_that_fails_on_one_host_stops_all() {
+fn failed_deploy_on_one_host_raises_all_stop() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let web = machine(
         &fixture,
@@ -91,7 +91,7 @@ fn a_version_that_fails_on_one_host_stops_all() {
 }
 
 #[test]
-fn once_fails_if_the_version_could_not_be_deployed() {
+fn agent_once_exits_with_an_error_when_the_deploy_fails() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let web = machine(&fixture, "web-1", "exit 3");
     let failed = web.run(&["agent", "--once"]).expect(1);
@@ -101,7 +101,7 @@ fn once_fails_if_the_version_could_not_be_deployed() {
 }
 
 #[test]
-fn nothing_is_deployed_under_a_pause() {
+fn agent_does_not_deploy_while_paused() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.said(&["pause"]);
     let web = machine(&fixture, "web-1", "touch deployed");
@@ -110,7 +110,7 @@ fn nothing_is_deployed_under_a_pause() {
 }
 
 #[test]
-fn the_history_keeps_how_long_the_hosts_took_to_converge() {
+fn history_records_host_convergence_time() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let web = machine(&fixture, "web-1", "sleep 0.3");
     let _agent = Foreground::start_with_messages(&web, &["agent"]);
@@ -134,7 +134,7 @@ fn the_history_keeps_how_long_the_hosts_took_to_converge() {
 }
 
 #[test]
-fn a_host_whose_znode_was_set_back_reports_again() {
+fn agent_reports_again_after_its_host_znode_is_reverted() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let web = machine(&fixture, "web-1", "true");
     let _agent = Foreground::start_with_messages(&web, &["agent"]);

@@ -26,7 +26,7 @@ pub fn owner(fixture: &Fixture, name: &str) -> i64 {
 }
 
 #[test]
-fn a_failed_deploy_is_tried_again() {
+fn failed_deploy_is_retried_up_to_the_configured_limit() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let script = "echo try >> HOME/tries; test $(wc -l < HOME/tries) = 3";
     let keys = format!("deploy = ['/bin/sh', '-c', '{script}']\nretry_pause = '1ms'\nretries = ");
@@ -40,7 +40,7 @@ fn a_failed_deploy_is_tried_again() {
 }
 
 #[test]
-fn an_agent_that_was_killed_goes_on_where_it_was() {
+fn restarted_agent_resumes_its_session_and_the_interrupted_deploy() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let script = "test -e ../go && exit; echo $$ > process; sleep 20";
     let web = machine(&fixture, "web-1", script);
@@ -70,7 +70,7 @@ const WATCHED: &str = "exec 9> ../busy; flock -n 9 || echo $TREEKEEPER_VERSION >
                        echo $TREEKEEPER_VERSION >> ../deployed";
 
 #[test]
-fn an_agent_killed_at_any_step_loses_no_version_and_never_deploys_twice_at_a_time() {
+fn agent_killed_at_any_step_neither_loses_versions_nor_overlaps_deploys() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let web = machine(&fixture, "web-1", WATCHED);
     let deployed = |version: &Value| {
@@ -118,7 +118,7 @@ pub fn expire(fixture: &Fixture, web: &Treekeeper) {
 }
 
 #[test]
-fn a_session_that_ends_during_a_deploy_loses_nothing() {
+fn deploy_result_is_reported_after_session_expiry() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.session().set("/hosts", br#"{"version":0}"#);
     let script = "echo $TREEKEEPER_VERSION >> ../begun; test $TREEKEEPER_VERSION = 0 && exit; until test -e ../go; do sleep 0.05; done; test $TREEKEEPER_VERSION != 2";
@@ -159,7 +159,7 @@ fn a_session_that_ends_during_a_deploy_loses_nothing() {
 }
 
 #[test]
-fn an_agent_of_the_same_name_waits_for_a_deploy_whose_session_has_ended() {
+fn duplicate_agent_waits_for_running_deploy_after_session_expiry() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let place = fixture.treekeeper.home().display().to_string();
     // It fails unless it is alone.
@@ -188,7 +188,7 @@ fn an_agent_of_the_same_name_waits_for_a_deploy_whose_session_has_ended() {
 }
 
 #[test]
-fn a_host_that_goes_back_after_half_of_a_deploy_deploys_the_old_version_again() {
+fn rollback_after_partial_deploy_redeploys_the_old_version() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let old = fixture.session().json("/hosts")["version"].clone();
     let script = "echo $TREEKEEPER_VERSION > ../installed; test $TREEKEEPER_VERSION != new";
@@ -208,7 +208,7 @@ fn a_host_that_goes_back_after_half_of_a_deploy_deploys_the_old_version_again() 
 }
 
 #[test]
-fn a_run_directory_that_can_not_be_written_fails_the_deploy() {
+fn unwritable_run_directory_fails_the_deploy() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let web = machine(&fixture, "web-1", "touch ../deployed");
     // Like a full disk: no file can take this place.
@@ -224,7 +224,7 @@ fn a_run_directory_that_can_not_be_written_fails_the_deploy() {
 }
 
 #[test]
-fn a_host_that_was_registered_by_hand_keeps_its_version() {
+fn manually_registered_host_keeps_its_version() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let version = fixture.session().json("/hosts")["version"].clone();
     let node = serde_json::json!({"name": "by hand", "version": version});
@@ -241,7 +241,7 @@ fn a_host_that_was_registered_by_hand_keeps_its_version() {
 }
 
 #[test]
-fn a_node_that_is_lost_is_made_again_and_another_agents_is_left() {
+fn agent_recreates_its_deleted_znode_and_duplicate_agent_is_rejected() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let web = configured(&fixture, "web-1", "deploy = ['true']\nsession_timeout = '2s'");
     let first = Foreground::start(&web, &["agent"]);
@@ -261,7 +261,7 @@ fn a_node_that_is_lost_is_made_again_and_another_agents_is_left() {
 }
 
 #[test]
-fn hosts_with_one_lock_deploy_one_at_a_time() {
+fn hosts_sharing_a_lock_deploy_sequentially() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let place = fixture.treekeeper.home().display().to_string();
     let script = format!("mkdir {place}/busy && sleep 0.2 && rmdir {place}/busy");
@@ -282,7 +282,7 @@ fn hosts_with_one_lock_deploy_one_at_a_time() {
 }
 
 #[test]
-fn a_lock_outlives_the_session_of_a_host_that_deploys() {
+fn deploy_lock_survives_session_expiry() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let place = fixture.treekeeper.home().display().to_string();
     let script =
@@ -308,7 +308,7 @@ fn a_lock_outlives_the_session_of_a_host_that_deploys() {
 }
 
 #[test]
-fn an_agent_that_was_killed_with_the_lock_does_not_wait_for_itself() {
+fn killed_agent_reacquires_its_lock_without_waiting() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let keys =
         "lock = '/shop'\ndeploy = ['/bin/sh', '-c', 'test -e ../begun || { touch ../begun; sleep 60; }']";
@@ -325,7 +325,7 @@ fn an_agent_that_was_killed_with_the_lock_does_not_wait_for_itself() {
 }
 
 #[test]
-fn an_agent_frees_only_the_slots_that_it_took() {
+fn agent_releases_only_its_own_slots() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let web = configured(&fixture, "web-1", "deploy = ['true']");
     fixture.session().create("/treekeeper/slots", b"{}");
@@ -341,7 +341,7 @@ fn an_agent_frees_only_the_slots_that_it_took() {
 }
 
 #[test]
-fn a_canary_that_is_away_with_all_others_still_goes_first() {
+fn offline_canary_still_deploys_first() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let [canary, other] = ["canary", "other"].map(|name| configured(&fixture, name, "deploy = ['true']"));
     for machine in [&canary, &other] {
@@ -354,7 +354,7 @@ fn a_canary_that_is_away_with_all_others_still_goes_first() {
 }
 
 #[test]
-fn a_host_that_deploys_has_not_converged_on_the_version_that_it_replaces() {
+fn deploying_host_does_not_count_as_converged() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let version = fixture.session().json("/hosts")["version"].clone();
     let node = serde_json::json!({"version": version, "state": "deploying"});
@@ -367,7 +367,7 @@ fn a_host_that_deploys_has_not_converged_on_the_version_that_it_replaces() {
 }
 
 #[test]
-fn a_role_that_is_controlled_goes_host_by_host_and_stops_at_a_failure() {
+fn role_lock_serializes_deploys_and_stays_held_after_a_failure() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.session().create("/role-locks", b"");
     fixture.session().create("/role-locks/web", b"");
@@ -400,7 +400,7 @@ fn a_role_that_is_controlled_goes_host_by_host_and_stops_at_a_failure() {
 }
 
 #[test]
-fn prometheus_gets_the_number_of_deploys() {
+fn metrics_endpoint_reports_the_deploy_count() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let web = configured(&fixture, "web-1", "deploy = ['true']\nmetrics = '127.0.0.1:0'");
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);
@@ -428,7 +428,7 @@ fn prometheus_gets_the_number_of_deploys() {
 }
 
 #[test]
-fn systemd_shows_how_far_the_agent_is() {
+fn agent_reports_its_status_to_systemd() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let web = machine(&fixture, "web-1", "true");
     let socket = web.home().join("notify");
@@ -450,7 +450,7 @@ fn systemd_shows_how_far_the_agent_is() {
 }
 
 #[test]
-fn a_monitor_needs_no_deploy_command_and_reads_the_originals_configuration() {
+fn monitor_needs_no_deploy_command_and_reads_zkdeployment_config() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let bare = configured(&fixture, "web-1", "");
     assert_eq!(bare.run(&["monitor"]).expect(2).stdout, "Host not registered\n");

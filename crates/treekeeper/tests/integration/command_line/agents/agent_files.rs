@@ -31,7 +31,7 @@ check = ['/bin/sh', '-c', 'grep -q 0$ \"$0\"', '{path}']
 mode = '0600'";
 
 #[test]
-fn files_are_made_of_the_tree_before_the_deploy() {
+fn agent_renders_files_before_the_deploy() {
     let fixture = Fixture::synced(&[("shop.zk", SHOP)]);
     let web = configured(&fixture, "web-1", FILES);
     web.file("shop.jinja", "{{ children.db.host }}:{{ port }}\n");
@@ -86,7 +86,7 @@ fn files_are_made_of_the_tree_before_the_deploy() {
 }
 
 #[test]
-fn a_file_that_its_check_refuses_stays_and_stops_the_version() {
+fn failed_file_check_keeps_the_old_file_and_fails_the_deploy() {
     let fixture = Fixture::synced(&[("shop.zk", SHOP)]);
     let web = configured(&fixture, "web-1", FILES);
     web.file("shop.jinja", "{{ children.db.host }}:{{ port }}\n");
@@ -123,7 +123,7 @@ fn a_file_that_its_check_refuses_stays_and_stops_the_version() {
 }
 
 #[test]
-fn files_are_of_one_version_also_beside_syncs_in_many_transactions() {
+fn rendered_files_are_consistent_during_batched_syncs() {
     let shop = |n: usize| {
         (0..40).fold("/shop\n".to_owned(), |text, item| {
             text + &format!("  /{item}\n    n = {n}\n")
@@ -159,7 +159,7 @@ fn files_are_of_one_version_also_beside_syncs_in_many_transactions() {
 }
 
 #[test]
-fn what_can_not_work_is_refused_before_the_host_is_registered() {
+fn invalid_agent_config_is_rejected_before_host_registration() {
     let fixture = Fixture::synced(&[("shop.zk", SHOP)]);
     let said = |keys: &str, template: &str| {
         let web = configured(&fixture, "web-1", keys);

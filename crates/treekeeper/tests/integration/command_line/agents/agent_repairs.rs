@@ -37,7 +37,7 @@ fn remove(web: &Treekeeper, name: &str) {
 }
 
 #[test]
-fn a_lost_file_comes_back_from_what_was_deployed() {
+fn deleted_file_is_restored_from_the_deployed_data() {
     let fixture = Fixture::synced(SHOP);
     let web = configured(&fixture, "web-1", ONE);
     web.run(&["agent", "--once"]).expect(0);
@@ -72,7 +72,7 @@ fn a_lost_file_comes_back_from_what_was_deployed() {
 }
 
 #[test]
-fn a_repair_of_the_tree_reaches_the_files() {
+fn sync_repair_updates_rendered_files() {
     let fixture = Fixture::synced(SHOP);
     fixture.session().set("/shop", br#"{"port":666}"#);
     let web = configured(&fixture, "web-1", ONE);
@@ -87,7 +87,7 @@ fn a_repair_of_the_tree_reaches_the_files() {
 }
 
 #[test]
-fn a_hangup_reloads_the_configuration_and_a_failed_repair_stops_nobody() {
+fn sighup_reloads_config_and_failed_repair_does_not_stop_the_cluster() {
     let fixture = Fixture::synced(SHOP);
     let web = configured(&fixture, "web-1", ONE);
     let mut agent = Foreground::start_with_messages(&web, &["agent"]);
@@ -119,7 +119,7 @@ fn a_hangup_reloads_the_configuration_and_a_failed_repair_stops_nobody() {
 }
 
 #[test]
-fn links_modes_and_missing_directories_are_as_the_operator_has_them() {
+fn agent_preserves_symlinks_and_modes_and_creates_missing_directories() {
     let fixture = Fixture::synced(SHOP);
     let file = |path: &str, name: &str| {
         format!(
@@ -153,7 +153,7 @@ fn links_modes_and_missing_directories_are_as_the_operator_has_them() {
 }
 
 #[test]
-fn a_place_or_a_script_that_cannot_work_fails_the_check() {
+fn agent_check_rejects_unusable_paths_and_scripts() {
     let fixture = Fixture::synced(SHOP);
     let said = |keys: &str| {
         let web = configured(&fixture, "web-1", keys);
@@ -182,7 +182,7 @@ fn a_place_or_a_script_that_cannot_work_fails_the_check() {
 }
 
 #[test]
-fn what_a_deploy_leaves_running_fills_no_disk() {
+fn output_log_of_background_processes_is_size_limited() {
     let fixture = Fixture::synced(SHOP);
     let script = "(until test -e HOME/go; do test -e HOME/run || exit; sleep 0.1; done; yes | head -c 30000000; touch HOME/printed) &";
     let web = configured(

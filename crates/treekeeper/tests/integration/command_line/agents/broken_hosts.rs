@@ -42,7 +42,7 @@ fn advice(fixture: &Fixture) -> String {
 }
 
 #[test]
-fn a_host_that_joins_broken_is_drained_and_holds_up_no_host_of_its_role() {
+fn draining_a_broken_new_host_unblocks_its_role() {
     let fixture = Fixture::synced(APP_FILES);
     fixture.session().create("/role-locks", b"");
     fixture.session().create("/role-locks/web", b"");
@@ -64,7 +64,7 @@ fn a_host_that_joins_broken_is_drained_and_holds_up_no_host_of_its_role() {
 }
 
 #[test]
-fn a_commit_that_passed_without_any_host_is_rolled_back() {
+fn status_suggests_rollback_when_the_first_host_fails_a_passed_commit() {
     let fixture = Fixture::new();
     fixture.configure(&fixture.health("0s", "report"));
     let commits = [1, 2].map(|workers| {
@@ -83,7 +83,7 @@ fn a_commit_that_passed_without_any_host_is_rolled_back() {
 }
 
 #[test]
-fn a_new_commit_is_rolled_back_once_and_then_the_host_is_at_fault() {
+fn status_blames_the_host_when_the_rollback_also_fails() {
     let fixture = Fixture::synced(APP_FILES);
     let _healthy = start(&fixture, "web-1");
     let (mut agent, broken) = start(&fixture, "web-2");
@@ -117,7 +117,7 @@ fn a_new_commit_is_rolled_back_once_and_then_the_host_is_at_fault() {
 }
 
 #[test]
-fn a_retry_clears_the_failure_on_a_host_and_leaves_the_stop() {
+fn retry_resets_the_failed_verdict_without_lifting_the_stop() {
     let fixture = Fixture::new();
     fixture.configure(&fixture.health("0s", "report"));
     fixture.push(1);
@@ -140,7 +140,7 @@ fn a_retry_clears_the_failure_on_a_host_and_leaves_the_stop() {
 }
 
 #[test]
-fn every_view_waits_for_a_missing_host_until_it_is_drained() {
+fn missing_host_blocks_convergence_until_it_is_drained() {
     let fixture = Fixture::synced(APP_FILES);
     fixture.configure("hosts.gate = 'seen'");
     machine(&fixture, "gone", "true")
@@ -175,7 +175,7 @@ fn every_view_waits_for_a_missing_host_until_it_is_drained() {
 }
 
 #[test]
-fn a_host_that_fails_on_the_rollback_too_clears_the_commit() {
+fn commit_is_not_blamed_when_the_host_also_fails_the_rollback() {
     let health = "[health]\nrun = ['true']\nevery = '100ms'\nperiod = '0s'\non_failure = 'stop'";
     for (configuration, first_action) in [(health, "retry"), ("", "unpin")] {
         let fixture = Fixture::synced(APP_FILES);
@@ -203,7 +203,7 @@ fn a_host_that_fails_on_the_rollback_too_clears_the_commit() {
 }
 
 #[test]
-fn a_target_that_no_host_can_deploy_offers_the_commit_that_they_run() {
+fn status_suggests_the_running_commit_when_no_host_can_deploy_the_target() {
     let fixture = Fixture::synced(APP_FILES);
     let running = fixture.push(2);
     fixture.run("sync").expect(0);

@@ -21,7 +21,7 @@ fn visit(fixture: &Fixture, name: &str) {
 }
 
 #[test]
-fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
+fn missing_host_blocks_sync_until_an_operator_intervenes() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     visit(&fixture, "web-1");
     visit(&fixture, "web-2");
@@ -86,7 +86,7 @@ fn a_host_that_is_gone_holds_a_sync_up_until_somebody_says_so() {
 }
 
 #[test]
-fn a_host_that_was_missed_for_long_enough_is_given_up() {
+fn missing_host_stops_blocking_sync_after_the_timeout() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     visit(&fixture, "web-1");
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
@@ -99,7 +99,7 @@ fn a_host_that_was_missed_for_long_enough_is_given_up() {
 }
 
 #[test]
-fn hosts_that_are_listed_or_too_few_are_missed_before_they_were_ever_there() {
+fn sync_is_refused_without_listed_hosts_or_the_minimum_host_count() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     fixture.configure("[hosts]\ngate = 'listed'\nlist = ['web-1']\nmin = 1\n");
@@ -120,7 +120,7 @@ fn hosts_that_are_listed_or_too_few_are_missed_before_they_were_ever_there() {
 }
 
 #[test]
-fn a_host_that_is_there_is_not_forgotten_and_rules_that_say_nothing_are_refused() {
+fn invalid_host_commands_and_gate_settings_are_rejected() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.session().create("/hosts/web-1", b"{}");
     assert_snapshot!(fixture.refusal(&["hosts", "remove", "web-1"], 1), @r#"

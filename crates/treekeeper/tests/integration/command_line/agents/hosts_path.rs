@@ -7,7 +7,7 @@ use crate::support::fixture::Fixture;
 const OURS: &str = "[hosts]\npath = '/web-hosts'\n";
 
 #[test]
-fn a_node_of_another_program_is_not_taken_for_the_hosts() {
+fn foreign_hosts_znode_is_rejected_and_left_unchanged() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", "/a\n")]);
     fixture.session().create("/hosts", b"10.0.0.1,10.0.0.2");
@@ -33,7 +33,7 @@ fn a_node_of_another_program_is_not_taken_for_the_hosts() {
 }
 
 #[test]
-fn the_cluster_says_which_node_it_is() {
+fn hosts_path_is_read_from_the_cluster_state() {
     let fixture = Fixture::new();
     let first = fixture.commit("first", &[("a.zk", "/a\n")]);
     fixture.configure(OURS);
@@ -76,7 +76,7 @@ fn the_cluster_says_which_node_it_is() {
 }
 
 #[test]
-fn it_is_no_part_of_the_tree() {
+fn hosts_path_cannot_be_nested_reserved_or_defined_in_a_tree_file() {
     let fixture = Fixture::new();
     fixture.configure(OURS);
     fixture.commit("first", &[("a.zk", "/a\n/web-hosts\n  /web-1\n")]);

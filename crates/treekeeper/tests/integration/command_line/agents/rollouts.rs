@@ -18,7 +18,7 @@ fn agent(fixture: &Fixture, name: &str, script: &str, more: &str) -> (Treekeeper
 }
 
 #[test]
-fn the_others_deploy_a_version_once_the_canary_runs_it() {
+fn hosts_wait_until_the_canary_runs_the_version() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     fixture.configure("[hosts]\ncanary = ['web-1']\n");
     let first = fixture.session().json("/hosts")["version"].clone();
@@ -82,7 +82,7 @@ fn the_others_deploy_a_version_once_the_canary_runs_it() {
 }
 
 #[test]
-fn a_canary_that_is_removed_holds_up_nobody() {
+fn removing_a_canary_unblocks_waiting_hosts() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     fixture.configure("[hosts]\ncanary = ['web-1']\n");
     let (_canary, canary_agent) = agent(&fixture, "web-1", "test ! -e hang || sleep 60", "");
@@ -107,7 +107,7 @@ fn a_canary_that_is_removed_holds_up_nobody() {
 }
 
 #[test]
-fn hosts_deploy_one_after_another_and_a_killed_one_holds_up_nobody() {
+fn max_parallel_serializes_deploys_and_survives_an_agent_crash() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let first = fixture.session().json("/hosts")["version"].clone();
     let place = fixture.treekeeper.home().join("alone");
@@ -152,7 +152,7 @@ fn hosts_deploy_one_after_another_and_a_killed_one_holds_up_nobody() {
 }
 
 #[test]
-fn the_slot_of_a_host_that_is_gone_is_freed_by_a_person_or_by_time() {
+fn slot_of_missing_host_is_released_manually_or_on_timeout() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let version = fixture.session().json("/hosts")["version"].clone();
     fixture.session().create("/treekeeper/roster", b"{}");
@@ -179,7 +179,7 @@ fn the_slot_of_a_host_that_is_gone_is_freed_by_a_person_or_by_time() {
 }
 
 #[test]
-fn a_host_that_loses_its_session_keeps_its_slot_until_its_deploy_ends() {
+fn host_keeps_its_deploy_slot_after_session_expiry() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let version = fixture.session().json("/hosts")["version"].clone();
     let limit = "max_parallel = 1";
@@ -198,7 +198,7 @@ fn a_host_that_loses_its_session_keeps_its_slot_until_its_deploy_ends() {
 }
 
 #[test]
-fn no_host_deploys_while_the_rollout_is_damaged() {
+fn corrupt_rollout_znode_blocks_deploys() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let version = fixture.session().json("/hosts")["version"].clone();
     fixture.session().create("/treekeeper/rollout", b"damaged");
@@ -213,7 +213,7 @@ fn no_host_deploys_while_the_rollout_is_damaged() {
 }
 
 #[test]
-fn the_damaged_roster_entry_of_an_online_host_is_named() {
+fn status_reports_a_corrupt_roster_entry_of_an_online_host() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture
         .session()

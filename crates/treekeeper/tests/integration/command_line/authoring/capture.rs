@@ -32,7 +32,7 @@ fn accept_capture(fixture: &Fixture) -> String {
 }
 
 #[test]
-fn drift_of_every_source_goes_to_its_layer() {
+fn capture_writes_drift_to_the_defining_layer() {
     let fixture = Fixture::new();
     fixture.commit(
         "first",
@@ -134,7 +134,7 @@ fn drift_of_every_source_goes_to_its_layer() {
 }
 
 #[test]
-fn what_is_not_captured_is_listed_and_uncommitted_edits_stay() {
+fn capture_lists_skipped_drift_and_preserves_uncommitted_edits() {
     let fixture = Fixture::new();
     let settings = format!("{MOUNTS}[[validate]]\npaths = ['/configs/*.xml']\nformat = 'xml'\n");
     fixture.commit(
@@ -207,7 +207,7 @@ fn what_is_not_captured_is_listed_and_uncommitted_edits_stay() {
 }
 
 #[test]
-fn nothing_is_written_through_a_symbolic_link() {
+fn capture_refuses_to_write_through_a_symlink() {
     let settings = "[[mount]]\nat = '/configs'\nfrom = 'solr/shop'\nlayout = 'files'\n";
     let fixture = Fixture::synced(&[("treekeeper.toml", settings), ("solr/shop/a", "1")]);
     let (inside, outside) = (
@@ -273,7 +273,7 @@ fn export_warns_about_each_file_with_a_secret() {
 }
 
 #[test]
-fn a_clone_without_the_deployed_commit_gets_a_warning() {
+fn capture_warns_when_the_clone_lacks_the_deployed_commit() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("app.zk", "/app\n  n = 1\n")]);
     fixture.said(&["sync"]);

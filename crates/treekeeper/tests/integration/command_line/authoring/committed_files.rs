@@ -25,7 +25,7 @@ fn both(fixture: &Fixture, status: i32) -> String {
 }
 
 #[test]
-fn files_that_git_ignores_do_not_count_unless_they_are_tracked() {
+fn gitignored_files_are_skipped_unless_tracked() {
     let ignored = "*.swp\nbuild/\n.#*\n";
     let fixture = Fixture::synced(&[
         ("treekeeper.toml", SETTINGS),
@@ -44,7 +44,7 @@ fn files_that_git_ignores_do_not_count_unless_they_are_tracked() {
 }
 
 #[test]
-fn a_file_that_git_would_commit_as_an_lfs_pointer_is_refused() {
+fn file_stored_as_an_lfs_pointer_is_rejected() {
     let fixture = Fixture::synced(&[("treekeeper.toml", SETTINGS), ("m/a", "<a/>")]);
     let top = fixture.repository.path();
     fs::write(top.join(".gitattributes"), "*.big filter=lfs\n").unwrap();
@@ -57,7 +57,7 @@ fn a_file_that_git_would_commit_as_an_lfs_pointer_is_refused() {
 }
 
 #[test]
-fn rules_and_globs_without_an_effect_get_a_warning() {
+fn ineffective_rules_and_globs_produce_warnings() {
     let fixture = Fixture::new();
     let settings = "[[mount]]\nat = '/m'\nfrom = 'm.yaml'\nlayout = 'leaves'\n\
                     [[mount]]\nat = '/empty'\nfrom = 'empty.yaml'\nlayout = 'leaves'\n\

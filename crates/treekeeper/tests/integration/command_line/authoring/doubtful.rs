@@ -21,7 +21,7 @@ fn trees(files: &[(&str, &str)]) -> Treekeeper {
 }
 
 #[test]
-fn warnings_are_shown_and_the_files_are_valid() {
+fn validate_prints_warnings_and_succeeds() {
     let treekeeper = trees(&[(
         "a.zk",
         "/logs\n  /region='eu'\n  window = 9-17\n  main -> /archive\n",
@@ -81,7 +81,7 @@ fn a_directory_without_tree_files_is_an_error() {
 }
 
 #[test]
-fn a_sync_of_no_tree_files_is_an_error_and_writes_nothing() {
+fn sync_without_tree_files_fails() {
     let fixture = Fixture::new();
     fixture.commit("empty", &[("A.Zk", "/a\n"), ("readme", "")]);
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
@@ -101,7 +101,7 @@ fn a_sync_of_no_tree_files_is_an_error_and_writes_nothing() {
 }
 
 #[test]
-fn what_git_left_in_place_of_a_file_is_one_error() {
+fn lfs_pointer_or_merge_conflict_is_reported_as_a_single_error() {
     let treekeeper = trees(&[(
         "big.zk",
         "version https://git-lfs.github.com/spec/v1\noid sha256:4d7a\nsize 9\n",
@@ -135,7 +135,7 @@ fn what_git_left_in_place_of_a_file_is_one_error() {
 }
 
 #[test]
-fn resolve_names_what_is_missing() {
+fn resolve_error_names_the_missing_znode() {
     let fixture = Fixture::new();
     fixture.session().create("/a", br#"{"l ->":"/b/c"}"#);
     fixture.session().create("/b", b"");

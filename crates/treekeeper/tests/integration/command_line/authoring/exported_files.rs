@@ -57,7 +57,7 @@ fn files(directory: &Path) -> Vec<String> {
 }
 
 #[test]
-fn a_cluster_becomes_a_repository_in_one_command_and_the_plan_is_empty() {
+fn export_with_mount_produces_an_empty_plan() {
     let fixture = solr();
     assert_snapshot!(export(&fixture, &["--layout", "files", "--mount", "/configs", "solr"]), @"
     warning: the files include /configs/*/params.json, although an application writes there (written by Solr's APIs)
@@ -97,7 +97,7 @@ fn a_cluster_becomes_a_repository_in_one_command_and_the_plan_is_empty() {
 }
 
 #[test]
-fn one_znode_is_one_file() {
+fn single_znode_is_exported_as_a_single_file() {
     let fixture = solr();
     let file = "schema.xml";
     export(
@@ -111,7 +111,7 @@ fn one_znode_is_one_file() {
 }
 
 #[test]
-fn what_can_not_be_exported_so_is_refused_or_named() {
+fn export_layout_reports_invalid_arguments_and_unsupported_znodes() {
     let fixture = solr();
     let said = |arguments: &[&str]| export(&fixture, &[&["--layout", "files"], arguments].concat());
     fixture.session().create("/configs/shop/.git", b"x");
@@ -158,7 +158,7 @@ fn what_can_not_be_exported_so_is_refused_or_named() {
 }
 
 #[test]
-fn texts_of_leaves_are_one_file_of_keys() {
+fn leaves_layout_exports_a_single_yaml_file() {
     let fixture = Fixture::new();
     for (path, data) in [
         ("/config", ""),

@@ -28,7 +28,7 @@ fn foreign() -> Fixture {
 }
 
 #[test]
-fn what_other_programs_keep_is_exported_as_it_is() {
+fn arbitrary_znode_data_round_trips_through_export_and_import() {
     let fixture = foreign();
     let file = fixture.treekeeper.file("all.zk", "");
     let file = file.to_str().expect("UTF-8");
@@ -56,7 +56,7 @@ fn what_other_programs_keep_is_exported_as_it_is() {
 }
 
 #[test]
-fn a_text_of_several_lines_is_one_in_the_file() {
+fn multiline_text_is_exported_as_a_multiline_string() {
     let fixture = Fixture::new();
     let text = "# it's a comment\nserver.port = 8080 \nserver.host = Zoë\n\n/not/a/node = '''\n";
     fixture.session().create("/app", b"{\"n\":1}");
@@ -102,7 +102,7 @@ fn a_text_of_several_lines_is_one_in_the_file() {
 }
 
 #[test]
-fn what_no_file_can_hold_is_left_out_and_named() {
+fn export_omits_and_reports_unrepresentable_znodes() {
     let fixture = foreign();
     fixture.session().create("/solr/..b=c", b"{}");
     fixture.session().create("/solr/x = 1", b"{}");
@@ -129,7 +129,7 @@ fn what_no_file_can_hold_is_left_out_and_named() {
 }
 
 #[test]
-fn what_may_not_be_read_hides_nothing_else() {
+fn tree_and_export_continue_past_unreadable_znodes() {
     let fixture = Fixture::new();
     for path in ["/a", "/a/b", "/a/b/c", "/token", "/z"] {
         fixture.session().create(path, b"{\"n\":1}");

@@ -46,7 +46,7 @@ fn piped(treekeeper: &Treekeeper, arguments: &[&str], input: &str) -> Output {
 }
 
 #[test]
-fn a_directory_is_formatted_once() {
+fn formatting_a_directory_is_idempotent() {
     let treekeeper = trees();
     let output = treekeeper.run(&["fmt", "trees"]).expect(0);
     assert_eq!(output.stdout, "");
@@ -62,7 +62,7 @@ fn a_directory_is_formatted_once() {
 }
 
 #[test]
-fn check_shows_and_writes_nothing() {
+fn fmt_check_prints_a_diff_without_writing() {
     let treekeeper = trees();
     let output = treekeeper.run(&["fmt", "--check", "trees"]).expect(2);
     assert_snapshot!(output.stdout, @r"
@@ -103,7 +103,7 @@ fn check_shows_and_writes_nothing() {
 }
 
 #[test]
-fn files_with_errors_are_left_and_the_others_are_formatted() {
+fn fmt_skips_invalid_files_and_formats_valid_files() {
     let treekeeper = trees();
     let wrong = "/c\n\tx=f()\n\ty  = 1\n";
     treekeeper.file("trees/c.zk", wrong);
@@ -159,7 +159,7 @@ fn files_with_errors_are_left_and_the_others_are_formatted() {
 }
 
 #[test]
-fn standard_input_goes_to_standard_output() {
+fn fmt_formats_stdin_to_stdout() {
     let treekeeper = Treekeeper::offline();
     let output = piped(&treekeeper, &["fmt", "-"], UNTIDY).expect(0);
     assert_eq!((output.stdout.as_str(), output.stderr.as_str()), (TIDY, ""));
@@ -185,7 +185,7 @@ fn standard_input_goes_to_standard_output() {
 }
 
 #[test]
-fn permissions_stay_and_a_link_is_refused() {
+fn fmt_preserves_permissions_and_rejects_symlinks() {
     let treekeeper = trees();
     let file = treekeeper.home().join("trees/a.zk");
     fs::set_permissions(&file, fs::Permissions::from_mode(0o640)).unwrap();
@@ -213,7 +213,7 @@ fn permissions_stay_and_a_link_is_refused() {
 }
 
 #[test]
-fn nothing_is_shown_raw_and_no_secret_at_all() {
+fn fmt_escapes_control_characters_and_redacts_secrets() {
     let treekeeper = Treekeeper::offline();
     let hostile = treekeeper.file(
         "\u{202e}b.zk",
@@ -241,7 +241,7 @@ fn nothing_is_shown_raw_and_no_secret_at_all() {
 }
 
 #[test]
-fn the_help_shows_examples() {
+fn fmt_help_shows_examples() {
     let help = Treekeeper::offline().stdout(&["fmt", "--help"]);
     assert_snapshot!(help, @"
     Format tree files

@@ -238,7 +238,7 @@ fn solr_clickhouse_dubbo_and_spring_are_adopted_without_a_write() {
 }
 
 #[test]
-fn chroots_and_files_that_exist_are_respected() {
+fn init_handles_chroots_and_preserves_existing_files() {
     let fixture = Fixture::new();
     fill(
         &fixture,
@@ -314,7 +314,7 @@ fn chroots_and_files_that_exist_are_respected() {
 }
 
 #[test]
-fn a_file_in_the_way_refuses_everything() {
+fn init_writes_nothing_when_a_target_file_exists() {
     let fixture = Fixture::new();
     fill(&fixture, &[("/a", "1"), ("/b", "2")]);
     let directory = fixture.repository.place("new");
@@ -326,7 +326,7 @@ fn a_file_in_the_way_refuses_everything() {
 }
 
 #[test]
-fn a_subdirectory_of_a_clone_is_staged_and_named_in_the_next_command() {
+fn init_in_a_subdirectory_stages_files_and_prints_the_path_option() {
     let fixture = Fixture::new();
     fill(&fixture, &[("/a/b c", "1")]);
     let output = fixture
@@ -347,7 +347,7 @@ fn a_subdirectory_of_a_clone_is_staged_and_named_in_the_next_command() {
 }
 
 #[test]
-fn an_empty_cluster_gets_an_example() {
+fn init_writes_an_example_for_an_empty_cluster() {
     let fixture = Fixture::new();
     init(&fixture);
     fixture.repository.commit_index("adopted");

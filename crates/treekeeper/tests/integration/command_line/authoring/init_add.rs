@@ -59,7 +59,7 @@ fn applications(fixture: &Fixture) {
 }
 
 #[test]
-fn printed_commands_adopt_only_the_configuration_of_applications() {
+fn suggested_commands_adopt_only_application_configuration() {
     let fixture = Fixture::new();
     applications(&fixture);
     let said = without_servers(&init(&fixture));
@@ -98,7 +98,7 @@ fn printed_commands_adopt_only_the_configuration_of_applications() {
 }
 
 #[test]
-fn named_subtree_is_adopted_with_its_evidence_and_without_rewritten_znodes() {
+fn adding_runtime_state_warns_and_ignores_frequently_written_znodes() {
     let fixture = Fixture::new();
     applications(&fixture);
     assert_snapshot!(add(&fixture, "/till").expect(0).stderr, @"warning: the files include /till, although it looks like an application's state: /till/leader/a is ephemeral");
@@ -112,7 +112,7 @@ fn named_subtree_is_adopted_with_its_evidence_and_without_rewritten_znodes() {
 }
 
 #[test]
-fn server_without_configuration_gets_no_example() {
+fn init_writes_no_example_for_a_cluster_with_only_runtime_state() {
     let fixture = Fixture::new();
     fill(&fixture, &[("/brokers/ids", "")]);
     assert!(init(&fixture).contains("/brokers"));
@@ -120,7 +120,7 @@ fn server_without_configuration_gets_no_example() {
 }
 
 #[test]
-fn state_secrets_and_managed_subtrees_are_refused() {
+fn init_add_rejects_runtime_state_secrets_and_managed_subtrees() {
     let mount = SHOP.replace("/shop", "/apps/shop");
     let fixture = Fixture::synced(&[("treekeeper.toml", &mount), ("shop.yml", "port: 1")]);
     fill(
@@ -153,7 +153,7 @@ fn state_secrets_and_managed_subtrees_are_refused() {
 }
 
 #[test]
-fn repository_file_keeps_its_text() {
+fn init_add_preserves_existing_text_in_treekeeper_toml() {
     let fixture = Fixture::new();
     fill(
         &fixture,
@@ -182,7 +182,7 @@ fn repository_file_keeps_its_text() {
 }
 
 #[test]
-fn existing_policy_stays_and_gets_a_warning() {
+fn init_add_keeps_the_existing_drift_policy_and_warns() {
     let fixture = Fixture::synced(&[("shop.zk", "/shop\n")]);
     fill(&fixture, &[("/db/host", "a")]);
     assert!(
@@ -196,7 +196,7 @@ fn existing_policy_stays_and_gets_a_warning() {
 }
 
 #[test]
-fn last_layer_gets_the_new_files() {
+fn init_add_writes_new_files_to_the_last_layer() {
     let fixture = Fixture::new();
     fill(&fixture, &[("/shop/port", "2"), ("/db/host", "a")]);
     let base = format!("{CAREFUL}{SHOP}");
@@ -229,7 +229,7 @@ fn last_layer_gets_the_new_files() {
 }
 
 #[test]
-fn layers_of_the_last_sync_apply_without_the_option() {
+fn init_add_defaults_to_the_layers_of_the_last_sync() {
     let fixture = Fixture::new();
     fixture.commit("layers", &[("base/a.zk", "/a\n"), ("prod/b.zk", "/b\n")]);
     fixture.said(&["sync", "--path", "base", "--path", "prod"]);
@@ -247,7 +247,7 @@ fn layers_of_the_last_sync_apply_without_the_option() {
 }
 
 #[test]
-fn mounted_directory_gets_a_file_if_that_defines_the_same_znodes() {
+fn init_add_reuses_a_compatible_directory_mount() {
     for (options, is_member) in [
         ("", true),
         ("separator = '.'\n", false),
@@ -273,7 +273,7 @@ fn mounted_directory_gets_a_file_if_that_defines_the_same_znodes() {
 }
 
 #[test]
-fn rules_for_one_configset_cover_no_other() {
+fn generated_rules_apply_only_to_the_added_configset() {
     let fixture = Fixture::new();
     for name in ["shop", "blog"] {
         let files = ["solrconfig.xml", "params.json"].map(|file| format!("/configs/{name}/{file}"));
@@ -292,7 +292,7 @@ fn rules_for_one_configset_cover_no_other() {
 }
 
 #[test]
-fn files_that_an_existing_rule_refuses_are_removed_again() {
+fn init_add_removes_new_files_that_fail_validation() {
     let settings = format!("{SHOP}[[validate]]\npaths = ['/db/*']\nformat = 'xml'\n");
     let fixture = Fixture::synced(&[("treekeeper.toml", &settings), ("shop.yml", "port: 1")]);
     fill(&fixture, &[("/db/host", "a")]);
@@ -307,7 +307,7 @@ fn files_that_an_existing_rule_refuses_are_removed_again() {
 }
 
 #[test]
-fn export_warns_of_state_and_starts_a_careful_repository_file() {
+fn export_warns_about_runtime_state_and_sets_never_overwrite() {
     let fixture = Fixture::new();
     applications(&fixture);
     assert_snapshot!(run(&fixture, "export --layout files --mount /till till").expect(0).stderr, @"
@@ -325,7 +325,7 @@ fn export_warns_of_state_and_starts_a_careful_repository_file() {
 }
 
 #[test]
-fn drift_steps_offer_the_ownership_line_that_ends_the_drift() {
+fn status_and_diff_suggest_an_ignore_rule_that_resolves_drift() {
     let fixture = Fixture::synced(&[("treekeeper.toml", SHOP), ("shop.yml", "port: 1")]);
     fill(
         &fixture,
@@ -366,7 +366,7 @@ fn value_of_the_mount_point_is_synced_and_captured() {
 }
 
 #[test]
-fn plan_warns_of_a_final_newline_that_the_siblings_of_a_new_value_lack() {
+fn plan_warns_when_only_the_new_value_has_a_trailing_newline() {
     let mount = "[[mount]]\nat = '/shop'\nfrom = 'shop'\nlayout = 'files'\n";
     for (sibling, is_warned) in [("1", true), ("1\n", false)] {
         let files = [

@@ -26,7 +26,7 @@ fn expect_nothing_to_repair(fixture: &Fixture) {
 }
 
 #[test]
-fn known_applications_are_recognized_at_any_depth_and_keep_what_they_create_later() {
+fn init_excludes_runtime_state_of_known_applications_at_any_depth() {
     let fixture = Fixture::new();
     fill_state(
         &fixture,
@@ -112,7 +112,7 @@ fn known_applications_are_recognized_at_any_depth_and_keep_what_they_create_late
 }
 
 #[test]
-fn an_application_below_many_siblings_is_left_out_of_their_mount() {
+fn init_detects_an_application_among_many_siblings() {
     let fixture = Fixture::new();
     let siblings: String = (0..301).map(|number| format!("/apps/n{number} ")).collect();
     fill_state(&fixture, &(siblings + "/apps/z/hb/hbaseid"));
@@ -129,7 +129,7 @@ fn an_application_below_many_siblings_is_left_out_of_their_mount() {
 }
 
 #[test]
-fn unknown_state_is_named_with_a_command_that_adopts_it() {
+fn init_reports_unknown_runtime_state_with_an_adoption_command() {
     let fixture = Fixture::new();
     fill_state(
         &fixture,
@@ -206,7 +206,7 @@ pub fn without_servers(text: &str) -> String {
 }
 
 #[test]
-fn a_file_that_does_not_parse_is_excluded_by_name_and_the_rule_stays() {
+fn init_excludes_malformed_files_from_validation_rules() {
     let fixture = Fixture::new();
     fill(
         &fixture,
@@ -282,7 +282,7 @@ fn decrypted_data_is_never_staged_from_any_chroot() {
 }
 
 #[test]
-fn short_values_share_a_yaml_file_if_it_reproduces_them() {
+fn init_exports_short_values_as_yaml_when_lossless() {
     let fixture = Fixture::new();
     fill(
         &fixture,

@@ -66,7 +66,7 @@ fn a_sparse_checkout_needs_only_the_mounted_files() {
 }
 
 #[test]
-fn init_writes_beside_a_submodule() {
+fn init_does_not_write_into_a_submodule() {
     let fixture = with_configset();
     let commit = fixture.commit("first", &[("README.md", "")]);
     fixture
@@ -82,7 +82,7 @@ fn init_writes_beside_a_submodule() {
 }
 
 #[test]
-fn init_compares_what_git_would_store() {
+fn init_matches_existing_files_after_line_ending_conversion() {
     let fixture = with_configset();
     fixture.commit(
         "first",
@@ -95,7 +95,7 @@ fn init_compares_what_git_would_store() {
 }
 
 #[test]
-fn a_configset_that_no_mount_takes_is_named() {
+fn plan_warns_about_an_unmounted_configset() {
     let mount = "[[mount]]\nat = '/configs'\nfrom = 'sets'\nlayout = 'files'\nsubdirectory = 'conf'\n";
     let own = "[[mount]]\nat = '/configs/orders'\nfrom = 'sets/orders/config'\nlayout = 'files'\n";
     let fixture = Fixture::new();

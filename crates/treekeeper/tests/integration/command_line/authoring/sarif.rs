@@ -19,7 +19,7 @@ pub fn sarif(output: &Output) -> Value {
 }
 
 #[test]
-fn sarif_names_rules_places_and_messages() {
+fn sarif_includes_rules_locations_and_messages() {
     let treekeeper = trees();
     let output = treekeeper
         .run(&["validate", "--format", "sarif", "one/a.zk", "the other/a.zk"])
@@ -187,7 +187,7 @@ fn sarif_names_rules_places_and_messages() {
 }
 
 #[test]
-fn sarif_of_right_files_has_no_results() {
+fn sarif_has_no_results_for_valid_files() {
     let treekeeper = Treekeeper::offline();
     let file = treekeeper.file("a.zk", "/a\n");
     let log = sarif(
@@ -200,7 +200,7 @@ fn sarif_of_right_files_has_no_results() {
 
 /// Every example of the catalogue that needs no limit is a valid log.
 #[test]
-fn sarif_holds_for_every_diagnostic() {
+fn sarif_is_valid_for_every_diagnostic() {
     let treekeeper = Treekeeper::offline();
     let mut given = BTreeSet::new();
     let entries = treekeeper_core::explain::entries();

@@ -108,7 +108,7 @@ fn validate_reads_files_and_directories() {
 }
 
 #[test]
-fn hostile_names_are_escaped_in_every_format() {
+fn control_characters_in_names_are_escaped_in_every_format() {
     let treekeeper = Treekeeper::offline();
     let name = "\u{202e}\u{1b}[31m a.zk";
     treekeeper.file(name, "/a\n  x\u{9b}\u{202e}y = 1\n  x\u{9b}\u{202e}y = 2\n");
@@ -128,7 +128,7 @@ fn hostile_names_are_escaped_in_every_format() {
 }
 
 #[test]
-fn json_is_a_format_and_two_formats_are_wrong_usage() {
+fn json_flag_equals_format_json_and_conflicts_with_other_formats() {
     let treekeeper = trees();
     let by_flag = treekeeper.run(&["validate", "--json", "one"]).expect(1).stdout;
     let by_format = treekeeper
@@ -185,7 +185,7 @@ fn json_is_a_format_and_two_formats_are_wrong_usage() {
 }
 
 #[test]
-fn the_help_of_validate() {
+fn validate_help_matches_snapshot() {
     let help = Treekeeper::offline().stdout(&["validate", "--help"]);
     assert_snapshot!(help, @"
     Check a repository's files without a cluster
@@ -233,7 +233,7 @@ fn with_settings(text: &str) -> Treekeeper {
 }
 
 #[test]
-fn the_settings_beside_the_files_are_read_as_a_sync_reads_them() {
+fn validate_reads_treekeeper_toml_next_to_the_tree_files() {
     let treekeeper = with_settings("[delete]\nprotect = ['/a/**', '/roles/*']\n");
     assert_snapshot!(treekeeper.stdout(&["validate", "trees"]), @"Valid: 1 file, 1 znode; treekeeper.toml protects 2 globs.");
     assert_snapshot!(treekeeper.stdout(&["validate", "trees", "--json"]), @r#"
@@ -268,7 +268,7 @@ fn the_settings_beside_the_files_are_read_as_a_sync_reads_them() {
 }
 
 #[test]
-fn settings_that_a_sync_would_refuse_are_diagnostics_with_their_place() {
+fn invalid_settings_are_reported_with_their_position() {
     let said = |text: &str| with_settings(text).run(&["validate", "trees"]).expect(1).stderr;
     assert_snapshot!(said("[delete]\nprotect = ['/a', 'roles/**']\n"), @r#"
     error[TK1110]: "roles/**" in `protect`: a glob must begin with a slash, such as /roles/**

@@ -14,7 +14,7 @@ fn entries(fixture: &Fixture) -> Vec<Value> {
 }
 
 #[test]
-fn interventions_and_overrides_are_recorded_and_routine_syncs_are_not() {
+fn audit_log_records_interventions_but_not_routine_syncs() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let run = |line: &str, status| {
         drop(
@@ -67,7 +67,7 @@ fn interventions_and_overrides_are_recorded_and_routine_syncs_are_not() {
 }
 
 #[test]
-fn the_last_thousand_entries_are_kept_and_a_damaged_one_is_counted() {
+fn audit_log_keeps_1000_entries_and_warns_about_corrupt_entries() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.said(&["stop", "--reason", "the oldest"]);
     let first = fixture.session().children("/treekeeper/audit").remove(0);

@@ -21,7 +21,7 @@ fn fixture() -> Fixture {
 }
 
 #[test]
-fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
+fn blame_shows_file_line_commit_and_overridden_definitions() {
     let fixture = fixture();
     assert_snapshot!(fixture.printed(&["blame", "/crm", "threads"]), @r"
     /crm  threads = 2
@@ -87,7 +87,7 @@ fn a_property_is_reported_with_its_line_its_commit_and_what_it_overrides() {
 }
 
 #[test]
-fn the_deployment_that_brought_a_line_is_reported() {
+fn blame_shows_the_sync_that_deployed_a_line() {
     let fixture = Fixture::synced(&[("a.zk", BASE)]);
     let changed = BASE.replace("threads = 1", "threads = 4");
     fixture.commit("second", &[("a.zk", &changed)]);
@@ -109,7 +109,7 @@ fn the_deployment_that_brought_a_line_is_reported() {
 }
 
 #[test]
-fn drift_and_what_is_not_deployed_yet_are_reported() {
+fn blame_reports_drift_and_undeployed_changes() {
     let fixture = fixture();
     fixture.treekeeper.run(&["set", "/crm", "threads=5"]).expect(0);
     let live = |arguments: &[&str]| {
@@ -136,7 +136,7 @@ fn drift_and_what_is_not_deployed_yet_are_reported() {
 }
 
 #[test]
-fn what_no_file_defines_is_reported() {
+fn blame_explains_znodes_not_defined_in_git() {
     let fixture = fixture();
     let printed = |arguments: &[&str]| fixture.printed(&[&["blame"], arguments].concat());
     fixture.session().create("/scratch", b"{}");
@@ -166,7 +166,7 @@ fn what_no_file_defines_is_reported() {
 }
 
 #[test]
-fn what_is_nowhere_is_refused() {
+fn blame_fails_for_nonexistent_znodes_and_properties() {
     let fixture = fixture();
     assert_snapshot!(fixture.refusal(&["blame", "/nowhere"], 1), @"error[TK1106]: znode /nowhere does not exist");
     assert_snapshot!(fixture.refusal(&["blame", "/crm", "colour"], 1), @r"

@@ -32,7 +32,7 @@ fn get_prints_properties_and_follows_links() {
 }
 
 #[test]
-fn what_is_not_there_is_reported() {
+fn read_commands_report_missing_znodes_and_invalid_paths() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     fixture.session().create(
         "/loop",
@@ -51,7 +51,7 @@ fn what_is_not_there_is_reported() {
 }
 
 #[test]
-fn a_znode_is_no_directory_of_the_repository() {
+fn path_option_is_rejected_as_a_znode_path() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     let file = fixture.treekeeper.file("b.zk", "/b\n").display().to_string();
     assert_snapshot!(fixture.refusal(&["import", &file, "--path", "/app"], 64), @"
@@ -70,7 +70,7 @@ fn a_znode_is_no_directory_of_the_repository() {
 }
 
 #[test]
-fn set_changes_properties_and_leaves_the_others() {
+fn set_changes_only_the_given_properties() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     assert_snapshot!(fixture.said(&["set", "/app", "threads=4", "colour='red'"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
@@ -88,7 +88,7 @@ fn set_changes_properties_and_leaves_the_others() {
 }
 
 #[test]
-fn set_refuses_what_it_must() {
+fn set_rejects_reserved_znodes_and_invalid_input() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     assert_snapshot!(fixture.refusal(&["set", "/hosts", "version='x'"], 3), @"
     refused[TK1010]: the version cannot be set as a property
@@ -112,7 +112,7 @@ fn set_refuses_what_it_must() {
 }
 
 #[test]
-fn set_on_hosts_and_their_nodes() {
+fn set_can_add_properties_to_host_znodes() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     fixture.session().create("/hosts/web-1", b"{\"version\":\"old\"}");
     fixture.said(&["set", "/hosts/web-1", "note='x'"]);
@@ -125,7 +125,7 @@ fn set_on_hosts_and_their_nodes() {
 }
 
 #[test]
-fn links_are_set_where_they_are_named() {
+fn ln_creates_links_at_the_given_path() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     assert_snapshot!(fixture.said(&["ln", "/db/one", "/app/first"]), @"
     Saved 1 znode in backup 2; `treekeeper restore 2` restores the data.
@@ -147,7 +147,7 @@ fn links_are_set_where_they_are_named() {
 }
 
 #[test]
-fn what_is_exported_imports_back() {
+fn export_and_import_round_trip() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     let text = fixture.treekeeper.stdout(&["export", "/app"]);
     assert_snapshot!(text, @"
@@ -174,7 +174,7 @@ fn what_is_exported_imports_back() {
 }
 
 #[test]
-fn an_import_trims_only_when_reported_and_only_below_what_it_names() {
+fn import_deletes_only_with_trim_and_within_imported_subtrees() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     let file = fixture.treekeeper.file("f.zk", "/app\n  n = 2\n  /new\n");
     let file = file.to_str().unwrap();
@@ -213,7 +213,7 @@ fn an_import_trims_only_when_reported_and_only_below_what_it_names() {
 }
 
 #[test]
-fn an_import_is_refused_like_a_sync() {
+fn import_has_the_same_gates_as_sync() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     let import = |text: &str, arguments: &[&str], status| {
         let file = fixture.treekeeper.file("f.zk", text);
@@ -274,7 +274,7 @@ fn an_import_is_refused_like_a_sync() {
 }
 
 #[test]
-fn an_import_has_the_delete_budget() {
+fn import_enforces_the_delete_limit() {
     let children: String = (0..30).map(|number| format!("  /c{number}\n")).collect();
     let fixture = Fixture::synced(&[("a.zk", &format!("/a\n{children}"))]);
     let file = fixture.treekeeper.file("f.zk", "/a\n");
@@ -291,7 +291,7 @@ fn an_import_has_the_delete_budget() {
 }
 
 #[test]
-fn an_import_never_makes_or_marks_hosts() {
+fn import_never_creates_or_modifies_the_hosts_znode() {
     let fixture = Fixture::new();
     let file = fixture.treekeeper.file("f.zk", "/a\n");
     fixture.said(&["import", file.to_str().unwrap()]);
@@ -335,7 +335,7 @@ fn tree_shows_ephemerals_and_export_does_not() {
 }
 
 #[test]
-fn the_live_tree_as_json() {
+fn tree_and_resolve_support_json_output() {
     let fixture = Fixture::new();
     fixture.session().create("/a", br#"{"n":1,"link ->":"/b"}"#);
     fixture.session().create("/a/raw", b"\xff\x1b[31m");
@@ -353,7 +353,7 @@ fn the_live_tree_as_json() {
 }
 
 #[test]
-fn an_export_that_no_tree_file_may_hold_says_so() {
+fn export_prints_a_hint_when_it_includes_reserved_znodes() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.session().create("/agent-locks", b"");
     let hint = "hint: a tree file cannot define /ZktoolsLocks, /agent-locks, /hosts: remove that part, or \
@@ -365,7 +365,7 @@ fn an_export_that_no_tree_file_may_hold_says_so() {
 }
 
 #[test]
-fn raw_data_are_printed_and_replaced_byte_by_byte() {
+fn raw_get_and_set_preserve_exact_bytes() {
     let fixture = Fixture::synced(&[("z.zk", "/z\n")]);
     fixture.session().create("/a", b"{\"n\": 1}");
     assert_eq!(fixture.printed(&["get", "--raw", "/a"]), "{\"n\": 1}");

@@ -63,7 +63,7 @@ fn without_times(text: &str) -> String {
 }
 
 #[test]
-fn a_cluster_that_was_never_synced_is_well() {
+fn doctor_passes_on_a_never_synced_cluster() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     assert_snapshot!(reported(&fixture, &[], 0), @"
@@ -83,7 +83,7 @@ fn a_cluster_that_was_never_synced_is_well() {
 }
 
 #[test]
-fn a_synced_cluster_is_well() {
+fn doctor_passes_on_a_synced_cluster() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     assert_snapshot!(reported(&fixture, &[], 0), @"
     ok repository: fetched <first short> in N ms; it has 1 tree file
@@ -115,7 +115,7 @@ fn a_synced_cluster_is_well() {
 }
 
 #[test]
-fn what_would_refuse_a_sync_fails() {
+fn doctor_fails_on_conditions_that_block_a_sync() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let read_only = [Acl::anyone(Permissions::READ)];
     wait(fixture.session().client().set_acl("/a", &read_only, -1)).unwrap();
@@ -134,7 +134,7 @@ fn what_would_refuse_a_sync_fails() {
 }
 
 #[test]
-fn an_unreadable_znode_is_named_unless_it_is_ignored() {
+fn doctor_reports_unreadable_znodes_unless_ignored() {
     let fixture = Fixture::synced(&[
         ("a.zk", "/a\n  /b\n"),
         ("treekeeper.toml", "ownership.ignore = ['/a/own']"),
@@ -154,7 +154,7 @@ fn an_unreadable_znode_is_named_unless_it_is_ignored() {
 }
 
 #[test]
-fn other_syncers_are_seen() {
+fn doctor_warns_about_other_syncers() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let line = |lines: &str| {
         let found = lines.lines().find(|line| line.contains(" syncers: "));
@@ -169,7 +169,7 @@ fn other_syncers_are_seen() {
 }
 
 #[test]
-fn a_quota_is_reported() {
+fn doctor_warns_about_quotas() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let (server, chroot) = fixture.connect().split_once('/').unwrap();
     let bare = OtherClient::connect(server);
@@ -192,7 +192,7 @@ fn a_quota_is_reported() {
 }
 
 #[test]
-fn a_transaction_that_servers_would_drop_is_known_before() {
+fn doctor_fails_when_transactions_exceed_the_server_request_limit() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.configure("[limits]\njute_maxbuffer = 3000000\n");
     let lines = reported(&fixture, &[], 1);
@@ -201,7 +201,7 @@ fn a_transaction_that_servers_would_drop_is_known_before() {
 }
 
 #[test]
-fn a_server_that_never_answers_is_a_line_and_no_wait() {
+fn doctor_reports_an_unresponsive_server_without_hanging() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let address = listener.local_addr().unwrap().to_string();
     let treekeeper = Treekeeper::without_repository(&address);
@@ -229,7 +229,7 @@ fn a_server_that_never_answers_is_a_line_and_no_wait() {
 }
 
 #[test]
-fn without_git_it_says_so() {
+fn doctor_reports_a_missing_git_executable() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let treekeeper =
         Treekeeper::without_repository(fixture.connect()).with_environment("PATH", "/nonexistent");
@@ -244,7 +244,7 @@ fn without_git_it_says_so() {
 }
 
 #[test]
-fn a_slow_fetch_is_not_blamed_on_a_limit_that_does_not_apply() {
+fn git_timeout_hint_appears_only_when_that_timeout_expired() {
     let mut fixture = Fixture::synced(&[("a.zk", "/app\n  size = 1\n")]);
     // A machine without a mirror has to fetch the deployed commit.
     fixture.treekeeper = Treekeeper::new(fixture.connect(), fixture.repository.path());

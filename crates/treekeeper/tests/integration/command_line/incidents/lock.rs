@@ -41,7 +41,7 @@ fn without_ports(text: &str) -> String {
 }
 
 #[test]
-fn lock_show_names_the_holder_and_those_who_wait() {
+fn lock_show_lists_the_holder_and_waiters() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     assert_snapshot!(shown(&fixture, &["lock", "show"]), @"The zktools lock is free.");
     let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
@@ -151,7 +151,7 @@ fn lock_show_names_the_holder_and_those_who_wait() {
 }
 
 #[test]
-fn lock_show_of_both_queues() {
+fn lock_show_reports_both_lock_styles() {
     let fixture = Fixture::new();
     assert_snapshot!(shown(&fixture, &["lock", "show", "--lock", "both"]), @r"
     The zktools lock is free.
@@ -174,7 +174,7 @@ fn lock_show_of_both_queues() {
 }
 
 #[test]
-fn a_candidate_left_by_hand_is_broken() {
+fn lock_break_removes_a_manually_created_candidate() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
     let path = format!("{QUEUE}/by-hand--0000000000");
@@ -196,7 +196,7 @@ fn a_candidate_left_by_hand_is_broken() {
 }
 
 #[test]
-fn a_holder_and_one_who_waits_are_broken_by_their_paths() {
+fn lock_break_removes_holders_and_waiters_by_path() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
@@ -239,7 +239,7 @@ fn a_holder_and_one_who_waits_are_broken_by_their_paths() {
 }
 
 #[test]
-fn what_a_treekeeper_holds_is_reported_when_it_is_broken() {
+fn lock_break_reports_the_treekeeper_process_that_held_the_lock() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let prefix = format!("{QUEUE}/0123456789abcdef0123456789abcdef-lock--");
     let path = fixture
@@ -255,7 +255,7 @@ fn what_a_treekeeper_holds_is_reported_when_it_is_broken() {
 }
 
 #[test]
-fn nothing_but_a_candidate_is_ever_removed() {
+fn lock_break_removes_only_lock_candidates() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.session().create("/hosts-lock", b"");
     fixture.session().create("/hosts-lock/junk", b"");
@@ -289,7 +289,7 @@ fn nothing_but_a_candidate_is_ever_removed() {
 }
 
 #[test]
-fn a_candidate_is_named_as_it_is_shown() {
+fn lock_break_accepts_the_escaped_name_from_lock_show() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let odd = format!("{QUEUE}/x\u{202e}y-lock--0000000007");
     fixture
@@ -307,7 +307,7 @@ fn a_candidate_is_named_as_it_is_shown() {
 }
 
 #[test]
-fn a_candidate_with_children_is_reported() {
+fn lock_break_rejects_a_candidate_with_children() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let path = format!("{QUEUE}/by-hand--0000000000");
     fixture.session().create(&path, b"");
@@ -319,7 +319,7 @@ fn a_candidate_with_children_is_reported() {
 }
 
 #[test]
-fn one_name_in_both_queues_must_be_distinguished() {
+fn lock_break_requires_a_full_path_for_an_ambiguous_name() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.session().create("/hosts-lock", b"");
     for queue in [QUEUE, "/hosts-lock"] {
@@ -336,7 +336,7 @@ fn one_name_in_both_queues_must_be_distinguished() {
 }
 
 #[test]
-fn a_candidate_that_is_not_the_one_that_was_looked_at_stays() {
+fn lock_break_keeps_a_concurrently_modified_candidate() {
     let connect = Server::shared().chroot();
     let somebody = OtherClient::connect(&connect);
     for path in ["/ZktoolsLocks", QUEUE] {
@@ -381,7 +381,7 @@ fn a_candidate_that_is_not_the_one_that_was_looked_at_stays() {
 }
 
 #[test]
-fn the_help_of_lock_break() {
+fn lock_break_help_matches_snapshot() {
     assert_snapshot!(first_lines(&Treekeeper::offline().stdout(&["lock", "break", "--help"])), @"
     Remove one lock holder or waiter
 

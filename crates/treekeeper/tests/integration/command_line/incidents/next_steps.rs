@@ -34,7 +34,7 @@ fn reviews(fixture: &Fixture) -> [String; 4] {
 }
 
 #[test]
-fn a_review_names_the_flag_for_after_the_merge_and_deploys_nothing() {
+fn branch_plan_names_the_post_merge_flag_without_suggesting_a_sync() {
     let fixture = Fixture::synced(&[("app.zk", "/app\n  /a\n  /b\n")]);
     fixture.configure("delete.znodes_max = 1");
     fixture.repository.git(&["checkout", "-b", "topic"]);
@@ -49,7 +49,7 @@ fn a_review_names_the_flag_for_after_the_merge_and_deploys_nothing() {
 }
 
 #[test]
-fn a_branch_that_is_behind_is_told_to_rebase() {
+fn plan_of_an_outdated_branch_suggests_a_rebase() {
     let fixture = Fixture::synced(APP_FILES);
     fixture.repository.git(&["branch", "topic"]);
     fixture.commit_value("of a colleague");
@@ -66,7 +66,7 @@ fn a_branch_that_is_behind_is_told_to_rebase() {
 }
 
 #[test]
-fn the_live_value_below_a_new_mount_can_be_kept() {
+fn suggested_capture_keeps_the_live_value_under_a_new_mount() {
     let fixture = Fixture::synced(&[("other.zk", "/other\n")]);
     fixture.session().create("/app", b"");
     fixture.session().create("/app/pool", b"50");
@@ -89,7 +89,7 @@ fn the_live_value_below_a_new_mount_can_be_kept() {
 }
 
 #[test]
-fn the_readers_options_are_added_to_commands_and_not_to_data() {
+fn user_options_are_appended_to_suggested_commands_but_not_to_data() {
     let fixture = Fixture::synced(&[("treekeeper.toml", MOUNT), ("app/a`b", "1\n")]);
     fixture.session().set("/app/a`b", b"2\n");
     fixture.commit(
@@ -105,7 +105,7 @@ fn the_readers_options_are_added_to_commands_and_not_to_data() {
 }
 
 #[test]
-fn an_interrupted_sync_repeats_the_overrides_that_do_not_survive() {
+fn interrupted_sync_suggests_a_command_with_the_required_overrides() {
     let settings = "on_drift = 'never-overwrite'\n[limits]\nsession_timeout = '60s'\ntransaction_bytes = 2000\nbatch_bytes = 2000\n";
     let fixture = Fixture::builder().proxy().configuration(settings).build();
     let tree =
@@ -122,7 +122,7 @@ fn an_interrupted_sync_repeats_the_overrides_that_do_not_survive() {
 }
 
 #[test]
-fn a_commit_that_failed_elsewhere_is_suspect_even_while_git_is_down() {
+fn commit_failed_in_another_cluster_is_suspect_during_a_git_outage() {
     let fixture = Fixture::builder().clusters(&["prod-1", "prod-2"]).build();
     let configure = |check: &str| {
         fixture.configure_clusters(&format!(
@@ -147,7 +147,7 @@ fn a_commit_that_failed_elsewhere_is_suspect_even_while_git_is_down() {
 }
 
 #[test]
-fn a_status_says_that_it_has_not_fetched_and_then_offers_a_revert() {
+fn status_reports_no_fetch_and_suggests_a_revert_after_fetching() {
     let fixture = Fixture::synced(&[("app.zk", "/app\n  /a\n  /b\n")]);
     fixture.commit_tree("/app\n");
     let laptop = Treekeeper::new(fixture.connect(), fixture.repository.path());
@@ -162,7 +162,7 @@ fn a_status_says_that_it_has_not_fetched_and_then_offers_a_revert() {
 }
 
 #[test]
-fn a_commit_on_top_of_a_failed_one_is_reviewed_before_the_pin_goes() {
+fn status_suggests_a_plan_before_unpinning_when_the_failed_change_remains() {
     let fixture = Fixture::synced(APP_FILES);
     fixture.configure("[health]\nrun = ['false']\nevery = '1s'\nfailures = 1");
     fixture.commit_value("bad");

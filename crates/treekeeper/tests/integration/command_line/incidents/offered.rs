@@ -220,27 +220,27 @@ fn check(context: Context) {
 }
 
 #[test]
-fn alone() {
+fn suggested_steps_work_for_each_blocker_on_a_standalone_cluster() {
     check(Context::Alone);
 }
 
 #[test]
-fn in_a_stage() {
+fn suggested_steps_work_for_each_blocker_in_a_stage() {
     check(Context::Staged);
 }
 
 #[test]
-fn under_a_stop() {
+fn suggested_steps_work_for_each_blocker_on_a_stopped_cluster() {
     check(Context::Stopped);
 }
 
 #[test]
-fn under_a_pin() {
+fn suggested_steps_work_for_each_blocker_on_a_pinned_cluster() {
     check(Context::Pinned);
 }
 
 #[test]
-fn one_command_has_all_overrides_and_the_typed_flags() {
+fn suggested_command_combines_all_overrides_with_user_flags() {
     let fixture = blocked(&blocks().pop().unwrap(), Context::Stopped);
     let typed = [
         "sync",
@@ -285,7 +285,7 @@ fn every_override_of_a_conflict_is_audited() {
 }
 
 #[test]
-fn a_rollback_that_exceeds_a_limit_is_previewed_first() {
+fn rollback_over_the_delete_limit_suggests_a_dry_run_first() {
     for stage in ["", STAGE] {
         let (text, commands) = assert_all_accepted(|| failed(stage));
         assert!(
@@ -320,7 +320,7 @@ fn failed(stage: &str) -> Fixture {
 }
 
 #[test]
-fn while_a_stage_waits_for_an_approval() {
+fn stage_awaiting_approval_suggests_the_approve_command() {
     for hold in ["status", "stop"] {
         let (text, commands) = assert_all_accepted(|| {
             let fixture = blocked(
@@ -344,7 +344,7 @@ fn while_a_stage_waits_for_an_approval() {
 }
 
 #[test]
-fn while_a_collection_uses_a_configset_that_git_lacks() {
+fn in_use_configset_missing_from_git_suggests_remove_configset() {
     let (text, _) = assert_all_accepted(|| {
         let fixture = Fixture::synced(&[("solr.zk", "/configs\n")]);
         for path in [
@@ -364,7 +364,7 @@ fn while_a_collection_uses_a_configset_that_git_lacks() {
 }
 
 #[test]
-fn while_another_client_holds_the_lock() {
+fn suggested_steps_work_while_another_client_holds_the_lock() {
     let (text, _) = assert_all_accepted(|| {
         let fixture = Fixture::synced(&[("app.zk", APP)]);
         fixture
@@ -377,7 +377,7 @@ fn while_another_client_holds_the_lock() {
 }
 
 #[test]
-fn a_status_that_overlaps_a_sync_describes_one_commit() {
+fn status_is_consistent_during_a_concurrent_sync() {
     let fixture = Fixture::synced(&[("app.zk", APP)]);
     change(&fixture);
     // The git of the status runs a sync from another mirror, after the cluster was read.
@@ -393,7 +393,7 @@ fn a_status_that_overlaps_a_sync_describes_one_commit() {
 }
 
 #[test]
-fn a_cluster_that_was_never_synced_waits_for_its_approval() {
+fn status_suggests_approval_for_a_never_synced_cluster() {
     let (text, _) = assert_all_accepted(|| {
         let fixture = Fixture::new();
         fixture.configure(&STAGE.replace("[clusters", "approve = true\n[clusters"));

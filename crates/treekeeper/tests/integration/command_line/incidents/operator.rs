@@ -19,7 +19,7 @@ fn stop_note(fixture: &Fixture) -> serde_json::Value {
 }
 
 #[test]
-fn a_stop_is_ended_by_resume() {
+fn resume_lifts_a_stop() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
     assert_snapshot!(fixture.said(&["stop", "--reason", "fire"]), @"
@@ -46,7 +46,7 @@ fn a_stop_is_ended_by_resume() {
 }
 
 #[test]
-fn a_second_stop_keeps_what_the_first_replaced() {
+fn second_stop_preserves_the_version_to_resume() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
     fixture.said(&["stop", "--reason", "fire"]);
@@ -67,7 +67,7 @@ fn a_second_stop_keeps_what_the_first_replaced() {
 }
 
 #[test]
-fn a_stop_raised_by_an_agent_is_resumed_to_the_deployed_commit() {
+fn resume_after_an_agent_stop_restores_the_deployed_commit() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
     fixture
@@ -92,7 +92,7 @@ fn a_stop_raised_by_an_agent_is_resumed_to_the_deployed_commit() {
 }
 
 #[test]
-fn resume_to_a_named_version() {
+fn resume_accepts_only_a_valid_version_argument() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.said(&["stop"]);
     for no_commit in ["127", "main", "None", ""] {
@@ -130,7 +130,7 @@ fn resume_to_a_named_version() {
 }
 
 #[test]
-fn resume_to_an_abbreviated_commit_means_that_commit() {
+fn resume_expands_an_abbreviated_commit_id() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let deployed = version(&fixture);
     fixture.said(&["stop"]);
@@ -139,7 +139,7 @@ fn resume_to_an_abbreviated_commit_means_that_commit() {
 }
 
 #[test]
-fn resume_while_a_sync_is_half_applied_writes_false() {
+fn resume_during_an_incomplete_sync_sets_the_version_to_false() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let mut state = fixture.session().json("/treekeeper/state");
     state["phase"] = json!("applying");
@@ -186,7 +186,7 @@ fn resume_while_a_sync_is_half_applied_writes_false() {
 }
 
 #[test]
-fn a_stop_before_the_first_sync_holds_it() {
+fn stop_blocks_the_first_sync() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     assert_snapshot!(fixture.printed(&["status"]), @"
@@ -270,7 +270,7 @@ fn a_pause_does_not_lift_a_stop() {
 }
 
 #[test]
-fn resume_of_a_cluster_that_runs_changes_nothing() {
+fn resume_on_a_running_cluster_changes_nothing() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
     fixture.session().set("/hosts", br#"{"version":"by-hand"}"#);
@@ -282,7 +282,7 @@ fn resume_of_a_cluster_that_runs_changes_nothing() {
 }
 
 #[test]
-fn none_of_them_needs_git_or_waits_for_the_lock() {
+fn operator_commands_need_neither_git_nor_the_lock() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
@@ -301,7 +301,7 @@ fn none_of_them_needs_git_or_waits_for_the_lock() {
 }
 
 #[test]
-fn a_job_of_ci_names_itself() {
+fn actor_environment_variable_is_recorded_in_the_stop() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let job = Treekeeper::new(fixture.connect(), fixture.repository.path())
         .with_environment("TREEKEEPER_ACTOR", "deploy-4711@ci");

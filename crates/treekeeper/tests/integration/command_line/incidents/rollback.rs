@@ -44,7 +44,7 @@ fn entries(fixture: &Fixture) -> Vec<String> {
 }
 
 #[test]
-fn one_deployment_shows_what_its_commit_changed() {
+fn history_show_prints_the_changes_of_a_deployment() {
     let fixture = fixture();
     // What others do to the tree, and what is deployed now, is not part of it.
     fixture.session().create("/later", b"");
@@ -75,7 +75,7 @@ fn one_deployment_shows_what_its_commit_changed() {
 }
 
 #[test]
-fn the_history_shows_every_deployment_newest_first() {
+fn history_lists_deployments_newest_first() {
     let fixture = fixture();
     assert_snapshot!(table(&fixture), @r#"
     #2 <second short> "Edit"
@@ -116,7 +116,7 @@ fn the_history_shows_every_deployment_newest_first() {
 }
 
 #[test]
-fn what_deploys_nothing_is_not_in_the_history() {
+fn history_omits_no_op_syncs_and_dry_runs() {
     let fixture = fixture();
     let before = fixture.freeze();
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -140,7 +140,7 @@ fn what_deploys_nothing_is_not_in_the_history() {
 }
 
 #[test]
-fn a_history_that_nobody_began() {
+fn never_synced_cluster_has_empty_history_and_no_rollback_target() {
     let fixture = Fixture::new();
     assert_snapshot!(fixture.said(&["history"]), @"No deployments recorded yet.");
     assert_snapshot!(fixture.printed(&["history", "--json"]), @r#"
@@ -157,7 +157,7 @@ fn a_history_that_nobody_began() {
 }
 
 #[test]
-fn a_cluster_without_history_gets_one_with_the_next_sync() {
+fn sync_recreates_a_deleted_history() {
     let fixture = fixture();
     for path in entries(&fixture) {
         fixture.session().delete(&path);
@@ -204,7 +204,7 @@ fn the_history_keeps_a_hundred_deployments() {
 }
 
 #[test]
-fn a_rollback_shows_its_plan_goes_back_and_pins() {
+fn rollback_prints_its_plan_applies_it_and_pins_the_cluster() {
     let fixture = fixture();
     let output = fixture.treekeeper.run(&["rollback", "1"]).expect(0);
     assert_snapshot!(fixture.words(&output.stdout), @r"
@@ -244,7 +244,7 @@ fn a_rollback_shows_its_plan_goes_back_and_pins() {
 }
 
 #[test]
-fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
+fn pinned_cluster_refuses_sync_and_reports_the_pin_author() {
     let fixture = fixture();
     fixture.treekeeper.run(&["rollback", "1"]).expect(0);
     let refused = r"
@@ -296,7 +296,7 @@ fn a_pinned_cluster_refuses_a_plain_sync_and_says_who_pinned_it() {
 }
 
 #[test]
-fn unpin_leads_forward_again() {
+fn unpin_lets_syncs_follow_the_branch_again() {
     let fixture = fixture();
     assert_snapshot!(fixture.said(&["unpin"]), @"The cluster is not pinned.");
     fixture.treekeeper.run(&["rollback", "1"]).expect(0);
@@ -329,7 +329,7 @@ fn unpin_leads_forward_again() {
 }
 
 #[test]
-fn steps_lead_further_back_and_never_to_what_was_undone() {
+fn repeated_rollbacks_skip_rolled_back_commits() {
     let fixture = fixture();
     fixture.commit("third", THREE);
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -353,7 +353,7 @@ fn steps_lead_further_back_and_never_to_what_was_undone() {
 }
 
 #[test]
-fn a_rollback_to_what_is_deployed_pins_it() {
+fn rollback_to_the_deployed_commit_pins_the_cluster() {
     let fixture = fixture();
     let tree = fixture.freeze_tree();
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["rollback", "main"]).expect(0)), @r#"
@@ -438,7 +438,7 @@ fn a_rollback_passes_the_same_gates_as_a_sync() {
 }
 
 #[test]
-fn a_dry_rollback_shows_and_writes_nothing() {
+fn rollback_dry_run_prints_the_plan_without_writing() {
     let fixture = fixture();
     let before = fixture.freeze();
     assert_snapshot!(fixture.both(&fixture.treekeeper.run(&["rollback", "1", "--dry-run"]).expect(0)), @r#"

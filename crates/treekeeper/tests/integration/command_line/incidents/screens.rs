@@ -15,7 +15,7 @@ fn deployed() -> Fixture {
 }
 
 #[test]
-fn every_hold_gives_its_origin_before_the_step_that_lifts_it() {
+fn status_shows_the_origin_of_each_hold_before_the_next_step() {
     for hold in [
         "stop",
         "pause",
@@ -53,7 +53,7 @@ fn a_pause_by_another_tool_does_not_inherit_an_earlier_reason() {
 }
 
 #[test]
-fn a_refused_credential_is_shown_once_and_changes_no_state() {
+fn git_authentication_failure_is_shown_once_without_changing_the_state() {
     let fixture = deployed();
     let ssh = "test -e ~/expired && echo 'git@git: Permission denied (publickey).' >&2 && exit 255\nexec sh -c \"$2\"";
     let ssh = fixture.treekeeper.file("ssh", ssh);
@@ -90,7 +90,7 @@ fn a_refused_credential_is_shown_once_and_changes_no_state() {
 }
 
 #[test]
-fn the_service_is_back_only_once_the_hosts_and_the_check_confirm_it() {
+fn recovery_is_confirmed_only_after_convergence_and_a_passed_health_check() {
     let fixture = Fixture::new();
     fixture.configure(&fixture.health("0s", "report"));
     let good = fixture.push(1);
@@ -114,7 +114,7 @@ fn the_service_is_back_only_once_the_hosts_and_the_check_confirm_it() {
 }
 
 #[test]
-fn a_clone_with_only_remote_branches_is_not_empty() {
+fn clone_with_only_remote_branches_is_not_reported_as_empty() {
     let fixture = deployed();
     for arguments in [
         ["update-ref", "refs/remotes/origin/main", "HEAD"],
@@ -131,7 +131,7 @@ fn a_clone_with_only_remote_branches_is_not_empty() {
 }
 
 #[test]
-fn activity_asks_the_configured_daemon() {
+fn activity_queries_the_configured_daemon() {
     let fixture = deployed();
     let (_daemon, address) = fixture.serve(&[]);
     fixture.configure(&format!("serve.listen = '{address}'"));
@@ -139,7 +139,7 @@ fn activity_asks_the_configured_daemon() {
 }
 
 #[test]
-fn the_help_explains_every_state_of_the_reference() {
+fn help_states_lists_every_documented_state() {
     let help = Fixture::new().run("help states").expect(0).stdout;
     let reference = std::fs::read_to_string(concat!(
         env!("CARGO_MANIFEST_DIR"),

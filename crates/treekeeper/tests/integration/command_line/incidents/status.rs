@@ -8,7 +8,7 @@ use crate::support::locks::{OtherClientLock, Style};
 const GOOD: &str = "/a\n  n = 1\n";
 
 #[test]
-fn status_shows_hosts_and_what_ails_them() {
+fn status_shows_hosts_and_their_errors() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let id = fixture.session().json("/hosts")["version"]
         .as_str()
@@ -280,7 +280,7 @@ fn status_shows_hosts_and_what_ails_them() {
 }
 
 #[test]
-fn status_of_an_empty_cluster_and_of_a_damaged_one() {
+fn status_handles_empty_and_corrupt_clusters() {
     let fixture = Fixture::new();
     assert_snapshot!(fixture.printed(&["status"]), @"
     Never synced: /hosts does not exist.

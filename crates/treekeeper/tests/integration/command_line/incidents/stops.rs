@@ -12,7 +12,7 @@ fn version(fixture: &Fixture) -> serde_json::Value {
 }
 
 #[test]
-fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
+fn external_stop_does_not_inherit_an_earlier_reason() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
     fixture.said(&["stop", "--reason", "fire"]);
@@ -50,7 +50,7 @@ fn a_stop_raised_after_ours_is_not_reported_with_our_reason() {
 }
 
 #[test]
-fn a_stop_is_reported_with_the_errors_of_hosts() {
+fn stop_report_includes_host_errors() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
     fixture.session().create(
@@ -144,7 +144,7 @@ fn a_stop_is_reported_with_the_errors_of_hosts() {
 }
 
 #[test]
-fn resume_says_what_comes_next() {
+fn resume_reports_pending_host_deploys_and_pins() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let id = version(&fixture).as_str().unwrap().to_owned();
     let at = |version: &str| format!("{{\"version\":\"{version}\"}}");
@@ -176,7 +176,7 @@ fn resume_says_what_comes_next() {
 }
 
 #[test]
-fn a_reason_before_the_first_sync_has_no_place() {
+fn stop_before_the_first_sync_warns_that_the_reason_is_not_recorded() {
     let fixture = Fixture::new();
     assert_snapshot!(fixture.said(&["stop", "--reason", "fire"]), @"
     ALL STOP: no sync runs.
@@ -186,7 +186,7 @@ fn a_reason_before_the_first_sync_has_no_place() {
 }
 
 #[test]
-fn daemons_are_held_for_a_while_and_status_shows_it() {
+fn status_shows_timed_pauses_of_sync_and_self_healing() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let before = version(&fixture);
     let said = fixture.said(&[

@@ -23,7 +23,7 @@ fn create_unreadable(session: &OtherClient, path: &str, mode: CreateMode) -> Str
 }
 
 #[test]
-fn an_unreadable_holder_of_the_lock_is_shown_waited_for_and_broken() {
+fn unreadable_lock_holder_is_shown_blocks_sync_and_can_be_removed() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let holder = create_unreadable(
         fixture.session(),
@@ -54,7 +54,7 @@ fn an_unreadable_holder_of_the_lock_is_shown_waited_for_and_broken() {
 }
 
 #[test]
-fn an_unreadable_root_znode_stops_no_command() {
+fn read_commands_succeed_with_an_unreadable_root_znode() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let all_but_read = Permissions::CREATE | Permissions::DELETE | Permissions::WRITE | Permissions::ADMIN;
     wait(
@@ -70,7 +70,7 @@ fn an_unreadable_root_znode_stops_no_command() {
 }
 
 #[test]
-fn an_unreadable_managed_znode_is_not_in_sync() {
+fn unreadable_managed_znode_is_not_reported_as_in_sync() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     wait(fixture.session().client().set_acl("/a/b", &theirs(), -1)).unwrap();
     let said = fixture
@@ -110,7 +110,7 @@ fn the_dashboard_shows_the_siblings_of_an_unreadable_znode() {
 }
 
 #[test]
-fn an_unreadable_lock_is_unknown_and_an_unreadable_state_is_not_in_sync() {
+fn unreadable_lock_or_state_is_reported_as_unknown() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--rescan", "1s"]);
     waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
@@ -131,7 +131,7 @@ fn an_unreadable_lock_is_unknown_and_an_unreadable_state_is_not_in_sync() {
 }
 
 #[test]
-fn an_unreadable_znode_that_appears_under_a_daemon_is_found_without_a_rescan() {
+fn daemon_detects_a_new_unreadable_znode_without_a_rescan() {
     let fixture = Fixture::for_daemon();
     fixture.repository.commit(&[("app.zk", GOOD)]);
     let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
@@ -142,7 +142,7 @@ fn an_unreadable_znode_that_appears_under_a_daemon_is_found_without_a_rescan() {
 }
 
 #[test]
-fn a_replica_that_may_not_be_elected_shows_the_pauses() {
+fn replica_without_election_permission_reports_pauses() {
     let fixture = Fixture::for_daemon();
     fixture.treekeeper.run(&["sync"]).expect(0);
     fixture

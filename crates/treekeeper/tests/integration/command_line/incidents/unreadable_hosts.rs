@@ -68,7 +68,7 @@ fn assert_unknown(fixture: &Fixture, path: &str) {
 }
 
 #[test]
-fn an_unreadable_host_is_unknown_and_hides_no_other_host() {
+fn unreadable_host_is_reported_as_unknown_alongside_readable_hosts() {
     let fixture = Fixture::synced(TREE);
     register(fixture.session(), "web-1");
     register(fixture.session(), "web-2");
@@ -143,7 +143,7 @@ fn a_host_whose_version_links_to_an_unreadable_znode_is_unknown() {
 }
 
 #[test]
-fn the_next_steps_after_a_failed_deploy_begin_with_an_unreadable_host() {
+fn next_steps_list_an_unreadable_host_before_a_failed_deploy() {
     let fixture = Fixture::synced(TREE);
     register(fixture.session(), "web-1");
     let failed = br#"{"version": "old", "error": "the disk is full"}"#;
@@ -158,7 +158,7 @@ fn the_next_steps_after_a_failed_deploy_begin_with_an_unreadable_host() {
 }
 
 #[test]
-fn a_commit_is_unknown_in_a_stage_with_an_unreadable_roster() {
+fn commit_state_is_unknown_in_a_stage_with_an_unreadable_roster() {
     let fixture = Fixture::builder().clusters(&["dev-1", "dev-2"]).build();
     fixture.configure_clusters(&format!("{HEALTH}[[stage]]\nname = 'dev'\n"));
     let commit = fixture.push(1);
@@ -187,7 +187,7 @@ fn a_commit_is_unknown_in_a_stage_with_an_unreadable_roster() {
 }
 
 #[test]
-fn a_commit_is_neither_deploying_nor_unreachable_while_a_record_is_unreadable() {
+fn commit_state_is_unknown_while_pauses_or_ledger_are_unreadable() {
     for path in ["/treekeeper/pauses", "/treekeeper/promotion"] {
         let fixture = staged(&["dev-1"], "period = '0s'", "[[stage]]\nname = 'dev'\n");
         let session = &fixture.clusters["dev-1"].session;
@@ -204,7 +204,7 @@ fn a_commit_is_neither_deploying_nor_unreachable_while_a_record_is_unreadable() 
 }
 
 #[test]
-fn a_denied_roster_or_log_hides_only_its_own_facts() {
+fn unreadable_roster_or_failure_log_does_not_hide_other_status() {
     let fixture = Fixture::synced(TREE);
     register(fixture.session(), "web-1");
     enroll(fixture.session(), &["web-1", "web-2"]);
@@ -262,7 +262,7 @@ fn no_commit_passes_while_the_roster_is_unreadable() {
 }
 
 #[test]
-fn a_daemon_shows_an_unreadable_host_as_unknown_until_it_can_be_read() {
+fn daemon_reports_an_unreadable_host_as_unknown_until_access_is_restored() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     waiting::wait("the first sync", || state(&address)["state"] == "in-sync");
@@ -329,7 +329,7 @@ fn a_daemon_deploys_nothing_while_the_pauses_are_unreadable() {
 }
 
 #[test]
-fn a_daemon_does_not_call_a_denied_record_an_outage() {
+fn daemon_does_not_report_a_denied_read_as_an_outage() {
     let fixture = Fixture::builder()
         .files(APP_FILES)
         .webhook(SECRET)

@@ -19,7 +19,7 @@ fn with_hotfix() -> Fixture {
 }
 
 #[test]
-fn a_sync_keeps_drift_and_warns_unless_it_can_read_what_is_held() {
+fn sync_keeps_drift_and_warns_when_pauses_or_heals_are_unreadable() {
     type Cause = fn(&Fixture);
     let faults: [(&str, Cause); 5] = [
         ("no permission to read /treekeeper/pauses", |fixture| {
@@ -77,7 +77,7 @@ fn an_automatic_rollback_keeps_drift_while_the_pauses_are_unreadable() {
 }
 
 #[test]
-fn a_sync_warns_that_a_pause_cannot_keep_drift_without_the_deployed_commit() {
+fn sync_warns_that_a_heal_pause_is_ignored_after_a_force_push() {
     let fixture = with_hotfix();
     fixture.treekeeper.run(&["sync"]).expect(0);
     fixture.repository.git(&["reset", "--hard", "HEAD~1"]);
@@ -87,7 +87,7 @@ fn a_sync_warns_that_a_pause_cannot_keep_drift_without_the_deployed_commit() {
 }
 
 #[test]
-fn damaged_pauses_hide_neither_the_status_nor_a_verdict() {
+fn status_and_verdicts_remain_available_with_corrupt_pauses() {
     let fixture = Fixture::builder().clusters(&["dev-1", "prod-1"]).build();
     fixture.configure_clusters(
         &(fixture.health("0s", "report") + "[[stage]]\nname = 'dev'\n[[stage]]\nname = 'prod'\n"),

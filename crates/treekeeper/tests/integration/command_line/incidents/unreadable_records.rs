@@ -97,7 +97,7 @@ fn assert_names(printed: &str, path: &str) {
 }
 
 #[test]
-fn no_front_end_calls_a_cluster_with_an_unreadable_record_healthy() {
+fn cluster_with_an_unreadable_record_is_never_reported_as_healthy() {
     let (fixture, _) = synced("0s");
     let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     let await_health = || wait("good health", || state(&address)["health"]["status"] == "healthy");
@@ -137,7 +137,7 @@ fn no_front_end_calls_a_cluster_with_an_unreadable_record_healthy() {
 }
 
 #[test]
-fn a_watched_commit_is_unknown_while_a_record_is_unreadable() {
+fn commit_under_health_check_is_unknown_while_a_record_is_unreadable() {
     let (fixture, commit) = synced("1h");
     let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     let await_watch = || wait("the watch", || state(&address)["health"]["reason"] == "watching");

@@ -44,7 +44,7 @@ fn kinds(fixture: &Fixture) -> Vec<String> {
 }
 
 #[test]
-fn restore_puts_back_the_very_bytes_and_can_be_undone() {
+fn restore_writes_the_exact_bytes_and_can_be_undone() {
     let fixture = overwritten();
     let shown = fixture.printed(&["history", "show", "2"]);
     assert_snapshot!(&shown[shown.find("It backed").unwrap()..], @"
@@ -97,7 +97,7 @@ fn restore_puts_back_the_very_bytes_and_can_be_undone() {
 }
 
 #[test]
-fn what_cannot_be_restored_is_named() {
+fn restore_reports_missing_or_corrupt_backups() {
     let fixture = overwritten();
     assert_snapshot!(fixture.refusal(&["restore", "1"], 1), @"
     error[TK1120]: there is no backup 1: that operation saved nothing, or newer backups have replaced it
@@ -166,7 +166,7 @@ fn large_backups_are_split_and_the_oldest_are_evicted() {
 }
 
 #[test]
-fn a_command_goes_on_without_a_backup_and_says_so() {
+fn sync_warns_and_continues_when_no_backup_is_stored() {
     let fixture = overwritten();
     let repaired = |arguments: &[&str]| {
         fixture.session().create("/app/theirs", &[7; 2_000]);
@@ -218,7 +218,7 @@ fn synced_and_logged_in() -> Fixture {
 }
 
 #[test]
-fn a_backup_has_the_acl_of_its_original() {
+fn backup_preserves_the_acl_of_the_original_znode() {
     let fixture = synced_and_logged_in();
     let ada = OtherClient::with(with_digest(fixture.connect(), "ada:secret"));
     wait(ada.client().create(
@@ -260,7 +260,7 @@ fn a_backup_has_the_acl_of_its_original() {
 }
 
 #[test]
-fn a_partial_restore_keeps_the_rest_and_brings_absent_parents_back() {
+fn partial_restore_recreates_missing_parents_and_keeps_the_backup() {
     let fixture = Fixture::synced(&FILES);
     fixture.configure("[backup]\nbytes_max = 5000\n");
     let own = [Acl::anyone(
@@ -290,7 +290,7 @@ fn a_partial_restore_keeps_the_rest_and_brings_absent_parents_back() {
 }
 
 #[test]
-fn an_acl_that_cannot_be_restored_is_warned_of() {
+fn restore_warns_when_an_acl_cannot_be_restored() {
     let fixture = synced_and_logged_in();
     let acl = [
         Acl::anyone(Permissions::READ),

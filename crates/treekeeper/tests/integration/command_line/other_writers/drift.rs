@@ -41,7 +41,7 @@ fn without_hashes(line: &str) -> String {
 }
 
 #[test]
-fn a_diff_shows_what_others_changed_and_when() {
+fn diff_shows_drift_with_modification_times() {
     let fixture = drifted();
     let output = fixture.treekeeper.run(&["diff"]).expect(0);
     assert_snapshot!(scrubbed(&fixture.words(&output.stdout)), @"
@@ -77,7 +77,7 @@ fn a_diff_shows_what_others_changed_and_when() {
 }
 
 #[test]
-fn plan_diff_status_and_dry_run_say_the_same() {
+fn plan_diff_status_and_dry_run_report_the_same_drift() {
     let fixture = drifted();
     let plain = |text: String| {
         text.lines()
@@ -104,7 +104,7 @@ fn plan_diff_status_and_dry_run_say_the_same() {
 }
 
 #[test]
-fn a_diff_is_held_against_what_is_deployed_and_not_against_what_is_new() {
+fn diff_compares_against_the_deployed_commit() {
     let fixture = Fixture::synced(FILES);
     fixture.commit("second", &[("a.zk", "/a\n  n = 7\n")]);
     assert_snapshot!(fixture.printed(&["diff"]), @"Nothing to change: 4 znodes are in sync.");
@@ -113,7 +113,7 @@ fn a_diff_is_held_against_what_is_deployed_and_not_against_what_is_new() {
 }
 
 #[test]
-fn a_diff_of_a_part() {
+fn diff_with_a_path_shows_only_that_subtree() {
     let fixture = drifted();
     fixture.treekeeper.run(&["diff", "--exit-code"]).expect(2);
     fixture.treekeeper.run(&["diff", "/a/c", "--exit-code"]).expect(0);
@@ -143,7 +143,7 @@ fn a_diff_of_a_part() {
 }
 
 #[test]
-fn a_diff_needs_something_to_be_held_against() {
+fn diff_fails_without_a_fully_deployed_commit() {
     let fixture = Fixture::new();
     fixture.commit("first", FILES);
     assert_snapshot!(fixture.refusal(&["diff"], 1), @r"
@@ -163,7 +163,7 @@ fn a_diff_needs_something_to_be_held_against() {
 }
 
 #[test]
-fn a_diff_that_fails_says_so_in_every_format() {
+fn diff_reports_errors_in_every_format() {
     let fixture = Fixture::synced(FILES);
     let mut state = fixture.session().json("/treekeeper/state");
     (state["commit"], state["seen"]) = (json!("1".repeat(40)), Value::Null);
@@ -189,7 +189,7 @@ fn a_diff_that_fails_says_so_in_every_format() {
 }
 
 #[test]
-fn an_equal_version_is_not_compared_and_says_so() {
+fn sync_at_the_deployed_commit_reports_that_drift_was_not_checked() {
     let fixture = drifted();
     assert_snapshot!(fixture.said(&["sync"]), @"
     INFO VCS Version: <first>
@@ -297,7 +297,7 @@ fn status_has_an_exit_code_for_monitoring() {
 }
 
 #[test]
-fn an_edit_of_what_a_commit_manages_is_called_drift() {
+fn set_on_a_managed_znode_prints_a_drift_note() {
     let fixture = Fixture::synced(FILES);
     fixture.session().create("/free", b"{}");
     assert_snapshot!(fixture.said(&["set", "/a/c", "x=1"]), @"
@@ -315,7 +315,7 @@ fn an_edit_of_what_a_commit_manages_is_called_drift() {
 
 /// What is missing has no transaction id that tells when it went: its parent has.
 #[test]
-fn a_znode_that_was_only_deleted_by_hand_is_drift() {
+fn manually_deleted_znode_is_classified_as_drift() {
     let a = "/a\n  n = 1\n  password = 'canary-hunter2'\n  /b\n    m = 1\n  /c\n    x = 1\n";
     for path in ["/a/b", "/z"] {
         let fixture = Fixture::synced(FILES);

@@ -38,14 +38,14 @@ fn run_offered_sync(fixture: &Fixture, text: &str) {
 }
 
 #[test]
-fn the_repair_in_the_status_deploys_no_new_commit() {
+fn repair_suggested_by_status_does_not_deploy_a_new_commit() {
     let fixture = in_conflict();
     run_offered_sync(&fixture, &fixture.treekeeper.stdout(&["status"]));
     assert_eq!(fixture.session().text("/app/a"), "deployed");
 }
 
 #[test]
-fn one_command_overrides_all_conflicts() {
+fn suggested_sync_command_overrides_all_conflicts() {
     let fixture = in_conflict();
     run_offered_sync(&fixture, &fixture.treekeeper.run(&["sync"]).expect(3).stderr);
     assert_eq!(fixture.session().text("/app/b"), "newer");

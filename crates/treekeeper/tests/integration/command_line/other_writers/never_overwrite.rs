@@ -37,7 +37,7 @@ fn capture(fixture: &Fixture, arguments: &[&str], status: i32) {
 }
 
 #[test]
-fn a_conflict_is_refused_until_overwrite_names_it() {
+fn conflict_blocks_sync_until_passed_to_overwrite() {
     let fixture = drifted();
     fixture
         .session()
@@ -70,7 +70,7 @@ fn a_conflict_is_refused_until_overwrite_names_it() {
 }
 
 #[test]
-fn deletions_on_either_side_conflict() {
+fn deletion_in_git_or_zookeeper_conflicts_with_an_edit() {
     let fixture = drifted();
     fixture.session().delete_tree("/app/ours");
     fixture.commit(
@@ -92,7 +92,7 @@ fn deletions_on_either_side_conflict() {
 }
 
 #[test]
-fn a_captured_value_is_no_conflict() {
+fn capturing_the_live_value_resolves_the_conflict() {
     let fixture = drifted();
     fixture.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
     capture(&fixture, &["/app/both"], 1);
@@ -154,7 +154,7 @@ fn znodes_that_become_managed_are_not_overwritten() {
 }
 
 #[test]
-fn the_strictest_layer_counts_and_the_machine_wins() {
+fn strictest_layer_applies_unless_machine_config_overrides_it() {
     let fixture = Fixture::new();
     let layers = "[git]\npath = ['base', 'prod']\n";
     fixture.configure(layers);
@@ -180,7 +180,7 @@ fn the_strictest_layer_counts_and_the_machine_wins() {
 }
 
 #[test]
-fn a_saved_plan_remembers_the_mode_of_the_repository() {
+fn saved_plan_records_the_repository_drift_policy() {
     let fixture = drifted();
     fixture.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
     fixture.treekeeper.run(&["plan", "--out", "conflict.json"]);
@@ -193,7 +193,7 @@ fn a_saved_plan_remembers_the_mode_of_the_repository() {
 }
 
 #[test]
-fn a_rollback_keeps_drift_even_if_its_target_lacks_the_line() {
+fn rollback_keeps_drift_when_its_target_predates_never_overwrite() {
     let fixture = Fixture::synced(&[("a.zk", &tree(1, 1))]);
     fixture.commit("second", &[("treekeeper.toml", LINE), ("a.zk", &tree(2, 2))]);
     fixture.said(&["sync"]);

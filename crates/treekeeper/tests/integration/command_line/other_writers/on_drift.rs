@@ -20,7 +20,7 @@ fn drifted() -> Fixture {
 }
 
 #[test]
-fn keep_writes_what_the_commit_changed_and_marks_conflicts() {
+fn keep_policy_applies_commit_changes_and_reports_conflicts() {
     let fixture = drifted();
     assert_snapshot!(fixture.printed(&["plan", "--on-drift", "keep"]), @"
     ~ /app/both
@@ -68,7 +68,7 @@ fn keep_writes_what_the_commit_changed_and_marks_conflicts() {
 }
 
 #[test]
-fn keep_creates_the_deleted_parent_of_a_changed_znode() {
+fn keep_policy_recreates_the_deleted_parent_of_a_changed_znode() {
     let fixture = drifted();
     fixture.commit("third", &[("a.zk", &FIRST.replace("      n = 1", "      n = 3"))]);
     fixture.said(&["sync", "--on-drift", "keep"]);
@@ -77,7 +77,7 @@ fn keep_creates_the_deleted_parent_of_a_changed_znode() {
 }
 
 #[test]
-fn refuse_lists_the_drift_and_writes_nothing() {
+fn refuse_policy_lists_drift_and_writes_nothing() {
     let fixture = drifted();
     assert_snapshot!(fixture.refusal(&["sync", "--on-drift", "refuse", "--quiet"], 3), @"
     refused[TK1019]: the sync would overwrite drift at /app/both and 4 more znodes
@@ -97,7 +97,7 @@ fn refuse_lists_the_drift_and_writes_nothing() {
 }
 
 #[test]
-fn a_saved_plan_remembers_that_it_keeps_drift() {
+fn saved_plan_records_the_keep_policy() {
     let fixture = drifted();
     fixture.printed(&["plan", "--on-drift", "keep", "--out", "keep.json"]);
     fixture.printed(&["plan", "--out", "all.json"]);
@@ -108,7 +108,7 @@ fn a_saved_plan_remembers_that_it_keeps_drift() {
 }
 
 #[test]
-fn after_a_force_push_everything_is_overwritten_and_backed_up() {
+fn keep_policy_overwrites_and_backs_up_drift_after_a_force_push() {
     let fixture = drifted();
     fixture.said(&["sync", "--on-drift", "keep"]);
     fixture.repository.git(&["reset", "--hard", "HEAD~1"]);

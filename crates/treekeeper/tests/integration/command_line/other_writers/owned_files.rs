@@ -34,7 +34,7 @@ fn capture(fixture: &Fixture, paths: &[&str]) -> String {
 }
 
 #[test]
-fn every_plan_and_sync_names_an_edit() {
+fn plan_and_sync_warn_about_edits_to_application_owned_files() {
     let fixture = synced();
     commit_with_shop(&fixture, &[("c/shop/schema", "2"), ("c/shop/overlay", "2")]);
     for command in [
@@ -63,7 +63,7 @@ fn every_plan_and_sync_names_an_edit() {
 }
 
 #[test]
-fn an_applications_change_is_no_edit_and_neither_is_its_capture() {
+fn live_or_captured_change_to_a_create_only_znode_causes_no_warning() {
     let fixture = synced();
     fixture.session().set("/configs/shop/schema", b"theirs");
     for schema in ["1", "theirs"] {
@@ -73,7 +73,7 @@ fn an_applications_change_is_no_edit_and_neither_is_its_capture() {
 }
 
 #[test]
-fn capture_names_a_znode_that_differs_and_takes_it_by_its_path() {
+fn capture_requires_an_explicit_path_for_create_only_znodes() {
     let fixture = synced();
     fixture.session().set("/configs/shop/schema", b"theirs");
     assert_snapshot!(capture(&fixture, &[]), @"
@@ -88,7 +88,7 @@ fn capture_names_a_znode_that_differs_and_takes_it_by_its_path() {
 }
 
 #[test]
-fn capture_takes_a_new_subtree_without_its_ignored_znodes() {
+fn capture_skips_ignored_znodes_in_a_new_subtree() {
     for paths in [&[][..], &["/configs/logs"]] {
         let fixture = synced();
         fixture.session().create("/configs/logs", b"");

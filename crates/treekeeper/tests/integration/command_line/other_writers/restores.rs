@@ -8,7 +8,7 @@ use crate::support::other_client::wait;
 const FILES: [(&str, &str); 1] = [("a.zk", "/app\n  n = 1\n")];
 
 #[test]
-fn odd_names_come_back_and_leave_our_records_readable() {
+fn restore_handles_znode_names_with_special_characters() {
     let fixture = Fixture::synced(&FILES);
     let paths = ["/app/a b ", "/app/\u{202e}x", "/app/...", "/app/\"\\"];
     paths
@@ -24,7 +24,7 @@ fn odd_names_come_back_and_leave_our_records_readable() {
 }
 
 #[test]
-fn children_come_back_below_a_parent_that_grants_no_create() {
+fn restore_recreates_children_of_a_parent_without_create_permission() {
     let fixture = Fixture::synced(&FILES);
     let client = fixture.session().client();
     for acl in [
@@ -56,7 +56,7 @@ fn children_come_back_below_a_parent_that_grants_no_create() {
 }
 
 #[test]
-fn no_number_of_restores_blocks_a_restore_or_a_pause() {
+fn many_restores_do_not_block_later_restores_or_pauses() {
     let fixture = Fixture::synced(&FILES);
     let paths: Vec<String> = (0..120).map(|number| format!("/app/k{number}")).collect();
     paths
@@ -71,7 +71,7 @@ fn no_number_of_restores_blocks_a_restore_or_a_pause() {
 }
 
 #[test]
-fn a_znode_that_is_recreated_during_a_hook_is_backed_up_with_its_new_data() {
+fn znode_recreated_during_a_hook_is_backed_up_with_its_new_data() {
     let fixture = Fixture::synced(&FILES);
     fixture.session().create("/app/theirs", b"old");
     let script = "touch began; while [ ! -e done ]; do sleep 0.05; done";

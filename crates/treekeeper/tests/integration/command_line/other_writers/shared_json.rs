@@ -21,7 +21,7 @@ fn commit(fixture: &Fixture, on_drift: &str, declaration: &str, ttl: &str) -> St
 }
 
 #[test]
-fn a_key_survives_syncs_repairs_and_a_rollback_to_before_its_declaration() {
+fn application_owned_key_survives_sync_repair_and_rollback() {
     for on_drift in ["overwrite", "never-overwrite"] {
         let fixture = Fixture::new();
         let first = commit(&fixture, on_drift, "", "1");
@@ -61,7 +61,7 @@ fn a_key_survives_syncs_repairs_and_a_rollback_to_before_its_declaration() {
 }
 
 #[test]
-fn capture_takes_the_other_keys_and_keeps_the_file_readable() {
+fn capture_skips_application_owned_keys_and_keeps_json_formatting() {
     let fixture = Fixture::new();
     commit(&fixture, "never-overwrite", DECLARATION, "1");
     fixture.run("sync").expect(0);
@@ -77,7 +77,7 @@ fn capture_takes_the_other_keys_and_keeps_the_file_readable() {
 }
 
 #[test]
-fn data_that_are_not_json_are_neither_written_nor_overwritten() {
+fn invalid_json_in_git_or_zookeeper_blocks_sync() {
     let fixture = Fixture::new();
     commit(&fixture, "overwrite", DECLARATION, "1");
     fixture.run("sync").expect(0);
@@ -97,7 +97,7 @@ fn data_that_are_not_json_are_neither_written_nor_overwritten() {
 }
 
 #[test]
-fn a_live_edit_of_another_key_stays_and_does_not_fail_the_commit() {
+fn drift_in_an_unchanged_key_is_kept_without_failing_the_commit() {
     for on_drift in ["keep", "never-overwrite"] {
         let fixture = Fixture::new();
         fixture.configure(&format!(
@@ -120,7 +120,7 @@ fn a_live_edit_of_another_key_stays_and_does_not_fail_the_commit() {
 }
 
 #[test]
-fn a_change_inside_a_removed_object_is_refused_and_its_rollback_leaves_it_removed() {
+fn edit_of_a_removed_object_is_refused_and_rollback_does_not_recreate_it() {
     let fixture = Fixture::new();
     for value in [r#"{"a": 1}"#, r#"{"a": 2}"#] {
         commit(&fixture, "never-overwrite", DECLARATION, value);
@@ -140,7 +140,7 @@ fn a_change_inside_a_removed_object_is_refused_and_its_rollback_leaves_it_remove
 }
 
 #[test]
-fn a_restore_brings_a_key_back_only_after_a_deletion() {
+fn restore_writes_application_owned_keys_only_from_a_deletion_backup() {
     let fixture = Fixture::new();
     commit(&fixture, "overwrite", DECLARATION, "1");
     fixture.run("sync").expect(0);
@@ -169,7 +169,7 @@ fn a_restore_brings_a_key_back_only_after_a_deletion() {
 }
 
 #[test]
-fn neither_a_listed_key_nor_white_space_keeps_a_failed_value_live() {
+fn failed_value_is_detected_despite_application_keys_or_whitespace() {
     let fixture = Fixture::new();
     fixture.configure(&fixture.health("0s", "rollback"));
     fixture.session().create("/pg", b"");

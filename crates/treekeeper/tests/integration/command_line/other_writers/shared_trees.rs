@@ -31,7 +31,7 @@ fn solr() -> Fixture {
 }
 
 #[test]
-fn znodes_of_applications_are_neither_written_nor_reported() {
+fn application_owned_znodes_are_neither_written_nor_reported_as_drift() {
     let fixture = solr();
     let theirs = [Acl::new(Permissions::ALL, "digest", "solr:none")];
     let client = fixture.session().client();
@@ -66,7 +66,7 @@ fn znodes_of_applications_are_neither_written_nor_reported() {
 }
 
 #[test]
-fn blame_names_the_owner() {
+fn blame_shows_the_matching_ownership_rule() {
     let fixture = solr();
     fixture.session().create("/configs/b", b"");
     fixture.session().create("/configs/b/overlay", b"");
@@ -82,7 +82,7 @@ fn blame_names_the_owner() {
 }
 
 #[test]
-fn removing_a_glob_takes_the_znodes_back_in_every_mode() {
+fn removing_an_ownership_glob_makes_its_znodes_managed_again() {
     let fixture = solr();
     commit_configset(&fixture, "second", "", "1");
     let plan = fixture.printed(&["plan", "--on-drift", "keep"]);
@@ -96,7 +96,7 @@ fn removing_a_glob_takes_the_znodes_back_in_every_mode() {
 }
 
 #[test]
-fn a_rollback_honors_the_ownership_of_the_commit_that_it_leaves() {
+fn rollback_honors_the_ownership_rules_of_the_deployed_commit() {
     let fixture = Fixture::new();
     commit_configset(&fixture, "first", "", "1");
     fixture.said(&["sync"]);
@@ -112,7 +112,7 @@ fn a_rollback_honors_the_ownership_of_the_commit_that_it_leaves() {
 }
 
 #[test]
-fn the_configuration_and_the_ignores_of_a_mount_count_too() {
+fn sync_honors_ignore_rules_from_machine_config_and_mounts() {
     let fixture = Fixture::new();
     fixture.configure("[ownership]\nignore = [\"/configs/theirs\"]\n");
     commit_configset(&fixture, "first", "", "1");
@@ -125,7 +125,7 @@ fn the_configuration_and_the_ignores_of_a_mount_count_too() {
 }
 
 #[test]
-fn ten_thousand_globs_are_taken_and_wrong_ones_are_named() {
+fn ownership_accepts_10000_globs_and_rejects_invalid_globs() {
     let fixture = Fixture::new();
     let globs = |count: usize| {
         let globs: Vec<String> = (0..count)

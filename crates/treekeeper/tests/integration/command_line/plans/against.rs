@@ -50,7 +50,7 @@ fn fixture() -> Fixture {
 }
 
 #[test]
-fn a_snapshot_is_taken_for_its_owner_only_and_holds_no_secret() {
+fn snapshot_file_has_mode_0600_and_contains_no_secrets() {
     let fixture = fixture();
     let before = fixture.freeze();
     assert_snapshot!(take(&fixture), @"Snapshot: 4 znodes, 2 of them top-level; secrets hashed.");
@@ -84,7 +84,7 @@ fn a_snapshot_is_taken_for_its_owner_only_and_holds_no_secret() {
 }
 
 #[test]
-fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
+fn plan_against_a_snapshot_matches_the_live_plan() {
     let fixture = fixture();
     take(&fixture);
     let changed =
@@ -149,7 +149,7 @@ fn a_plan_over_a_snapshot_says_what_the_live_plan_says() {
 }
 
 #[test]
-fn gates_are_judged_by_the_snapshot() {
+fn gates_are_evaluated_against_the_snapshot() {
     let fixture = fixture();
     fixture.treekeeper.run(&["stop", "--reason", "fire"]).expect(0);
     take(&fixture);
@@ -167,7 +167,7 @@ fn gates_are_judged_by_the_snapshot() {
 }
 
 #[test]
-fn what_a_snapshot_lacks_is_reported() {
+fn plan_fails_when_the_snapshot_lacks_a_defined_subtree() {
     let fixture = fixture();
     take(&fixture);
     fixture.commit("adopting", &[("s.zk", "/scratch\n")]);
@@ -185,7 +185,7 @@ fn what_a_snapshot_lacks_is_reported() {
 }
 
 #[test]
-fn snapshots_that_cannot_be_taken_or_read_are_reported() {
+fn snapshot_export_and_read_errors_are_reported() {
     let fixture = fixture();
     let snapshot = |arguments: &[&str], status| fixture.refusal(&[&["export"], arguments].concat(), status);
     assert_snapshot!(snapshot(&["/hosts", "--snapshot", "x"], 3), @"refused[TK1010]: /hosts is reserved, and is never part of a plan");

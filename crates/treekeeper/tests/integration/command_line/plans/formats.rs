@@ -43,7 +43,7 @@ fn shown(fixture: &Fixture, command: &[&str], format: &str) -> String {
 }
 
 #[test]
-fn plan_diff_and_dry_run_show_one_plan_in_every_format() {
+fn plan_diff_and_dry_run_show_the_same_plan_in_every_format() {
     let fixture = drifted();
     assert_snapshot!(shown(&fixture, &["diff"], "text"), @"
     Drift since the last sync:
@@ -114,7 +114,7 @@ fn plan_diff_and_dry_run_show_one_plan_in_every_format() {
 }
 
 #[test]
-fn a_comment_of_drift_shows_who_was_last() {
+fn markdown_diff_includes_the_last_modified_zxid() {
     let fixture = drifted();
     let said = fixture.treekeeper.stdout(&["diff", "--format", "markdown"]);
     let (_, stat) = fixture.session().try_get("/a").expect("/a is there");
@@ -124,7 +124,7 @@ fn a_comment_of_drift_shows_who_was_last() {
 }
 
 #[test]
-fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
+fn markdown_of_a_refused_dry_run_includes_the_plan() {
     let nodes: String = (0..30).map(|number| format!("  /n{number:02}\n")).collect();
     let fixture = Fixture::synced(&[("a.zk", &format!("/a\n{nodes}"))]);
     fixture.commit("none", &[("a.zk", "/a\n")]);
@@ -174,7 +174,7 @@ fn the_comment_of_a_refused_dry_run_shows_the_plan_that_is_refused() {
 }
 
 #[test]
-fn a_comment_says_what_the_server_said() {
+fn markdown_includes_the_server_check_result() {
     let fixture = drifted();
     let check = ["sync", "--dry-run", "--repair", "--check"];
     let accepted = shown(&fixture, &check, "markdown");
@@ -192,7 +192,7 @@ fn a_comment_says_what_the_server_said() {
 }
 
 #[test]
-fn formats_that_contradict_are_wrong_usage() {
+fn conflicting_format_options_are_a_usage_error() {
     let fixture = drifted();
     for command in COMMANDS {
         let both = [command, &["--json", "--format", "markdown"]].concat();

@@ -23,7 +23,7 @@ fn without_hashes(text: &str) -> (Vec<String>, String) {
 }
 
 #[test]
-fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
+fn markdown_lists_summary_blockers_deletes_and_changes_in_order() {
     let fixture = Fixture::synced(&[(
         "a.zk",
         "/a\n  n = 1\n  password = 'canary-7f3a'\n  /b\n  /c\n    x = 1\n",
@@ -79,7 +79,7 @@ fn a_comment_says_the_sum_first_then_blockers_deletes_and_all_changes() {
 }
 
 #[test]
-fn wrong_files_and_failures_are_comments_too() {
+fn errors_are_rendered_as_markdown() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.commit("wrong", &[("a.zk", "/a\n  n = `@ops` <b>\n")]);
     assert_snapshot!(comment(&fixture, 1), @r#"
@@ -109,7 +109,7 @@ fn wrong_files_and_failures_are_comments_too() {
 }
 
 #[test]
-fn hostile_names_command_no_code_host_and_nothing_grows_without_bounds() {
+fn markdown_escapes_znode_names_and_is_size_limited() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let nodes: String = (0..3_000)
         .map(|number| {

@@ -40,7 +40,7 @@ fn without_numbers(fixture: &Fixture, text: &str) -> String {
 }
 
 #[test]
-fn the_file_is_readable_and_for_its_owner() {
+fn plan_file_is_readable_json_with_mode_0600() {
     let fixture = planned();
     assert_snapshot!(without_numbers(&fixture, &text(&fixture)), @r#"
     {
@@ -78,7 +78,7 @@ fn the_file_is_readable_and_for_its_owner() {
 }
 
 #[test]
-fn plan_says_where_it_saved_and_what_for() {
+fn plan_out_reports_whether_the_plan_was_saved() {
     let fixture = Fixture::synced(&[("a.zk", FIRST)]);
     let run = |arguments: &[&str], status| fixture.both(&fixture.treekeeper.run(arguments).expect(status));
     assert_snapshot!(run(&["plan", "--out", "plan.json"], 0), @r#"
@@ -136,7 +136,7 @@ fn plan_says_where_it_saved_and_what_for() {
 }
 
 #[test]
-fn a_plan_is_applied_as_it_was_made_and_only_once() {
+fn saved_plan_is_applied_unchanged_and_only_once() {
     let fixture = planned();
     // What the branch points to meanwhile doesn't matter.
     fixture.commit("third", &[("a.zk", "/a\n  n = 3\n")]);
@@ -169,7 +169,7 @@ fn a_plan_is_applied_as_it_was_made_and_only_once() {
 }
 
 #[test]
-fn everything_that_changed_is_reported_and_nothing_written() {
+fn stale_plan_reports_every_change_and_writes_nothing() {
     let fixture = planned();
     fixture.session().set("/a", b"{\"n\":5}");
     fixture.session().set("/a/b", b"{\"by\":\"hand\"}");
@@ -195,7 +195,7 @@ fn everything_that_changed_is_reported_and_nothing_written() {
 }
 
 #[test]
-fn an_ephemeral_znode_below_what_is_deleted_is_reported() {
+fn ephemeral_child_of_a_planned_delete_makes_the_plan_stale() {
     let fixture = planned();
     fixture.session().create_ephemeral("/a/b/session", b"");
     assert_snapshot!(fixture.refusal(&["apply", "plan.json"], 7), @"
@@ -209,7 +209,7 @@ fn an_ephemeral_znode_below_what_is_deleted_is_reported() {
 }
 
 #[test]
-fn another_sync_and_a_hand_in_hosts_are_reported() {
+fn concurrent_sync_or_manual_version_change_makes_the_plan_stale() {
     let fixture = planned();
     fixture.session().set("/hosts", b"{\"version\":\"by hand\"}");
     assert_snapshot!(without_numbers(&fixture, &fixture.refusal(&["apply", "plan.json"], 7)), @"
@@ -239,7 +239,7 @@ fn another_sync_and_a_hand_in_hosts_are_reported() {
 }
 
 #[test]
-fn an_edited_file_and_other_files_are_refused() {
+fn apply_rejects_edited_or_invalid_plan_files() {
     let fixture = planned();
     let text = text(&fixture);
     let run = |name: &str, text: &str| {
@@ -274,7 +274,7 @@ fn an_edited_file_and_other_files_are_refused() {
 }
 
 #[test]
-fn the_gates_are_those_of_a_sync() {
+fn apply_has_the_same_gates_as_sync() {
     let fixture = planned();
     fixture.session().create("/hosts/web-1", b"{\"version\":\"old\"}");
     assert_snapshot!(fixture.refusal(&["apply", "plan.json"], 4), @"
@@ -312,7 +312,7 @@ fn the_gates_are_those_of_a_sync() {
 }
 
 #[test]
-fn the_delete_budget_is_asked_and_granted_where_the_plan_is_applied() {
+fn delete_limit_is_enforced_and_overridden_at_apply_time() {
     let children = (0..30)
         .map(|number| format!("  /c{number}\n"))
         .collect::<String>();
@@ -349,7 +349,7 @@ fn the_delete_budget_is_asked_and_granted_where_the_plan_is_applied() {
 }
 
 #[test]
-fn the_first_sync_can_be_a_saved_plan() {
+fn saved_plan_can_perform_the_first_sync() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", FIRST)]);
     fixture.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
@@ -374,7 +374,7 @@ fn the_first_sync_can_be_a_saved_plan() {
 }
 
 #[test]
-fn another_repository_and_another_cluster_are_refused() {
+fn apply_rejects_a_plan_for_a_different_repository_or_cluster() {
     let fixture = planned();
     let other = Fixture::synced(&[("a.zk", FIRST)]);
     let plan = fixture.treekeeper.home().join("plan.json");

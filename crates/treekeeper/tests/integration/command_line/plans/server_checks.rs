@@ -42,7 +42,7 @@ fn allow(fixture: &Fixture, path: &str, permission: Permissions) {
 }
 
 #[test]
-fn the_server_accepts_and_nothing_changes() {
+fn server_check_accepts_a_valid_plan_without_writing() {
     let fixture = waiting();
     assert_snapshot!(asked(&fixture, &["plan", "--check"], 0), @r#"
     ~ /a
@@ -85,7 +85,7 @@ fn the_server_accepts_and_nothing_changes() {
 }
 
 #[test]
-fn the_first_sync_is_asked_about_too() {
+fn server_check_works_before_the_first_sync() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", FIRST)]);
     assert_snapshot!(asked(&fixture, &["plan", "--check"], 0), @r#"
@@ -113,7 +113,7 @@ fn the_first_sync_is_asked_about_too() {
 }
 
 #[test]
-fn a_denial_is_reported_with_all_others() {
+fn server_check_reports_all_denied_operations() {
     let fixture = waiting();
     allow(&fixture, "/a", Permissions::READ);
     assert_snapshot!(asked(&fixture, &["plan", "--check"], 1), @r#"
@@ -166,7 +166,7 @@ fn a_denial_is_reported_with_all_others() {
 }
 
 #[test]
-fn own_nodes_are_asked_about() {
+fn server_check_covers_the_hosts_znode() {
     let fixture = waiting();
     allow(&fixture, "/hosts", Permissions::READ);
     assert_snapshot!(asked(&fixture, &["plan", "--check", "--quiet"], 1), @"
@@ -183,7 +183,7 @@ fn own_nodes_are_asked_about() {
 }
 
 #[test]
-fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
+fn server_check_reports_blockers_and_returns_their_exit_code() {
     let fixture = waiting();
     fixture.treekeeper.run(&["stop"]).expect(0);
     assert_snapshot!(asked(&fixture, &["plan", "--check"], 5), @r#"
@@ -219,7 +219,7 @@ fn what_refuses_a_sync_is_reported_and_decides_the_exit_code() {
 }
 
 #[test]
-fn of_batches_it_is_reported_what_could_be_asked() {
+fn server_check_of_a_batched_plan_reports_partly_checked_operations() {
     let fixture = waiting();
     fixture.configure("[limits]\ntransaction_operations = 5\n");
     assert_snapshot!(asked(&fixture, &["plan", "--check"], 0), @r#"
@@ -252,7 +252,7 @@ fn of_batches_it_is_reported_what_could_be_asked() {
 }
 
 #[test]
-fn a_check_needs_a_dry_run() {
+fn sync_check_requires_dry_run() {
     let fixture = Fixture::new();
     let reported = fixture.treekeeper.run(&["sync", "--check"]).expect(64).stderr;
     assert!(reported.contains("--dry-run"), "{reported}");

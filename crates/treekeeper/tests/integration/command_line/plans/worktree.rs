@@ -24,7 +24,7 @@ fn edited() -> Fixture {
 }
 
 #[test]
-fn edits_are_planned_from_anywhere_in_the_clone_which_stays_untouched() {
+fn worktree_plan_runs_from_a_subdirectory_without_modifying_the_clone() {
     let fixture = edited();
     let state = || {
         fixture.repository.git(&["status", "--porcelain"]) + &fixture.repository.git(&["count-objects", "-v"])
@@ -71,7 +71,7 @@ fn edits_are_planned_from_anywhere_in_the_clone_which_stays_untouched() {
 }
 
 #[test]
-fn a_directory_needs_files_but_no_git() {
+fn worktree_plan_requires_tree_files_but_no_git_repository() {
     let fixture = Fixture::new();
     let directory = fixture.repository.place("plain");
     fs::create_dir(&directory).unwrap();
@@ -105,7 +105,7 @@ fn validate_checks_the_whole_clone_from_a_subdirectory() {
 }
 
 #[test]
-fn a_file_that_is_ignored_by_ownership_gets_a_warning() {
+fn file_ignored_by_ownership_rules_produces_a_warning() {
     let settings = format!("{MOUNT}[ownership]\nignore = ['/files/*.xml', '/files/absent']\n");
     let fixture = Fixture::synced(&[
         ("treekeeper.toml", &settings),

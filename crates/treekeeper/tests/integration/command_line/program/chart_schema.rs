@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 const DEFINITIONS: &str = "\n  \"definitions\": {\n";
 
 #[test]
-fn the_chart_knows_every_configuration_key() {
+fn helm_chart_schema_matches_the_configuration_schema() {
     let root = Path::new(env!("CARGO_MANIFEST_DIR")).join("../..");
     let source = fs::read(root.join("docs/schema/configuration.json")).unwrap();
     let file = root.join("contrib/helm/treekeeper/values.schema.json");

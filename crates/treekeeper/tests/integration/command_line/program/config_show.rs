@@ -14,7 +14,7 @@ fn shown(treekeeper: &Treekeeper, arguments: &[&str]) -> String {
 }
 
 #[test]
-fn without_files_everything_is_a_default() {
+fn config_show_prints_defaults_without_config_files() {
     assert_snapshot!(shown(&Treekeeper::offline(), &["config", "show"]), @r#"
     # /etc/treekeeper/treekeeper.toml: not found
     # HOME/.config/treekeeper/treekeeper.toml: not found
@@ -203,7 +203,7 @@ fn without_files_everything_is_a_default() {
 }
 
 #[test]
-fn each_value_shows_where_it_comes_from() {
+fn config_show_prints_the_source_of_each_value() {
     let treekeeper = Treekeeper::offline().with_environment("ZC_ZK_CONNECTION_STRING", "zk9:2181/staging");
     treekeeper.configure("zookeeper = 'zk1:2181'\nlock = 'both'\n[git]\nurl = 'https://jim:hunter2@git.example.com/trees.git'\n\
          branch = 'main'\n[secrets]\nnames = ['pin']\n[auth]\ndigest = { file = '/etc/treekeeper/digest' }\n",
@@ -253,7 +253,7 @@ fn each_value_shows_where_it_comes_from() {
 }
 
 #[test]
-fn a_check_refuses_what_sync_or_serve_would_and_names_missing_programs() {
+fn config_check_rejects_invalid_settings_and_warns_about_missing_programs() {
     let treekeeper = Treekeeper::offline();
     for (text, status, said) in [
         ("[[after_sync]]\nrun = ['true']", 1, "it requires `paths`"),
@@ -273,7 +273,7 @@ fn a_check_refuses_what_sync_or_serve_would_and_names_missing_programs() {
 }
 
 #[test]
-fn what_is_shown_is_a_file_that_says_the_same() {
+fn config_show_output_round_trips_as_a_config_file() {
     let treekeeper = Treekeeper::offline();
     treekeeper.configure("lock_wait = '5m'\n[limits]\ndepth = 7\n[auth]\nsasl = { env = 'SECRET' }\n[auth.tls]\nca = '/ca.pem'\n",
     );
@@ -290,7 +290,7 @@ fn what_is_shown_is_a_file_that_says_the_same() {
 }
 
 #[test]
-fn a_wrong_file_is_reported_as_everywhere() {
+fn config_show_reports_an_invalid_file_without_leaking_secrets() {
     let treekeeper = Treekeeper::offline();
     treekeeper.configure("[auth]\ndigest = 'jim:hunter2'\n");
     let output = treekeeper.run(&["config", "show"]).expect(1);
@@ -330,7 +330,7 @@ fn every_key_can_be_set_in_the_environment() {
 }
 
 #[test]
-fn a_check_reports_everything_that_cannot_be_used() {
+fn config_check_reports_every_invalid_setting() {
     let treekeeper =
         Treekeeper::offline().with_environment("TREEKEEPER_GIT_URI", "https://git.example.com/trees.git");
     treekeeper.configure(
@@ -363,7 +363,7 @@ fn a_check_reports_everything_that_cannot_be_used() {
 }
 
 #[test]
-fn what_is_shown_is_a_configuration_with_the_same_values() {
+fn config_show_output_is_a_valid_equivalent_configuration() {
     let treekeeper = Treekeeper::offline();
     let secret = treekeeper
         .file("secret", "a secret of some length")
@@ -392,7 +392,7 @@ fn what_is_shown_is_a_configuration_with_the_same_values() {
 }
 
 #[test]
-fn credentials_in_the_address_of_a_recipient_are_not_shown() {
+fn config_show_redacts_credentials_in_notification_urls() {
     let treekeeper = Treekeeper::offline();
     treekeeper.configure("[[notify]]\nurl = 'https://ada:hunter2@example.com/x?token=hunter2'\n");
     let shown = treekeeper.stdout(&["config", "show"]);
@@ -403,7 +403,7 @@ fn credentials_in_the_address_of_a_recipient_are_not_shown() {
 }
 
 #[test]
-fn a_check_refuses_names_and_directories_that_cannot_be_used() {
+fn config_check_rejects_invalid_branch_names_and_paths() {
     let treekeeper = Treekeeper::offline();
     let file = treekeeper.file("file", "");
     for (keys, cause) in [
@@ -425,7 +425,7 @@ fn a_check_refuses_names_and_directories_that_cannot_be_used() {
 }
 
 #[test]
-fn one_cluster_of_several_stages_is_shown_as_a_valid_configuration_without_passwords() {
+fn config_show_for_a_staged_cluster_is_valid_and_redacts_passwords() {
     let treekeeper = Treekeeper::offline();
     treekeeper.configure(
         "git.url = '/repository'\n[[notify]]\ncommand = ['true', '--password=canary5']\n[[stage]]\nname = 'a'\n[[stage]]\nname = 'b'\n\

@@ -76,7 +76,7 @@ fn unfolded(text: &str) -> String {
 
 /// A demo on a real cluster by mistake would be an accident: only the flag allows it.
 #[test]
-fn neither_environment_nor_configuration_leads_it_anywhere_else() {
+fn demo_ignores_environment_variables_and_config_files() {
     let stage = Stage::new();
     let treekeeper = stage
         .treekeeper
@@ -100,7 +100,7 @@ fn neither_environment_nor_configuration_leads_it_anywhere_else() {
 }
 
 #[test]
-fn on_another_server_it_shows_the_same_and_leaves_nothing() {
+fn demo_on_an_external_server_prints_the_same_output_and_cleans_up() {
     let connect = Server::shared().chroot();
     let session = OtherClient::connect(&connect);
     session.create("/kept", b"by others");
@@ -127,7 +127,7 @@ fn on_another_server_it_shows_the_same_and_leaves_nothing() {
 
 /// The credentials for the server are read from the named file, and nothing else of it is.
 #[test]
-fn with_credentials_it_is_whom_it_says_it_is() {
+fn demo_authenticates_with_the_configured_credentials() {
     let connect = Server::shared().chroot();
     let stage = Stage::new().with_environment("DEMO_SECRET", "ada:lovelace");
     let text = "zookeeper = '127.0.0.1:1'\n[git]\nbranch = 'absent'\n[auth]\nacl = 'creator'\ndigest = { env = 'DEMO_SECRET' }\n";
@@ -154,7 +154,7 @@ fn with_credentials_it_is_whom_it_says_it_is() {
 }
 
 #[test]
-fn after_an_interruption_it_leaves_nothing() {
+fn demo_cleans_up_after_sigint() {
     let connect = Server::shared().chroot();
     let session = OtherClient::connect(&connect);
     let stage = Stage::new();
@@ -176,7 +176,7 @@ fn after_an_interruption_it_leaves_nothing() {
 }
 
 #[test]
-fn a_command_that_ends_otherwise_than_reported_is_named_and_nothing_is_left() {
+fn demo_reports_an_unexpected_exit_code_and_cleans_up() {
     let connect = Server::shared().chroot();
     let stage = Stage::new();
     let stage = stage.with_revert("echo no such luck; exit 9");
@@ -198,7 +198,7 @@ fn a_command_that_ends_otherwise_than_reported_is_named_and_nothing_is_left() {
 }
 
 #[test]
-fn what_is_missing_is_reported() {
+fn demo_reports_missing_prerequisites() {
     let stage = Stage::new();
     let empty = stage.place.place("empty").display().to_string();
     let without_git = Stage::new().with_environment("PATH", &empty);
@@ -222,7 +222,7 @@ fn what_is_missing_is_reported() {
 }
 
 #[test]
-fn kept_it_can_be_played_with_until_ctrl_c() {
+fn demo_with_keep_stays_usable_until_sigint() {
     let stage = Stage::new();
     let mut demo = Foreground::start(&stage.treekeeper, &["demo", "--keep"]);
     let repository = demo.line_with("  cd ");

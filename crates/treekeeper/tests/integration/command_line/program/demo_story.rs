@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use super::demo::{Stage, words};
 
 #[test]
-fn the_whole_story() {
+fn demo_output_matches_snapshot() {
     let stage = Stage::new();
     let output = stage.treekeeper.run(&["demo"]).expect(0);
     assert_eq!(output.stderr, "");

@@ -48,7 +48,7 @@ fn refusal(treekeeper: &Treekeeper, arguments: &[&str], status: i32) -> String {
 }
 
 #[test]
-fn it_begins_with_the_imported_tree_and_every_client_can_use_it() {
+fn dev_server_serves_the_imported_tree_to_any_client() {
     let offline = Treekeeper::offline();
     let directory = trees(
         &offline,
@@ -79,7 +79,7 @@ fn it_begins_with_the_imported_tree_and_every_client_can_use_it() {
 }
 
 #[test]
-fn it_begins_empty_and_ends_on_ctrl_c() {
+fn dev_server_starts_empty_and_exits_on_sigint() {
     let (server, address) = serve(&Treekeeper::offline(), &[]);
     assert_eq!(OtherClient::connect(&address).children("/"), ["zookeeper"]);
     server.signal("-INT");
@@ -87,7 +87,7 @@ fn it_begins_empty_and_ends_on_ctrl_c() {
 }
 
 #[test]
-fn a_client_that_outlives_it_is_reported_by_the_next_one_that_its_session_is_gone() {
+fn restarted_dev_server_reports_old_sessions_as_expired() {
     let offline = Treekeeper::offline();
     let (server, address) = serve(&offline, &[]);
     let other_client = OtherClient::connect(&address);
@@ -118,7 +118,7 @@ fn a_client_that_outlives_it_is_reported_by_the_next_one_that_its_session_is_gon
 }
 
 #[test]
-fn other_machines_are_let_in_only_if_reported() {
+fn listening_on_a_public_address_requires_allow_remote() {
     let offline = Treekeeper::offline();
     assert_snapshot!(refusal(&offline, &["--listen", "0.0.0.0:0"], 64), @r"
     error: other machines can reach 0.0.0.0:0, and this server has no access control
@@ -132,7 +132,7 @@ fn other_machines_are_let_in_only_if_reported() {
 }
 
 #[test]
-fn an_address_that_is_none_or_taken_is_reported() {
+fn invalid_or_occupied_listen_address_is_reported() {
     let offline = Treekeeper::offline();
     assert_snapshot!(refusal(&offline, &["--listen", "nonsense"], 64), @r#"
     error: cannot listen on "nonsense": invalid socket address
@@ -147,7 +147,7 @@ fn an_address_that_is_none_or_taken_is_reported() {
 }
 
 #[test]
-fn a_directory_that_cannot_be_imported_starts_no_server() {
+fn dev_server_does_not_start_when_the_import_fails() {
     let offline = Treekeeper::offline();
     let import = |directory: &str| refusal(&offline, &["--listen", "127.0.0.1:0", "--import", directory], 1);
     assert_snapshot!(import("nowhere"), @"error[TK1209]: cannot stat nowhere: No such file or directory (os error 2)");
@@ -180,7 +180,7 @@ fn a_directory_that_cannot_be_imported_starts_no_server() {
 }
 
 #[test]
-fn a_cluster_on_clickhouse_keeper_is_synced_like_any_other() {
+fn sync_works_with_the_clickhouse_keeper_dialects() {
     for dialect in ["keeper", "old-keeper"] {
         let (_server, address) = serve(&Treekeeper::offline(), &["--dialect", dialect]);
         let fixture = Fixture::builder().on(&address).build();

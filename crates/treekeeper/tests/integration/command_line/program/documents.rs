@@ -29,7 +29,7 @@ fn arguments(line: &str) -> Option<Vec<&str>> {
 }
 
 #[test]
-fn every_command_in_scripts_units_and_manifests_has_known_arguments() {
+fn documented_commands_use_valid_arguments() {
     let treekeeper = Treekeeper::offline();
     let mut count = 0;
     for (name, text) in documents() {
@@ -51,7 +51,7 @@ fn every_command_in_scripts_units_and_manifests_has_known_arguments() {
 }
 
 #[test]
-fn the_script_for_tests_with_a_server_works() {
+fn documented_dev_server_script_succeeds() {
     let page = fs::read_to_string(root().join("docs/deploy/pull-requests.md")).unwrap();
     let (_, section) = page.split_once("## Test without Java").unwrap();
     let script = blocks("sh", section)[0]
@@ -76,7 +76,7 @@ fn the_script_for_tests_with_a_server_works() {
 }
 
 #[test]
-fn every_target_of_make_is_there() {
+fn documented_make_targets_exist() {
     let makefile = fs::read_to_string(root().join("Makefile")).unwrap();
     let mut count = 0;
     for (name, text) in documents().iter().filter(|(name, _)| name.ends_with(".md")) {
@@ -109,7 +109,7 @@ fn instructions(text: &str) -> Vec<(String, String)> {
 }
 
 #[test]
-fn the_container_file_runs_what_there_is() {
+fn containerfile_uses_valid_commands_and_configuration() {
     let text = fs::read_to_string(root().join("Containerfile")).unwrap();
     let mut treekeeper = Treekeeper::offline();
     let mut command = Vec::new();

@@ -191,7 +191,7 @@ pub fn taint_history(fixture: &Fixture) {
 }
 
 #[test]
-fn nothing_that_others_write_reaches_a_terminal_raw() {
+fn control_characters_from_zookeeper_are_escaped_in_all_output() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     plant(&fixture);
     let mut law = Law::default();
@@ -348,7 +348,7 @@ fn nothing_that_others_write_reaches_a_terminal_raw() {
 }
 
 #[test]
-fn hostile_files_are_reported_escaped() {
+fn control_characters_in_files_are_escaped_in_diagnostics() {
     let treekeeper = Treekeeper::offline();
     let mut law = Law::default();
     let texts = [

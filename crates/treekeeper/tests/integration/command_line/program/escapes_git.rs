@@ -26,7 +26,7 @@ fn amend(fixture: &Fixture) {
 }
 
 #[test]
-fn authors_and_subjects_are_reported_escaped() {
+fn commit_authors_and_subjects_are_escaped() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let file = format!("{NAME}.zk");
     fixture.commit(
@@ -85,7 +85,7 @@ fn authors_and_subjects_are_reported_escaped() {
 }
 
 #[test]
-fn names_of_files_and_the_repositorys_settings_are_reported_escaped() {
+fn file_names_and_repository_settings_are_escaped() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let mut law = Law::default();
     let file = format!("{NAME}.zk");
@@ -131,7 +131,7 @@ fn names_of_files_and_the_repositorys_settings_are_reported_escaped() {
 }
 
 #[test]
-fn saved_plans_and_snapshots_hold_nothing_raw() {
+fn saved_plans_and_snapshots_escape_control_characters() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     plant(&fixture);
     taint_state(&fixture, &["by", "at"]);

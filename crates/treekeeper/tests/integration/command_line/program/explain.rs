@@ -59,7 +59,7 @@ fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
 }
 
 #[test]
-fn a_refusal_is_found_by_its_name() {
+fn explain_finds_a_blocker_by_name() {
     let treekeeper = Treekeeper::offline();
     let page = treekeeper.stdout(&["explain", "delete-budget"]);
     assert_snapshot!(page, @"
@@ -88,7 +88,7 @@ fn a_refusal_is_found_by_its_name() {
 }
 
 #[test]
-fn an_unknown_code_is_wrong_usage_and_gets_suggestions() {
+fn unknown_code_is_a_usage_error_with_suggestions() {
     let treekeeper = Treekeeper::offline();
     let said = |arguments: &[&str]| treekeeper.run(arguments).expect(64).stderr;
     assert_snapshot!(said(&["explain", "not-convergd"]), @"
@@ -106,7 +106,7 @@ fn an_unknown_code_is_wrong_usage_and_gets_suggestions() {
 }
 
 #[test]
-fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
+fn explain_lists_the_blockers_for_an_exit_code() {
     let treekeeper = Treekeeper::offline();
     assert_snapshot!(treekeeper.stdout(&["explain", "3"]), @"
     exit code 3: blocked by policy
@@ -155,7 +155,7 @@ fn an_exit_code_is_explained_with_the_refusals_that_end_with_it() {
 }
 
 #[test]
-fn json_holds_the_same_texts() {
+fn explain_json_matches_the_text_output() {
     let treekeeper = Treekeeper::offline();
     assert_snapshot!(treekeeper.stdout(&["explain", "--json", "TK0107"]), @r#"
     {
@@ -188,7 +188,7 @@ fn json_holds_the_same_texts() {
 }
 
 #[test]
-fn the_help_of_explain() {
+fn explain_help_matches_snapshot() {
     let help = Treekeeper::offline().stdout(&["explain", "--help"]);
     assert_snapshot!(help, @"
     Explain an error code, such as TK0104
@@ -283,7 +283,7 @@ fn check(name: &str, code: &str, said: &str) {
 }
 
 #[test]
-fn failures_of_zookeeper_are_explained_in_their_own_words() {
+fn zookeeper_error_messages_match_their_explanations() {
     let reading = || "reading /crm".to_owned();
     let errors = [
         ZkError::Unreachable {
@@ -318,7 +318,7 @@ fn failures_of_zookeeper_are_explained_in_their_own_words() {
 }
 
 #[test]
-fn failures_of_git_are_explained_in_their_own_words() {
+fn git_error_messages_match_their_explanations() {
     let errors = [
         GitError::NameRefused {
             name: "--upload-pack=x".to_owned(),

@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
-fn without_a_code_all_are_listed() {
+fn explain_without_arguments_lists_all_codes() {
     assert_snapshot!(Treekeeper::offline().stdout(&["explain"]), @"
     TK0101  unrecognized-line        a line is not a node, property, link or comment
     TK0102  bad-link                 a link has no name, no target or too many words

@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
-fn the_help_of_the_program() {
+fn top_level_help_matches_snapshot() {
     assert_snapshot!(Treekeeper::offline().stdout(&["--help"]), @"
     GitOps for Apache ZooKeeper: keeps a cluster's znodes in sync with a git repository
 
@@ -43,7 +43,7 @@ fn the_help_of_the_program() {
 }
 
 #[test]
-fn the_help_of_sync() {
+fn sync_help_matches_snapshot() {
     assert_snapshot!(Treekeeper::offline().stdout(&["sync", "--help"]), @"
     Deploy the newest commit to the cluster
 
@@ -167,7 +167,7 @@ fn the_help_of_sync() {
 }
 
 #[test]
-fn the_options_of_every_command_are_shown_once() {
+fn help_options_lists_the_global_options() {
     assert_snapshot!(Treekeeper::offline().stdout(&["help", "options"]), @"
     Options that every command takes, before or after its name
 
@@ -245,7 +245,7 @@ fn the_options_of_every_command_are_shown_once() {
 }
 
 #[test]
-fn the_help_of_demo() {
+fn demo_help_matches_snapshot() {
     assert_snapshot!(Treekeeper::offline().stdout(&["demo", "--help"]), @"
     Watch a short tour on an in-memory ZooKeeper
 
@@ -276,7 +276,7 @@ fn the_help_of_demo() {
 }
 
 #[test]
-fn the_help_of_dev_server() {
+fn dev_server_help_matches_snapshot() {
     assert_snapshot!(Treekeeper::offline().stdout(&["dev-server", "--help"]), @"
     Run an in-memory ZooKeeper for development and CI
 
@@ -321,7 +321,7 @@ fn the_help_of_dev_server() {
 }
 
 #[test]
-fn units_start_commands_that_there_are() {
+fn systemd_units_use_valid_commands() {
     let units = concat!(env!("CARGO_MANIFEST_DIR"), "/../../contrib/systemd");
     let mut commands = 0;
     for unit in std::fs::read_dir(units).expect("the units are there").flatten() {

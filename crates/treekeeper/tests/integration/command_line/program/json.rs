@@ -145,7 +145,7 @@ const STORY: &[(&str, i32, &str)] = &[
 ];
 
 #[test]
-fn every_command_prints_one_object_of_its_schema() {
+fn json_output_of_every_command_matches_its_schema() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     let directory = fixture.treekeeper.home();
@@ -165,7 +165,7 @@ fn every_command_prints_one_object_of_its_schema() {
 }
 
 #[test]
-fn hardening_is_reported_before_and_after() {
+fn acl_harden_json_matches_its_schema_with_and_without_apply() {
     let fixture = Fixture::builder().logins("[acl.hardening]").build();
     for (status, line) in [(2, "acl harden"), (0, "acl harden --apply")] {
         run(&fixture.treekeeper, "acl-harden", status, line);
@@ -173,7 +173,7 @@ fn hardening_is_reported_before_and_after() {
 }
 
 #[test]
-fn no_command_is_without_a_schema() {
+fn every_command_has_a_json_schema_test() {
     let help = Treekeeper::offline().stdout(&["help", "commands"]);
     let named = super::reference::listed(&help);
     let named: BTreeSet<&str> = named.iter().map(String::as_str).collect();
@@ -184,7 +184,7 @@ fn no_command_is_without_a_schema() {
 }
 
 #[test]
-fn a_server_says_where_it_listens() {
+fn dev_server_ready_message_matches_its_schema() {
     let arguments = ["dev-server", "--listen", "127.0.0.1:0", "--json"];
     let mut server = Foreground::start(&Treekeeper::offline(), &arguments);
     let mut text = String::new();
@@ -195,7 +195,7 @@ fn a_server_says_where_it_listens() {
 }
 
 #[test]
-fn who_holds_the_lock_is_named() {
+fn json_output_with_a_held_lock_matches_its_schema() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.commit("second", &[("a.zk", "/a\n")]);
     let candidate = "/ZktoolsLocks/,hosts/0123456789abcdef0123456789abcdef-lock--0000000000";

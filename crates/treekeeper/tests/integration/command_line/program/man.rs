@@ -9,7 +9,7 @@ use super::reference::listed;
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
-fn a_manual_page_for_each_command() {
+fn man_writes_a_page_for_each_command() {
     let treekeeper = Treekeeper::offline();
     let said = treekeeper.run(&["man", "pages/man1"]).expect(0);
     let pages = treekeeper.home().join("pages/man1");
@@ -32,7 +32,7 @@ fn a_manual_page_for_each_command() {
 }
 
 #[test]
-fn without_a_directory_the_page_of_the_program_is_printed() {
+fn man_without_a_directory_prints_the_main_page() {
     let treekeeper = Treekeeper::offline();
     let page = treekeeper.stdout(&["man"]);
     assert!(page.contains("treekeeper\\-lock(1)"), "{page}");
@@ -42,7 +42,7 @@ fn without_a_directory_the_page_of_the_program_is_printed() {
 }
 
 #[test]
-fn a_directory_that_cannot_be_made_is_reported() {
+fn man_fails_when_the_directory_cannot_be_created() {
     let treekeeper = Treekeeper::offline();
     treekeeper.file("occupied", "");
     let said = treekeeper.run(&["man", "occupied"]).expect(1).stderr;

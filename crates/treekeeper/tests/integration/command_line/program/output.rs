@@ -32,7 +32,7 @@ fn parse_prints_json() {
 }
 
 #[test]
-fn completions_are_scripts() {
+fn completions_prints_a_bash_script() {
     let script = Treekeeper::offline().stdout(&["completions", "bash"]);
     assert!(
         script.contains("complete -F _treekeeper") && script.contains("--allow-rewind"),
@@ -41,7 +41,7 @@ fn completions_are_scripts() {
 }
 
 #[test]
-fn global_options_stand_before_and_after_the_command() {
+fn global_options_are_accepted_before_and_after_the_command() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     // A report without times, which would differ between two runs.
     let treekeeper = Treekeeper::offline();
@@ -62,7 +62,7 @@ fn global_options_stand_before_and_after_the_command() {
 }
 
 #[test]
-fn a_flag_goes_over_the_environment_and_that_over_the_file() {
+fn flags_override_environment_and_environment_overrides_config_file() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     // The first line names the cluster; drift needs a repository.
     let status = |treekeeper: &Treekeeper, arguments: &[&str]| {
@@ -85,7 +85,7 @@ fn a_flag_goes_over_the_environment_and_that_over_the_file() {
 }
 
 #[test]
-fn nothing_is_ignored_that_another_option_rules_out() {
+fn incompatible_options_are_rejected() {
     // clap asks for what an option requires, but not where another one that is given rules that out.
     let treekeeper = Treekeeper::offline();
     for arguments in [
@@ -101,7 +101,7 @@ fn nothing_is_ignored_that_another_option_rules_out() {
 }
 
 #[test]
-fn wrong_usage_exits_64() {
+fn usage_errors_exit_with_64() {
     let treekeeper = Treekeeper::offline();
     let said = |arguments: &[&str]| treekeeper.run(arguments).expect(64).stderr;
     assert_snapshot!(said(&["synk"]), @"
@@ -161,7 +161,7 @@ fn quiet_prints_errors_only() {
 }
 
 #[test]
-fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
+fn verbose_logs_decisions_and_double_verbose_traces_requests() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(fixture.said(&["sync", "-v"]), @r#"
@@ -189,7 +189,7 @@ fn verbose_explains_each_decision_and_the_log_stays_what_it_is() {
 }
 
 #[test]
-fn programs_that_collect_logs_get_times() {
+fn text_and_json_log_formats_include_timestamps() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let text = fixture.said(&["sync", "--log-format", "text"]);
     assert_snapshot!(text, @"
@@ -212,7 +212,7 @@ fn programs_that_collect_logs_get_times() {
 }
 
 #[test]
-fn colours_come_when_they_are_asked_for() {
+fn color_option_controls_colored_output() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.commit("second", &[("a.zk", "/b\n")]);
     let plain = fixture.treekeeper.run(&["plan"]).expect(0);
@@ -232,7 +232,7 @@ fn colours_come_when_they_are_asked_for() {
 }
 
 #[test]
-fn json_says_how_a_sync_ended() {
+fn json_output_reports_the_sync_outcome() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     assert_snapshot!(fixture.printed(&["plan", "--json"]), @r#"
@@ -269,7 +269,7 @@ fn json_says_how_a_sync_ended() {
 }
 
 #[test]
-fn a_closed_pipe_is_no_error() {
+fn closed_stdout_pipe_is_not_an_error() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let mut child = fixture.treekeeper.command(&["tree"]).spawn().unwrap();
     drop(child.stdout.take());
@@ -277,7 +277,7 @@ fn a_closed_pipe_is_no_error() {
 }
 
 #[test]
-fn the_path_of_a_znode_and_that_in_the_repository_are_two() {
+fn path_option_does_not_affect_znode_path_arguments() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let node = |arguments: &[&str]| fixture.treekeeper.stdout(arguments);
     // `--path` names a directory of the repository, which these commands don't use.

@@ -12,7 +12,7 @@ use crate::support::foreground::Foreground;
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
-fn too_few_open_files_are_said_before_anything_begins() {
+fn low_open_file_limit_is_reported_at_startup() {
     let treekeeper = Treekeeper::offline();
     let binary = treekeeper.command(&[]).get_program().to_owned();
     for files in ["6", "9", "12", "40"] {
@@ -33,7 +33,7 @@ fn too_few_open_files_are_said_before_anything_begins() {
 /// A core dump would hold the credentials.
 #[cfg(target_os = "linux")]
 #[test]
-fn no_core_is_dumped() {
+fn core_dumps_are_disabled() {
     let treekeeper = Treekeeper::offline();
     let mut server = Foreground::start(&treekeeper, &["dev-server", "--listen", "127.0.0.1:0"]);
     server.line_with("memkeeper serves");
@@ -46,7 +46,7 @@ fn no_core_is_dumped() {
 }
 
 #[test]
-fn files_with_secrets_are_private_or_are_reported() {
+fn exports_are_private_and_world_readable_secret_files_are_reported() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  password = 'hunter2'\n")]);
     let export = fixture.treekeeper.home().join("a.zk");
     fixture.said(&["export", "/a", "--output", export.to_str().expect("UTF-8")]);

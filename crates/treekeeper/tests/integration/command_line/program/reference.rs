@@ -109,7 +109,7 @@ fn add_commands(page: &mut String, treekeeper: &Treekeeper) {
 }
 
 #[test]
-fn the_page_of_the_commands_is_their_help() {
+fn command_reference_matches_the_help_output() {
     let treekeeper = Treekeeper::offline();
     let mut page = "# Commands\n\n\
                     `treekeeper help COMMAND` prints all options of a command, and `treekeeper man` writes manual pages.\n\
@@ -130,7 +130,7 @@ fn the_page_of_the_commands_is_their_help() {
 }
 
 #[test]
-fn the_page_of_the_configuration_is_the_example_file() {
+fn configuration_reference_matches_the_example_file() {
     let example = Treekeeper::offline().stdout(&["config", "example"]);
     let page = "# Configuration\n\n\
                 Flags override the environment, which overrides the file.\n\
@@ -148,7 +148,7 @@ fn the_page_of_the_configuration_is_the_example_file() {
 }
 
 #[test]
-fn the_page_of_the_exit_codes_has_every_code_that_ends_with_them() {
+fn exit_code_reference_lists_every_error_code() {
     let mut page = "# Exit codes\n\n\
                     Every command uses these exit codes, except `monitor`, which uses those of Nagios.\n\
                     Refusals, errors and diagnostics begin with a code, such as `refused[TK1007]`; `treekeeper explain TK1007` \

@@ -71,7 +71,7 @@ fn a_syntax_error_does_not_print_the_secret_in_its_line() {
 }
 
 #[test]
-fn a_plan_shows_ordinary_settings_and_hides_a_value_that_becomes_secret() {
+fn plan_shows_ordinary_settings_and_masks_secret_values() {
     let fixture = Fixture::new();
     fixture.configure("[secrets]\nnot_secret = ['page-token']\n");
     let settings =
@@ -90,7 +90,7 @@ fn a_plan_shows_ordinary_settings_and_hides_a_value_that_becomes_secret() {
 }
 
 #[test]
-fn secret_values_are_never_reported() {
+fn secret_values_are_never_printed() {
     let fixture = Fixture::new();
     fixture.configure("[secrets]\nnames = ['house_number']\n");
     let run = |arguments: &[&str], status: i32| {
@@ -255,7 +255,7 @@ const LOOKED_AT: [&str; 26] = [
 ];
 
 #[test]
-fn no_command_is_forgotten_here() {
+fn every_command_is_classified_for_secret_leak_tests() {
     let help = Treekeeper::offline().stdout(&["help", "commands"]);
     let names = super::reference::listed(&help);
     let known = [&PRINT_DATA[..], &MEET_NO_SECRET, &LOOKED_AT].concat();
@@ -268,7 +268,7 @@ fn no_command_is_forgotten_here() {
 }
 
 #[test]
-fn errors_in_lines_with_secrets_do_not_show_them() {
+fn diagnostics_redact_secrets_in_source_lines() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let bad = [
         format!("/a\n  password = '{CANARY}\n"),
@@ -324,7 +324,7 @@ fn errors_in_lines_with_secrets_do_not_show_them() {
 }
 
 #[test]
-fn credentials_in_urls_are_never_reported() {
+fn url_credentials_are_never_printed() {
     let fixture = Fixture::new();
     fixture.configure("[git]\nretry_pause = '1ms'\n");
     for url in [
@@ -360,7 +360,7 @@ fn credentials_in_urls_are_never_reported() {
 }
 
 #[test]
-fn credentials_of_zookeeper_are_never_reported() {
+fn zookeeper_credentials_are_never_printed() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let environment = Treekeeper::new(fixture.connect(), fixture.repository.path())
         .with_environment("ZK_SECRET", &format!("keeper:{CANARY}"));

@@ -222,7 +222,7 @@ fn every_offered_form_is_accepted() {
 }
 
 #[test]
-fn a_rollback_carries_all_its_overrides() {
+fn rollback_form_includes_all_required_overrides() {
     let fixture = blocked("stop lag conflict");
     let dashboard = Dashboard::start(&fixture, "admin");
     let deployed = fixture.repository.git(&["rev-parse", "HEAD~"]);
@@ -233,7 +233,7 @@ fn a_rollback_carries_all_its_overrides() {
 }
 
 #[test]
-fn git_wins_only_for_an_admin_and_only_at_the_reviewed_paths() {
+fn conflict_override_requires_admin_and_covers_only_reviewed_paths() {
     let fixture = blocked("conflict");
     let dashboard = Dashboard::start(&fixture, "admin");
     wait("the conflict", || {
@@ -254,7 +254,7 @@ fn git_wins_only_for_an_admin_and_only_at_the_reviewed_paths() {
 }
 
 #[test]
-fn the_end_of_drift_is_good_news() {
+fn activity_page_marks_resolved_drift_as_good() {
     let fixture = blocked("conflict");
     let dashboard = Dashboard::start(&fixture, "viewer");
     let shows = |text: &str| wait(text, || dashboard.page("/activity").contains(text));
@@ -265,7 +265,7 @@ fn the_end_of_drift_is_good_news() {
 }
 
 #[test]
-fn refresh_fetches_but_not_for_another_site() {
+fn refresh_triggers_a_fetch_and_rejects_cross_site_requests() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", RARELY]);
     wait("the first sync", || state(&address)["commit"].is_string());
@@ -280,7 +280,7 @@ fn refresh_fetches_but_not_for_another_site() {
 }
 
 #[test]
-fn the_values_of_children_are_masked_and_truncated() {
+fn tree_page_masks_and_truncates_child_values() {
     let fixture = blocked("nothing");
     fixture.session().create("/app/port", b"8080");
     fixture.session().create("/app/password", b"hunter2");
@@ -301,7 +301,7 @@ fn the_values_of_children_are_masked_and_truncated() {
 }
 
 #[test]
-fn hosts_appear_with_the_first_agent() {
+fn hosts_section_appears_after_the_first_agent_registers() {
     let fixture = blocked("nothing");
     let dashboard = Dashboard::start(&fixture, "viewer");
     wait("the first reading", || {
@@ -322,7 +322,7 @@ fn hosts_appear_with_the_first_agent() {
 }
 
 #[test]
-fn an_approval_is_beside_the_headline() {
+fn fleet_page_shows_the_approve_button_in_its_header() {
     let stage = "[[stage]]\nname = 'prod'\napprove = true\n[clusters.one]\nstage = 'prod'";
     let fixture = Fixture::builder()
         .files(APP_FILES)
@@ -336,7 +336,7 @@ fn an_approval_is_beside_the_headline() {
 }
 
 #[test]
-fn collections_show_their_last_reload() {
+fn dashboard_shows_the_last_reload_result_of_each_collection() {
     let shop = Shop::new("[health]\non_failure = 'report'\n");
     let (_daemon, address) = shop.serve(&[]);
     let shows = |text: &str| wait(text, || get(&address, "/").1.contains(text));
@@ -471,7 +471,7 @@ fn effective_buttons(event: &str) -> String {
 }
 
 #[test]
-fn every_button_of_the_pipeline_does_what_it_says() {
+fn pipeline_buttons_take_effect_in_every_state() {
     let events = [
         "nothing",
         "force push",

@@ -43,7 +43,7 @@ fn a_dead_daemon_is_reported_until_it_is_retired() {
 }
 
 #[test]
-fn the_start_of_a_dead_daemon_names_the_commit_that_it_deploys() {
+fn status_names_the_commit_that_a_restarted_daemon_would_deploy() {
     let mut fixture = with_dead_daemon();
     fixture.treekeeper = fixture
         .treekeeper
@@ -62,7 +62,7 @@ fn the_start_of_a_dead_daemon_names_the_commit_that_it_deploys() {
 }
 
 #[test]
-fn an_unreadable_election_is_unknown() {
+fn daemon_state_is_unknown_when_the_election_is_unreadable() {
     let fixture = with_dead_daemon();
     // ClickHouse Keeper 24.12 would drop an entry for `world:anyone`, and leave the znode open.
     let closed = [Acl::new(Permissions::ALL, "digest", "other:aGFzaA==")];

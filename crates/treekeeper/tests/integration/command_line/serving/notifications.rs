@@ -49,7 +49,7 @@ fn wait_for_commit(server: &Receiver, commit: &str) {
 }
 
 #[test]
-fn a_command_a_server_and_a_chat_are_notified() {
+fn notifications_reach_command_http_and_slack_recipients() {
     let (server, chat) = (
         Receiver::start(&[Reply::Status(204)]),
         Receiver::start(&[Reply::Status(200)]),
@@ -104,7 +104,7 @@ fn a_command_a_server_and_a_chat_are_notified() {
 }
 
 #[test]
-fn a_notification_is_sent_until_it_is_answered() {
+fn notification_is_retried_until_acknowledged() {
     let replies = [
         Reply::Status(404),
         Reply::Lost,
@@ -132,7 +132,7 @@ fn a_notification_is_sent_until_it_is_answered() {
 }
 
 #[test]
-fn who_refuses_or_hangs_holds_up_nobody() {
+fn failing_or_hanging_recipient_does_not_block_other_recipients() {
     let (gone, hanging, well) = (
         Receiver::start(&[Reply::Status(410)]),
         Receiver::start(&[Reply::Never]),
@@ -166,7 +166,7 @@ fn who_refuses_or_hangs_holds_up_nobody() {
 }
 
 #[test]
-fn who_comes_next_sends_what_waits() {
+fn restarted_daemon_sends_pending_notifications() {
     let server = Receiver::start(&[Reply::Never, Reply::Status(200)]);
     let fixture = Fixture::builder()
         .files(APP_FILES)
@@ -234,7 +234,7 @@ fn a_redirect_is_followed_within_the_origin_only() {
 }
 
 #[test]
-fn a_proxy_is_used_except_for_no_proxy_and_plain_http_to_loopback() {
+fn proxy_is_bypassed_only_for_no_proxy_and_loopback_http() {
     let (proxy, plain) = (
         Receiver::start(&[Reply::Status(502)]),
         Receiver::start(&[Reply::Status(200)]),

@@ -32,7 +32,7 @@ fn with_slow_git() -> Fixture {
 }
 
 #[test]
-fn a_pause_during_a_fetch_keeps_the_commit_out() {
+fn pause_during_a_fetch_blocks_the_fetched_commit() {
     for (pause, resume) in [("pause", "resume"), ("pause --sync --until 1h", "resume --sync")] {
         let fixture = with_slow_git();
         let (_daemon, address) = fixture.serve_on_webhooks(&[]);
@@ -54,7 +54,7 @@ fn a_pause_during_a_fetch_keeps_the_commit_out() {
 }
 
 #[test]
-fn a_hotfix_under_a_pause_that_began_during_a_fetch_stays() {
+fn heal_pause_during_a_fetch_preserves_a_hotfix() {
     let fixture = with_slow_git();
     let (_daemon, _) = fixture.serve_on_webhooks(&["--drift", "heal"]);
     while_stalled(&fixture, || {
@@ -68,7 +68,7 @@ fn a_hotfix_under_a_pause_that_began_during_a_fetch_stays() {
 }
 
 #[test]
-fn a_pause_that_a_running_sync_would_end_is_not_confirmed() {
+fn pause_fails_during_a_batched_sync() {
     let limits = "[limits]\nsession_timeout = '60s'\ntransaction_operations = 10\nbatch_bytes = 2000";
     let fixture = Fixture::builder().proxy().configuration(limits).build();
     fixture.deploy("/app\n");
@@ -84,7 +84,7 @@ fn a_pause_that_a_running_sync_would_end_is_not_confirmed() {
 }
 
 #[test]
-fn the_pauses_of_several_authors_are_kept_until_a_resume_names_them() {
+fn pauses_by_different_authors_coexist_until_explicitly_cleared() {
     let fixture = Fixture::new();
     let run_as = |actor: &str, command: &str| {
         let treekeeper =
@@ -108,7 +108,7 @@ fn the_pauses_of_several_authors_are_kept_until_a_resume_names_them() {
 }
 
 #[test]
-fn a_slow_task_does_not_take_back_a_stop_that_the_observer_has_published() {
+fn slow_task_does_not_overwrite_a_published_stop_status() {
     let mut fixture = Fixture::for_daemon();
     fixture.run("sync").expect(0);
     let stall = format!("case \"$*\" in *'rev-list --count'*) {STALL};; esac");

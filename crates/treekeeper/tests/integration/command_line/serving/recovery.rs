@@ -20,7 +20,7 @@ fn rolled_back() -> (Fixture, String, Vec<u8>) {
 }
 
 #[test]
-fn a_daemon_remembers_a_pin_across_its_restart() {
+fn restarted_daemon_restores_a_lost_pin() {
     let (fixture, good, copy) = rolled_back();
     let (mut daemon, _) = fixture.serve(&[]);
     daemon.line_with("TK1006");
@@ -36,7 +36,7 @@ fn a_daemon_remembers_a_pin_across_its_restart() {
 }
 
 #[test]
-fn a_pin_that_a_restore_has_lost_is_written_again() {
+fn daemon_rewrites_a_pin_lost_in_a_zookeeper_restore() {
     let (fixture, good, copy) = rolled_back();
     let (mut daemon, address) = fixture.serve_on_webhooks(&[]);
     daemon.line_with("TK1006");
@@ -86,7 +86,7 @@ fn a_standby_reports_that_the_leader_cannot_fetch() {
 }
 
 #[test]
-fn a_command_that_ends_with_the_daemon_gives_no_verdict() {
+fn command_interrupted_by_daemon_shutdown_does_not_fail_the_commit() {
     let run =
         "run = ['sh', '-c', 'test -e ~/pid || exit 0; pid=$(cat ~/pid); rm ~/pid; kill $pid; exit 143']";
     for section in [
@@ -110,7 +110,7 @@ fn a_command_that_ends_with_the_daemon_gives_no_verdict() {
 }
 
 #[test]
-fn a_rollback_in_one_cluster_does_not_hide_a_rejection_from_the_other() {
+fn rejected_commit_stays_suspect_after_another_cluster_rolls_back() {
     for (rolled_back, other) in [("dev-1", "dev-2"), ("dev-2", "dev-1")] {
         let fixture = Fixture::builder().clusters(&["dev-1", "dev-2"]).build();
         fixture.configure_clusters("[[stage]]\nname = 'dev'\n");

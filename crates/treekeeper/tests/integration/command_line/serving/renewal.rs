@@ -52,11 +52,11 @@ fn exit_of_wait(is_renewed: bool) -> i32 {
 }
 
 #[test]
-fn a_renewed_token_file_gives_the_verdict() {
+fn wait_succeeds_when_the_token_file_is_renewed() {
     assert_eq!(exit_of_wait(true), 0);
 }
 
 #[test]
-fn a_token_that_ends_leaves_the_outcome_unknown() {
+fn wait_reports_an_unknown_outcome_when_the_token_expires() {
     assert_eq!(exit_of_wait(false), 8);
 }

@@ -12,7 +12,7 @@ use crate::support::requests::{get, request, state};
 use crate::support::treekeeper::Treekeeper;
 
 #[test]
-fn a_push_goes_live_by_poll_and_by_webhook() {
+fn push_is_deployed_after_a_poll_or_a_webhook() {
     let fixture = Fixture::for_daemon();
     let (polling, _) = fixture.serve(&["--poll", "1s"]);
     let commit = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
@@ -37,7 +37,7 @@ fn a_push_goes_live_by_poll_and_by_webhook() {
 }
 
 #[test]
-fn a_manual_daemon_only_plans() {
+fn daemon_in_manual_mode_plans_without_syncing() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", "1s", "--sync", "manual"]);
     wait("the plan", || state(&address)["state"] == "pending");
@@ -47,7 +47,7 @@ fn a_manual_daemon_only_plans() {
 }
 
 #[test]
-fn drift_is_reported_and_left_alone() {
+fn drift_is_reported_but_not_healed_by_default() {
     let fixture = Fixture::for_daemon();
     let (mut daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", "1s"]);
     wait("the first look", || state(&address)["state"] == "in-sync");
@@ -63,7 +63,7 @@ fn drift_is_reported_and_left_alone() {
 
 /// Nothing but a watch can tell within an hour.
 #[test]
-fn drift_is_seen_when_it_happens_and_healed() {
+fn drift_is_detected_by_a_watch_and_healed() {
     let fixture = Fixture::for_daemon();
     let (mut daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
     wait("the first look", || state(&address)["state"] == "in-sync");
@@ -84,7 +84,7 @@ fn drift_is_seen_when_it_happens_and_healed() {
 
 /// What stood before the connection broke has to be asked for again.
 #[test]
-fn drift_is_seen_after_a_broken_connection() {
+fn drift_is_detected_after_a_reconnect() {
     let fixture = Fixture::for_daemon();
     let connections = Arc::new(Mutex::new(Vec::new()));
     let accepted = connections.clone();
@@ -113,7 +113,7 @@ fn drift_is_seen_after_a_broken_connection() {
 
 /// A commit waits for hosts, and for nothing else.
 #[test]
-fn hosts_that_converge_are_heard() {
+fn host_convergence_triggers_a_blocked_sync() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY]);
     wait("the first look", || state(&address)["state"] == "in-sync");
@@ -129,7 +129,7 @@ fn hosts_that_converge_are_heard() {
 }
 
 #[test]
-fn neither_the_log_nor_an_answer_shows_a_secret() {
+fn logs_and_api_responses_contain_no_secrets() {
     let fixture = Fixture::for_daemon();
     let tree = |value: &str| format!("/app\n  password = 'canary-{value}'\n");
     fixture.repository.commit(&[("app.zk", &tree("one"))]);
@@ -154,7 +154,7 @@ fn neither_the_log_nor_an_answer_shows_a_secret() {
 }
 
 #[test]
-fn it_waits_for_a_cluster_and_says_what_is_missing() {
+fn daemon_is_live_but_not_ready_while_zookeeper_is_unreachable() {
     let fixture = Fixture::for_daemon();
     let nobody = ["--zookeeper", "127.0.0.1:1", "--poll", "1s"];
     let offline = Treekeeper::offline().with(&["--url", &fixture.repository.url()]);
@@ -172,7 +172,7 @@ fn it_waits_for_a_cluster_and_says_what_is_missing() {
 }
 
 #[test]
-fn it_starts_without_git_and_comes_up_with_it() {
+fn daemon_starts_during_a_git_outage_and_recovers() {
     let fixture = Fixture::for_daemon();
     let away = fixture.repository.place("away");
     std::fs::rename(fixture.repository.path(), &away).expect("it is ours");
@@ -196,7 +196,7 @@ fn it_starts_without_git_and_comes_up_with_it() {
 }
 
 #[test]
-fn requests_that_are_not_meant_for_it_are_refused() {
+fn invalid_requests_are_rejected_with_4xx_statuses() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", RARELY]);
     let elsewhere = "GET /api/v1/status HTTP/1.1\r\nHost: evil.example.com";
@@ -211,7 +211,7 @@ fn requests_that_are_not_meant_for_it_are_refused() {
 }
 
 #[test]
-fn what_can_not_be_served_is_refused_before_it_starts() {
+fn invalid_serve_options_are_rejected_at_startup() {
     let fixture = Fixture::for_daemon();
     let refused = |arguments: &[&str], status| {
         let all = [&["serve"], arguments].concat();

@@ -32,7 +32,7 @@ fn bearer(token: &str) -> String {
 }
 
 #[test]
-fn with_tokens_only_health_is_for_everybody() {
+fn unauthenticated_requests_reach_only_public_routes() {
     let fixture = Fixture::for_daemon();
     let viewer = bearer(&fixture.token("vera --role viewer"));
     let (_daemon, address) = serve(&fixture);
@@ -81,7 +81,7 @@ fn with_tokens_only_health_is_for_everybody() {
 }
 
 #[test]
-fn who_logs_in_with_wrong_tokens_must_wait() {
+fn repeated_failed_logins_are_rate_limited() {
     let fixture = Fixture::for_daemon();
     let viewer = bearer(&fixture.token("vera --role viewer"));
     let (_daemon, address) = serve(&fixture);
@@ -95,7 +95,7 @@ fn who_logs_in_with_wrong_tokens_must_wait() {
 }
 
 #[test]
-fn tokens_are_read_again_when_asked() {
+fn sighup_reloads_the_token_file() {
     let fixture = Fixture::for_daemon();
     let first = bearer(&fixture.token("vera --role viewer"));
     let (mut daemon, address) = serve(&fixture);
@@ -112,7 +112,7 @@ fn tokens_are_read_again_when_asked() {
 }
 
 #[test]
-fn a_browser_shows_its_token_once() {
+fn login_exchanges_a_token_for_a_session_cookie() {
     let fixture = Fixture::for_daemon();
     let token = fixture.token("vera --role viewer");
     let (daemon, address) = serve(&fixture);
@@ -148,7 +148,7 @@ fn a_browser_shows_its_token_once() {
 }
 
 #[test]
-fn a_browser_is_forgotten_with_its_token() {
+fn revoking_a_token_ends_its_browser_session() {
     let fixture = Fixture::for_daemon();
     let token = fixture.token("vera --role viewer");
     let (mut daemon, address) = serve(&fixture);
@@ -166,7 +166,7 @@ fn a_browser_is_forgotten_with_its_token() {
 }
 
 #[test]
-fn one_peer_cant_ask_all_the_time() {
+fn requests_from_a_single_peer_are_rate_limited() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", RARELY]);
     let mut stream = TcpStream::connect(&address).expect("the server listens");
@@ -189,7 +189,7 @@ fn one_peer_cant_ask_all_the_time() {
 
 /// Only another address needs a restart; whatever else changes counts at once.
 #[test]
-fn everything_but_the_address_follows_the_configuration() {
+fn reload_applies_every_setting_except_the_listen_address() {
     let fixture = Fixture::for_daemon();
     let heard = fixture.treekeeper.home().join("heard");
     let configure = |serve: &str| {

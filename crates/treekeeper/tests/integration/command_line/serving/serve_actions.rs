@@ -60,7 +60,7 @@ fn push(fixture: &Fixture, n: usize) -> String {
 }
 
 #[test]
-fn a_standby_reports_what_the_leader_did_with_the_local_exit_code() {
+fn standby_returns_the_leader_result_with_the_local_exit_code() {
     let fixture = Fixture::for_daemon();
     let admin = fixture.token("ada --role admin");
     let (_leader, at_leader) = replica(&fixture, "first", &admin);
@@ -120,7 +120,7 @@ fn a_standby_reports_what_the_leader_did_with_the_local_exit_code() {
 }
 
 #[test]
-fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
+fn admin_can_override_roll_back_and_restore_through_the_server() {
     let fixture = Fixture::builder()
         .files(APP_FILES)
         .webhook(SECRET)
@@ -187,7 +187,7 @@ fn an_admin_needs_no_zookeeper_for_overrides_rollbacks_and_restores() {
 }
 
 #[test]
-fn an_action_survives_its_leader_and_overrides_no_later_stop() {
+fn queued_action_survives_failover_but_not_a_later_stop() {
     let fixture = Fixture::for_daemon();
     let admin = fixture.token("ada --role admin");
     let (leader, _) = replica(&fixture, "first", &admin);
@@ -221,7 +221,7 @@ fn an_action_survives_its_leader_and_overrides_no_later_stop() {
 }
 
 #[test]
-fn an_audit_log_that_cannot_be_written_blocks_nothing() {
+fn unwritable_audit_log_does_not_block_actions() {
     let fixture = Fixture::for_daemon();
     let admin = fixture.token("ada --role admin");
     let (_daemon, ada) = replica(&fixture, "mirror", &admin);
@@ -251,7 +251,7 @@ fn an_audit_log_that_cannot_be_written_blocks_nothing() {
 }
 
 #[test]
-fn a_leader_that_wakes_up_leaves_the_outcome_of_its_successor() {
+fn stale_leader_does_not_overwrite_the_new_leader_outcome() {
     let hang = std::cell::OnceCell::new();
     let fixture = Fixture::builder().files(APP_FILES).webhook(SECRET).configuration_with(|treekeeper| {
         let hang = hang.get_or_init(|| treekeeper.file("hang", "").with_extension("now"));

@@ -12,7 +12,7 @@ fn push(fixture: &Fixture, n: usize) -> String {
 }
 
 #[test]
-fn a_daemon_that_reports_drift_keeps_it() {
+fn daemon_in_report_mode_keeps_drift_during_sync() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", "1s"]);
     wait("the first sync", || state(&address)["state"] == "in-sync");
@@ -25,7 +25,7 @@ fn a_daemon_that_reports_drift_keeps_it() {
 }
 
 #[test]
-fn a_heal_is_backed_up_and_a_restore_is_neither_healed_nor_synced_away() {
+fn healing_creates_a_backup_and_restored_znodes_are_kept() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", "1s", "--drift", "heal"]);
     wait("the first sync", || state(&address)["state"] == "in-sync");
@@ -55,7 +55,7 @@ fn a_heal_is_backed_up_and_a_restore_is_neither_healed_nor_synced_away() {
 }
 
 #[test]
-fn a_daemon_blocks_until_an_admin_declines_the_backup() {
+fn oversized_backup_blocks_sync_until_an_admin_skips_it() {
     let fixture = Fixture::builder()
         .files(APP_FILES)
         .webhook(SECRET)
@@ -98,7 +98,7 @@ fn a_daemon_blocks_until_an_admin_declines_the_backup() {
 }
 
 #[test]
-fn a_daemon_neither_reads_nor_heals_what_applications_own() {
+fn self_healing_skips_application_owned_znodes() {
     let fixture = Fixture::for_daemon();
     let settings = "[ownership]\nignore = [\"/app/*/state\"]\n";
     fixture
@@ -120,7 +120,7 @@ fn a_daemon_neither_reads_nor_heals_what_applications_own() {
 }
 
 #[test]
-fn a_commit_that_only_ignores_a_znode_takes_effect_for_healing() {
+fn self_healing_honors_a_commit_that_only_adds_an_ignore_rule() {
     let fixture = Fixture::builder()
         .files(APP_FILES)
         .webhook(SECRET)
@@ -147,7 +147,7 @@ fn a_commit_that_only_ignores_a_znode_takes_effect_for_healing() {
 }
 
 #[test]
-fn an_undefined_znode_is_drift_as_soon_as_its_last_ephemeral_child_ends() {
+fn undefined_znode_becomes_drift_when_its_last_ephemeral_child_is_deleted() {
     let fixture = Fixture::builder().clusters(&["a"]).build();
     let session = &fixture.clusters["a"].session;
     fixture.configure_clusters("");

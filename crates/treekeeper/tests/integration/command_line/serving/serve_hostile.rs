@@ -42,7 +42,7 @@ fn request(line: &str, more: &str, body: &str) -> Vec<u8> {
 }
 
 #[test]
-fn no_request_is_too_strange() {
+fn malformed_requests_cause_no_panic_or_leak() {
     let fixture = Fixture::for_daemon();
     let admin = format!("Authorization: Bearer {}\r\n", fixture.token("ada --role admin"));
     let (mut daemon, address) = serve(&fixture);
@@ -218,7 +218,7 @@ fn order_with(admin: &str, more: &str, body: &str) -> Vec<u8> {
 }
 
 #[test]
-fn whoever_never_finishes_is_left() {
+fn incomplete_requests_time_out() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = serve_slowly(&fixture);
     let open = |bytes: &str| {

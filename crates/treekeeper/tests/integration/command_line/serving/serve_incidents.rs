@@ -11,7 +11,7 @@ use crate::support::fixture::{APP_FILES, Fixture, RARELY, SECRET};
 use crate::support::requests::{get, request, state};
 
 #[test]
-fn revoking_the_last_token_admits_nobody() {
+fn revoking_the_last_token_keeps_authentication_enabled() {
     let fixture = Fixture::for_daemon();
     fixture.token("ada --role admin");
     let (mut daemon, address) = serve(&fixture);
@@ -23,7 +23,7 @@ fn revoking_the_last_token_admits_nobody() {
 }
 
 #[test]
-fn a_replica_without_zookeeper_neither_is_in_sync_nor_leads() {
+fn disconnected_replica_reports_neither_in_sync_nor_leadership() {
     let fixture = Fixture::for_daemon();
     let is_cut = Arc::new(AtomicBool::new(false));
     let cut = Arc::clone(&is_cut);
@@ -55,7 +55,7 @@ fn a_replica_without_zookeeper_neither_is_in_sync_nor_leads() {
 }
 
 #[test]
-fn an_edit_right_after_a_sync_that_adds_a_root_is_seen() {
+fn drift_is_detected_right_after_a_sync_adds_a_root() {
     let hook = r#"[[after_sync]]
 paths = ["/new"]
 run = ["sh", "-c", "touch synced; until test -e edited; do sleep 0.05; done"]
@@ -77,7 +77,7 @@ run = ["sh", "-c", "touch synced; until test -e edited; do sleep 0.05; done"]
 }
 
 #[test]
-fn a_sync_from_the_plan_page_deploys_the_reviewed_commit_or_none() {
+fn sync_from_the_plan_page_deploys_only_the_reviewed_commit() {
     let fixture = Fixture::for_daemon();
     let admin = fixture.token("ada --role admin");
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -152,7 +152,7 @@ fn resume_ends_each_kind_of_pause() {
 }
 
 #[test]
-fn drift_is_healed_when_the_pause_of_its_path_ends() {
+fn drift_is_healed_when_its_pause_ends() {
     let fixture = Fixture::for_daemon();
     fixture.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
     let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--drift", "heal"]);
@@ -172,7 +172,7 @@ fn drift_is_healed_when_the_pause_of_its_path_ends() {
 }
 
 #[test]
-fn healing_goes_on_beside_a_refusal_and_gives_up_a_fight() {
+fn self_healing_continues_past_a_refusal_and_skips_contested_znodes() {
     let fixture = Fixture::builder()
         .files(APP_FILES)
         .webhook(SECRET)

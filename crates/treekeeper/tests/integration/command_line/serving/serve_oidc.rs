@@ -37,7 +37,7 @@ fn verdict(address: &str, token: &str) -> String {
 }
 
 #[test]
-fn a_bearer_token_is_checked_entirely_and_its_user_is_audited() {
+fn bearer_token_is_fully_validated_and_its_user_is_audited() {
     let (key, job_key) = (Key::new("1"), Key::new("1"));
     let (provider, jobs) = (Provider::start(&key), Provider::start(&job_key));
     let of_jobs = format!(
@@ -111,7 +111,7 @@ fn a_bearer_token_is_checked_entirely_and_its_user_is_audited() {
 }
 
 #[test]
-fn keys_rotate_and_static_tokens_survive_the_provider() {
+fn authentication_survives_key_rotation_and_provider_outages() {
     let (old, new) = (Key::new("old"), Key::new("new"));
     let provider = Provider::start(&old);
     provider.state().is_down = true;
@@ -163,7 +163,7 @@ fn keys_rotate_and_static_tokens_survive_the_provider() {
 }
 
 #[test]
-fn a_sign_in_belongs_to_its_browser_and_is_valid_on_every_replica() {
+fn sign_in_is_bound_to_the_browser_and_valid_on_every_replica() {
     let key = Key::new("1");
     let provider = Provider::start(&key);
     let fixture = Fixture::builder()
@@ -228,7 +228,7 @@ fn a_sign_in_belongs_to_its_browser_and_is_valid_on_every_replica() {
 }
 
 #[test]
-fn a_configuration_that_would_admit_strangers_is_refused() {
+fn insecure_oidc_configuration_is_rejected() {
     let treekeeper = Treekeeper::new("127.0.0.1:1", "/nowhere");
     let refusal = |issuer: &str, rules: &str| {
         treekeeper.configure(&section(&treekeeper, issuer, rules));

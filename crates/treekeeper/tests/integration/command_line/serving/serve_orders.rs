@@ -26,7 +26,7 @@ fn send(address: &str, line: &str, token: &str, body: &str) -> (u16, String) {
 }
 
 #[test]
-fn orders_are_taken_from_those_who_may_give_them() {
+fn actions_are_authorized_by_role() {
     let fixture = Fixture::for_daemon();
     let [viewer, operator, admin] =
         ["viewer", "operator", "admin"].map(|role| fixture.token(&format!("{role} --role {role}")));
@@ -68,7 +68,7 @@ fn orders_are_taken_from_those_who_may_give_them() {
 }
 
 #[test]
-fn a_stop_that_zookeeper_does_not_confirm_is_no_success() {
+fn stop_unconfirmed_by_zookeeper_reports_an_unknown_outcome() {
     let fixture = Fixture::for_daemon();
     let token = fixture.token("ada --role admin");
     // It takes connections and never answers.
@@ -84,7 +84,7 @@ fn a_stop_that_zookeeper_does_not_confirm_is_no_success() {
 }
 
 #[test]
-fn every_route_answers_as_it_is_described() {
+fn every_route_matches_the_openapi_document() {
     let fixture = Fixture::for_daemon();
     let admin = fixture.token("ada --role admin");
     let (_daemon, address) = serve(&fixture);
@@ -127,7 +127,7 @@ fn every_route_answers_as_it_is_described() {
 }
 
 #[test]
-fn a_browser_hears_what_changed() {
+fn event_stream_delivers_changes_until_the_token_is_revoked() {
     let fixture = Fixture::for_daemon();
     let admin = fixture.token("ada --role admin");
     let (mut daemon, address) = serve(&fixture);

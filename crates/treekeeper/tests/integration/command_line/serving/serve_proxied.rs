@@ -23,7 +23,7 @@ pub fn ask(address: &str, line: &str, headers: &str) -> (u16, String) {
 }
 
 #[test]
-fn a_login_and_a_logout_count_on_every_replica() {
+fn login_and_logout_apply_to_every_replica() {
     let fixture = Fixture::for_daemon();
     let token = fixture.token("vera --role viewer");
     let ((_one, first), (_other, second)) = (serve(&fixture), serve(&fixture));
@@ -42,7 +42,7 @@ fn a_login_and_a_logout_count_on_every_replica() {
 }
 
 #[test]
-fn two_daemons_on_one_host_name_have_their_own_cookies() {
+fn daemons_on_the_same_hostname_use_separate_cookies() {
     let fixtures = [Fixture::for_daemon(), Fixture::for_daemon()];
     let [(_one, first, one), (_other, second, other)] = fixtures.each_ref().map(|fixture| {
         let token = fixture.token("vera --role viewer");
@@ -58,7 +58,7 @@ fn two_daemons_on_one_host_name_have_their_own_cookies() {
 }
 
 #[test]
-fn a_proxy_may_add_credentials_of_its_own() {
+fn proxy_credentials_do_not_interfere_with_login() {
     let fixture = Fixture::for_daemon();
     let token = fixture.token("vera --role viewer");
     let (_daemon, address) = serve(&fixture);
@@ -76,7 +76,7 @@ fn a_proxy_may_add_credentials_of_its_own() {
 }
 
 #[test]
-fn below_a_path_every_link_stays_below_it() {
+fn links_include_the_base_path() {
     let fixture = Fixture::for_daemon();
     let (_one, configured) = fixture.serve(&["--poll", RARELY, "--base-path", "/zk/"]);
     let (_other, told) = fixture.serve(&["--poll", RARELY]);

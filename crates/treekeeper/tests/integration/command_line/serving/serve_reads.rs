@@ -41,7 +41,7 @@ fn forget_hashes(value: &mut Value) {
 }
 
 #[test]
-fn answers_are_what_commands_print() {
+fn api_responses_match_cli_json_output() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = serving(&fixture);
     fixture
@@ -91,7 +91,7 @@ fn answers_are_what_commands_print() {
 }
 
 #[test]
-fn a_znode_is_shown_without_its_secrets() {
+fn znode_endpoint_masks_secrets() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = serving(&fixture);
     let mut znode = read(&address, "serve-znode", "znode?path=/app");
@@ -110,7 +110,7 @@ fn a_znode_is_shown_without_its_secrets() {
 }
 
 #[test]
-fn a_level_of_the_tree_has_pages() {
+fn tree_endpoint_paginates_children() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = serving(&fixture);
     for number in 0..450 {
@@ -132,7 +132,7 @@ fn a_level_of_the_tree_has_pages() {
 }
 
 #[test]
-fn a_question_without_an_answer_says_why() {
+fn invalid_api_queries_return_an_error_reason() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = serving(&fixture);
     let refused = |path: &str| {
@@ -169,7 +169,7 @@ fn a_question_without_an_answer_says_why() {
 }
 
 #[test]
-fn the_tree_page_shows_a_file_as_lines_and_beside_its_drift() {
+fn tree_page_shows_file_lines_and_a_drift_diff() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = serving(&fixture);
     let mount = "[[mount]]\nat = '/files'\nfrom = 'files'\nlayout = 'files'\n";
@@ -196,7 +196,7 @@ fn the_tree_page_shows_a_file_as_lines_and_beside_its_drift() {
 }
 
 #[test]
-fn hosts_are_found_by_name_and_role() {
+fn hosts_page_filters_by_name_and_role() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = serving(&fixture);
     for (name, role) in [("web-1", "web"), ("web-2", "canary"), ("db-1", "db")] {

@@ -10,7 +10,7 @@ use crate::support::other_client;
 use crate::support::requests::{get, state};
 
 #[test]
-fn a_stop_and_an_edit_show_while_git_hangs() {
+fn status_reports_stops_and_drift_while_git_hangs() {
     let mut fixture = Fixture::for_daemon();
     let (hang, hangs) = (
         fixture.repository.place("hang"),
@@ -65,7 +65,7 @@ fn a_stop_and_an_edit_show_while_git_hangs() {
 }
 
 #[test]
-fn a_commit_that_cannot_be_read_is_blocked_and_notified_once() {
+fn unreadable_commit_is_blocked_with_a_single_notification() {
     let log = std::cell::OnceCell::new();
     let fixture = Fixture::builder().files(APP_FILES).webhook(SECRET).configuration_with(|treekeeper| {
         let log = log.get_or_init(|| treekeeper.file("notified", ""));
@@ -96,7 +96,7 @@ fn a_commit_that_cannot_be_read_is_blocked_and_notified_once() {
 }
 
 #[test]
-fn a_blocker_of_a_manual_daemon_goes_with_its_cause() {
+fn manual_daemon_clears_blockers_once_they_are_resolved() {
     let fixture = Fixture::for_daemon();
     fixture.treekeeper.run(&["sync"]).expect(0);
     fixture
@@ -114,7 +114,7 @@ fn a_blocker_of_a_manual_daemon_goes_with_its_cause() {
 }
 
 #[test]
-fn a_znode_that_may_not_be_written_stops_no_other_heal() {
+fn unwritable_znode_does_not_block_healing_of_other_znodes() {
     let fixture = Fixture::for_daemon();
     fixture.repository.commit(&[("app.zk", "/app\n  /a\n  /b\n")]);
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -135,7 +135,7 @@ fn a_znode_that_may_not_be_written_stops_no_other_heal() {
 }
 
 #[test]
-fn an_edit_below_a_root_that_only_an_overlay_defines_is_seen() {
+fn drift_is_detected_in_a_root_defined_only_by_an_overlay() {
     let fixture = Fixture::for_daemon();
     fixture
         .repository
@@ -147,7 +147,7 @@ fn an_edit_below_a_root_that_only_an_overlay_defines_is_seen() {
 }
 
 #[test]
-fn plans_and_drift_are_read_while_a_fetch_hangs() {
+fn plan_and_drift_remain_available_while_a_fetch_hangs() {
     let mut fixture = Fixture::for_daemon();
     let (hang, hangs) = (
         fixture.repository.place("hang"),

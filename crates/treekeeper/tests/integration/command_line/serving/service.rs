@@ -28,7 +28,7 @@ fn reported(socket: &UnixDatagram, last: &str) -> Vec<String> {
 }
 
 #[test]
-fn systemd_hears_when_it_is_ready_how_the_cluster_is_and_that_it_lives() {
+fn daemon_sends_ready_status_and_watchdog_messages_to_systemd() {
     let fixture = Fixture::new();
     let commit = fixture.commit("first", &[("a.zk", "/a\n")]);
     let path = fixture.treekeeper.home().join("notify");
@@ -63,7 +63,7 @@ fn systemd_hears_when_it_is_ready_how_the_cluster_is_and_that_it_lives() {
 }
 
 #[test]
-fn a_service_manager_that_reads_nothing_holds_up_nothing() {
+fn full_notify_socket_does_not_block_the_daemon() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", "/a\n")]);
     let path = fixture.treekeeper.home().join("notify");
@@ -83,7 +83,7 @@ fn a_service_manager_that_reads_nothing_holds_up_nothing() {
 }
 
 #[test]
-fn another_replica_takes_over_when_one_is_killed() {
+fn standby_takes_over_when_the_leader_is_killed() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", "/a\n")]);
     let start = |name: &str| {

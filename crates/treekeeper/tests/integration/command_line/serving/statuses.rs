@@ -56,7 +56,7 @@ fn head(fixture: &Fixture) -> String {
 }
 
 #[test]
-fn every_forge_gets_a_status_in_its_way() {
+fn commit_status_uses_the_api_format_of_each_forge() {
     let said = |forge: &str, expected: Value, path: &str, header: (&str, String)| {
         let server = Receiver::start(&[Reply::Status(201)]);
         let fixture = fixture(forge, &server);
@@ -106,7 +106,7 @@ fn every_forge_gets_a_status_in_its_way() {
 }
 
 #[test]
-fn a_commit_is_a_success_when_hosts_have_it_and_a_failure_for_a_reason() {
+fn commit_status_reports_success_after_convergence_and_failure_with_a_reason() {
     let server = Receiver::start(&[Reply::Status(201)]);
     let fixture = fixture("github", &server);
     let (mut daemon, _) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
@@ -137,7 +137,7 @@ fn a_commit_is_a_success_when_hosts_have_it_and_a_failure_for_a_reason() {
 }
 
 #[test]
-fn a_status_is_sent_again_only_after_a_temporary_failure() {
+fn commit_status_is_retried_only_after_a_transient_failure() {
     for (status, attempts) in [(400, 1), (500, 2)] {
         let server = Receiver::start(&[Reply::Status(status), Reply::Status(201)]);
         let fixture = fixture("github", &server);
@@ -152,7 +152,7 @@ fn a_status_is_sent_again_only_after_a_temporary_failure() {
 }
 
 #[test]
-fn a_rate_limit_is_waited_out() {
+fn rate_limited_status_is_retried_after_the_requested_delay() {
     for head in [
         "403 x\r\nRetry-After: 2",
         "403 x\r\nx-ratelimit-remaining: 0\r\nx-ratelimit-reset: 2",
@@ -170,7 +170,7 @@ fn a_rate_limit_is_waited_out() {
 }
 
 #[test]
-fn a_refused_token_is_replaced_without_a_reload() {
+fn renewed_forge_token_is_used_without_a_reload() {
     let server = Receiver::start(&[Reply::Status(401)]);
     let fixture = fixture("github", &server);
     let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
@@ -181,7 +181,7 @@ fn a_refused_token_is_replaced_without_a_reload() {
 }
 
 #[test]
-fn a_commit_that_the_forge_does_not_know_holds_up_no_other() {
+fn commit_unknown_to_the_forge_does_not_block_later_statuses() {
     let server = Receiver::start(&[Reply::Status(404)]);
     let fixture = fixture("gitea", &server);
     let (_daemon, _) = fixture.serve(&["--poll", "1s"]);
@@ -192,7 +192,7 @@ fn a_commit_that_the_forge_does_not_know_holds_up_no_other() {
 }
 
 #[test]
-fn gitlab_gets_only_the_transitions_that_it_allows() {
+fn gitlab_receives_only_valid_state_transitions() {
     let server = Receiver::start(&[Reply::Status(201)]);
     let fixture = fixture("gitlab", &server);
     let (_daemon, _) = fixture.serve(&["--poll", "1s", "--rescan", "1s"]);
@@ -218,7 +218,7 @@ fn gitlab_gets_only_the_transitions_that_it_allows() {
 }
 
 #[test]
-fn an_empty_token_file_is_not_taken_and_holds_up_no_other_file() {
+fn empty_token_file_is_ignored_while_other_secrets_reload() {
     let server = Receiver::start(&[Reply::Status(201)]);
     let fixture = fixture("github", &server);
     let (mut daemon, address) = fixture.serve(&["--poll", "1s"]);

@@ -50,7 +50,7 @@ fn counted(address: &str, forge: &str, verdict: &str) -> String {
 }
 
 #[test]
-fn every_forge_is_believed_and_counted() {
+fn webhooks_from_every_forge_are_accepted_and_counted() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--branch", "main"]);
     let header = |name: &str, value: &str| format!("{name}: {value}");
@@ -94,7 +94,7 @@ fn every_forge_is_believed_and_counted() {
 }
 
 #[test]
-fn gitlabs_signature_is_for_its_time() {
+fn gitlab_signature_with_a_stale_timestamp_is_rejected() {
     let key = [7; 32];
     let fixture = Fixture::builder()
         .files(APP_FILES)
@@ -119,7 +119,7 @@ fn gitlabs_signature_is_for_its_time() {
 }
 
 #[test]
-fn a_push_to_another_branch_makes_no_look() {
+fn push_to_another_branch_does_not_trigger_a_fetch() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--rescan", RARELY, "--branch", "main"]);
     let looks = |count: usize| {
@@ -142,7 +142,7 @@ fn a_push_to_another_branch_makes_no_look() {
 }
 
 #[test]
-fn a_branch_and_its_full_ref_are_the_same() {
+fn webhook_matches_a_branch_configured_as_a_full_ref() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", RARELY, "--branch", "refs/heads/main"]);
     let token = [format!("X-Gitlab-Token: {SECRET}")];
@@ -150,7 +150,7 @@ fn a_branch_and_its_full_ref_are_the_same() {
 }
 
 #[test]
-fn a_push_of_25_megabytes_is_verified_to_its_end() {
+fn signature_check_covers_an_entire_25_mb_payload() {
     let fixture = Fixture::for_daemon();
     let (_daemon, address) = fixture.serve(&["--poll", RARELY]);
     let body = format!(
@@ -166,7 +166,7 @@ fn a_push_of_25_megabytes_is_verified_to_its_end() {
 }
 
 #[test]
-fn the_first_refusal_of_each_cause_is_logged() {
+fn each_webhook_rejection_cause_is_logged_once() {
     let fixture = Fixture::for_daemon();
     let (mut daemon, address) = fixture.serve(&["--poll", RARELY]);
     for header in [
@@ -191,7 +191,7 @@ fn the_first_refusal_of_each_cause_is_logged() {
 }
 
 #[test]
-fn a_new_secret_counts_without_a_reload() {
+fn new_webhook_secret_takes_effect_without_a_reload() {
     let fixture = Fixture::for_daemon();
     let (mut daemon, address) = fixture.serve(&["--poll", RARELY]);
     fixture

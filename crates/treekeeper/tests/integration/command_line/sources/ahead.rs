@@ -5,7 +5,7 @@ use insta::assert_snapshot;
 use crate::support::fixture::Fixture;
 
 #[test]
-fn status_says_how_far_the_branch_is_ahead() {
+fn status_reports_how_many_commits_the_branch_is_ahead() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let branch = |arguments: &[&str]| {
         let text = fixture.printed(&[&["status"], arguments].concat());

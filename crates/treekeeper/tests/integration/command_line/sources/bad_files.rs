@@ -30,7 +30,7 @@ fn refused_after(make: impl FnOnce(&Fixture)) -> String {
 }
 
 #[test]
-fn a_syntax_error_in_one_of_ten_files() {
+fn syntax_error_in_a_single_file_fails_the_whole_sync() {
     let names: Vec<String> = (0..10).map(|number| format!("{number}.zk")).collect();
     let texts: Vec<String> = (0..10)
         .map(|number| format!("/root{number}\n  n = {number}\n"))
@@ -56,7 +56,7 @@ fn a_syntax_error_in_one_of_ten_files() {
 }
 
 #[test]
-fn several_errors_are_all_reported() {
+fn errors_in_multiple_files_are_all_reported() {
     let files = [
         ("a.zk", "/a\n    n = 1\n  m = 2\n"),
         ("b.zk", "/b\n  x = 1\n  x = 2\n/b\n"),
@@ -106,7 +106,7 @@ fn several_errors_are_all_reported() {
 }
 
 #[test]
-fn one_root_in_two_files() {
+fn root_defined_in_two_files_is_rejected() {
     assert_snapshot!(refused(&[("a.zk", "/a\n  n = 1\n"), ("b.zk", "/b\n/a\n  m = 1\n")]), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
@@ -126,7 +126,7 @@ fn one_root_in_two_files() {
 }
 
 #[test]
-fn reserved_roots() {
+fn reserved_top_level_names_are_rejected() {
     let names = [
         "zookeeper",
         "treekeeper",
@@ -181,7 +181,7 @@ fn a_symbolic_link_named_like_a_tree_file_is_never_opened() {
 }
 
 #[test]
-fn a_submodule_named_like_a_tree_file() {
+fn submodule_named_like_a_tree_file_is_rejected() {
     let said = refused_after(|fixture| {
         let head = fixture.repository.git(&["rev-parse", "HEAD"]);
         let entry = format!("160000,{},b.zk", head.trim());
@@ -201,7 +201,7 @@ fn a_submodule_named_like_a_tree_file() {
 }
 
 #[test]
-fn a_directory_named_like_a_tree_file() {
+fn directory_named_like_a_tree_file_is_rejected() {
     assert_snapshot!(refused(&[("a.zk", GOOD), ("b.zk/c.zk", GOOD)]), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
@@ -211,7 +211,7 @@ fn a_directory_named_like_a_tree_file() {
 }
 
 #[test]
-fn a_file_that_is_not_utf8() {
+fn non_utf8_file_is_rejected() {
     let said = refused_after(|fixture| {
         fs::write(
             fixture.repository.path().join("b.zk"),
@@ -238,7 +238,7 @@ fn a_file_that_is_not_utf8() {
 }
 
 #[test]
-fn names_that_the_server_refuses() {
+fn invalid_znode_names_are_rejected() {
     assert_snapshot!(refused(&[("a.zk", "/a\n  /b\u{1f600}\n  /c\u{7f}\n  /..\n  /d\u{202e}\n")]), @r#"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
@@ -275,7 +275,7 @@ fn names_that_the_server_refuses() {
 }
 
 #[test]
-fn data_over_the_limit() {
+fn znode_data_over_the_size_limit_is_rejected() {
     let value = "x".repeat(210_000);
     let lines: String = (0..5)
         .map(|number| format!("  p{number} = '{value}'\n"))
@@ -295,7 +295,7 @@ fn data_over_the_limit() {
 }
 
 #[test]
-fn a_line_over_the_limit() {
+fn line_over_the_length_limit_is_rejected() {
     let said = refused(&[("a.zk", &format!("/a\n  p = '{}'\n", "x".repeat(2_100_000)))]);
     assert!(said.len() < 2_000, "a long line is cut: {} bytes", said.len());
     assert_snapshot!(said.replace(&"x".repeat(40), "x*40"), @"
@@ -337,7 +337,7 @@ fn code_in_a_value_is_never_run() {
 }
 
 #[test]
-fn numbers_that_would_never_end() {
+fn oversized_integer_expression_is_rejected() {
     assert_snapshot!(refused(&[("a.zk", "/a\n  n = 9**9**9\n")]), @r"
     INFO VCS Version: <bad>
     INFO ZK Version: initial
@@ -353,7 +353,7 @@ fn numbers_that_would_never_end() {
 }
 
 #[test]
-fn overlays_that_contradict_each_other() {
+fn conflicting_overlays_are_rejected() {
     let files = [
         ("a.zk", GOOD),
         ("b.zkx", "/a\n  n = 2\n"),
@@ -378,7 +378,7 @@ fn overlays_that_contradict_each_other() {
 }
 
 #[test]
-fn force_does_not_lift_a_wrong_file() {
+fn force_does_not_bypass_file_errors() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.commit("bad", &[("a.zk", "what is this\n")]);
     assert_snapshot!(fixture.refusal(&["sync", "--force", "--repair"], 1), @r"

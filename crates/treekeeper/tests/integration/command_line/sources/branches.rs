@@ -25,7 +25,7 @@ fn hosted() -> Fixture {
 }
 
 #[test]
-fn a_clone_follows_the_recorded_branch_whatever_is_checked_out() {
+fn sync_follows_the_recorded_branch_regardless_of_the_checkout() {
     let mut fixture = Fixture::synced(&[("app.zk", "/app\n")]);
     fixture.commit_value("reviewed");
     fixture.repository.git(&["checkout", "-b", "experiment"]);
@@ -51,7 +51,7 @@ fn a_clone_follows_the_recorded_branch_whatever_is_checked_out() {
 }
 
 #[test]
-fn the_daemon_ignores_a_checkout() {
+fn daemon_ignores_the_checked_out_branch() {
     let fixture = Fixture::for_daemon();
     fixture.treekeeper.run(&["sync"]).expect(0);
     let reviewed = fixture.repository.commit(&[("app.zk", "/app\n  n = 2\n")]);
@@ -68,7 +68,7 @@ fn the_daemon_ignores_a_checkout() {
 }
 
 #[test]
-fn a_forgotten_branch_is_refused_alone_and_in_a_stage() {
+fn sync_without_branch_is_refused_when_head_differs_from_the_recorded_branch() {
     for is_staged in [false, true] {
         let fixture = hosted();
         if is_staged {
@@ -106,7 +106,7 @@ fn a_forgotten_branch_is_refused_alone_and_in_a_stage() {
 }
 
 #[test]
-fn a_renamed_branch_is_followed_only_with_the_deployed_commit() {
+fn renamed_branch_is_followed_only_if_it_contains_the_deployed_commit() {
     let fixture = hosted();
     fixture
         .repository
@@ -128,7 +128,7 @@ fn a_renamed_branch_is_followed_only_with_the_deployed_commit() {
 }
 
 #[test]
-fn a_clone_of_one_branch_is_no_rename() {
+fn single_branch_clone_is_not_treated_as_a_branch_rename() {
     let fixture = hosted();
     fixture.commit_value("unfinished");
     fixture.repository.git(&["push", "origin", "main:wip"]);
@@ -157,7 +157,7 @@ fn a_clone_of_one_branch_is_no_rename() {
 }
 
 #[test]
-fn clones_that_are_both_named_by_a_dot_share_no_mirror() {
+fn different_clones_with_url_dot_use_separate_mirrors() {
     let machine = Treekeeper::offline();
     let fixtures = [Fixture::new(), Fixture::new()];
     for fixture in &fixtures {
@@ -176,7 +176,7 @@ fn clones_that_are_both_named_by_a_dot_share_no_mirror() {
 }
 
 #[test]
-fn the_mirror_that_0_4_0_kept_for_a_dot_is_taken_over_with_its_records() {
+fn legacy_mirror_for_url_dot_is_migrated_with_its_records() {
     let machine = Treekeeper::offline();
     let run = |fixture: &Fixture, command: &[&str]| {
         let target = ["--zookeeper", fixture.connect(), "--url", "."];
@@ -208,7 +208,7 @@ fn the_mirror_that_0_4_0_kept_for_a_dot_is_taken_over_with_its_records() {
 }
 
 #[test]
-fn commits_beside_the_followed_branch_are_named_until_it_changes() {
+fn new_commits_on_an_unfollowed_checked_out_branch_are_reported() {
     const NOTE: &str =
         "follows branch gitops, so new commits on the checked-out branch main are not deployed";
     let fixture = Fixture::new();
@@ -241,7 +241,7 @@ fn commits_beside_the_followed_branch_are_named_until_it_changes() {
 }
 
 #[test]
-fn a_shell_of_the_packages_user_rolls_back_from_the_units_mirror() {
+fn rollback_as_the_service_user_reuses_the_systemd_unit_mirror() {
     let fixture = Fixture::new();
     let state = fixture.repository.place("var/lib");
     let home = state.join("treekeeper");

@@ -49,7 +49,7 @@ fn checkout(fixture: &Fixture, name: &str, option: &str) -> PathBuf {
 }
 
 #[test]
-fn the_working_tree_is_planned_without_its_history() {
+fn worktree_plan_works_in_shallow_and_partial_clones() {
     let fixture = adopted();
     for (name, option) in [
         ("shallow", "--depth=1"),
@@ -94,7 +94,7 @@ fn a_detached_clone_is_synced_by_revision() {
 }
 
 #[test]
-fn the_commands_of_the_example_workflow_pass() {
+fn example_workflow_commands_succeed() {
     let fixture = adopted();
     let snapshot = fixture.repository.place("snapshot.json");
     let mut outputs = Vec::new();

@@ -25,7 +25,7 @@ fn first_lines(said: &str) -> String {
 }
 
 #[test]
-fn a_file_of_git_crypt_is_refused_wherever_it_is_read() {
+fn git_crypt_ciphertext_is_rejected_in_every_file_type() {
     let fixture = Fixture::synced(&[("treekeeper.toml", MOUNT), ("m/a", "1")]);
     let (crypt, leaves) = (
         "\0GITCRYPT\0abc",
@@ -63,7 +63,7 @@ fn ciphertext_does_not_replace_decrypted_data_after_a_rename() {
 }
 
 #[test]
-fn other_ciphertext_and_conflicts_get_a_warning_that_a_mount_can_turn_off() {
+fn ciphertext_and_merge_conflict_warnings_can_be_disabled_per_mount() {
     let settings = format!("{MOUNT}[[mount]]\nat = '/keys'\nfrom = 'a.yaml'\nlayout = 'leaves'\n");
     let commit = |fixture: &Fixture, settings: &str| {
         let files = [
@@ -99,7 +99,7 @@ fn other_ciphertext_and_conflicts_get_a_warning_that_a_mount_can_turn_off() {
 }
 
 #[test]
-fn the_format_of_a_rule_applies_to_decrypted_data_and_its_schema_does_not() {
+fn decrypted_data_is_validated_by_format_but_not_by_schema() {
     let fixture = decrypting();
     let settings =
         format!("{SETTINGS}[[validate]]\npaths = ['/m/*.json']\nformat = 'json'\nschema = 's.json'\n");
@@ -129,7 +129,7 @@ fn the_format_of_a_rule_applies_to_decrypted_data_and_its_schema_does_not() {
 }
 
 #[test]
-fn an_encrypted_file_that_cannot_be_meant_is_refused() {
+fn empty_conflicted_or_lfs_encrypted_file_is_rejected() {
     let fixture = decrypting();
     let leaves = SETTINGS.replace("'m'\nlayout = 'files'", "'m/a.yaml.age'\nlayout = 'leaves'");
     for (text, cause) in [

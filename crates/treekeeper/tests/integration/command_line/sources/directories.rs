@@ -42,7 +42,7 @@ fn single_mount(name: &str) -> String {
 }
 
 #[test]
-fn each_configuration_file_is_mounted_and_the_rest_is_skipped() {
+fn directory_mount_includes_config_files_and_skips_other_files() {
     let fixture = Fixture::new();
     fixture.session().create("/config", b"theirs");
     fixture.session().create("/config/topics", b"theirs");
@@ -99,7 +99,7 @@ fn invalid_directories_are_rejected() {
 }
 
 #[test]
-fn layers_merge_by_stem_and_a_later_directory_may_be_missing() {
+fn layers_merge_by_file_stem_and_tolerate_a_missing_directory() {
     let fixture = Fixture::new();
     let base = [
         ("base/treekeeper.toml", MOUNT),
@@ -121,7 +121,7 @@ fn layers_merge_by_stem_and_a_later_directory_may_be_missing() {
 }
 
 #[test]
-fn file_without_a_document_for_the_profiles_is_empty_and_warns_once() {
+fn file_with_no_matching_profile_becomes_empty_and_warns_once() {
     let fixture = synced(&[SHOP, FAX]);
     let docker = (
         "spring/fax.yml",
@@ -208,7 +208,7 @@ fn removed_file_conflicts_with_another_clients_write() {
 }
 
 #[test]
-fn encrypted_file_is_mounted_without_its_suffix_and_a_plan_without_the_key_warns_of_its_removal() {
+fn encrypted_file_is_mounted_and_its_removal_warns_without_the_key() {
     let decrypt = "[decrypt.test]\nrun = ['cat']\npaths = ['/config/**']\nallow_world_readable = true\n";
     let encrypted = "[[encrypted]]\nfiles = ['*.enc']\nwith = 'test'\nsuffix = '.enc'\n";
     let fixture = Fixture::new();
@@ -243,7 +243,7 @@ fn capture_writes_a_live_value_into_its_file() {
 }
 
 #[test]
-fn nothing_is_deleted_unless_the_file_is_removed() {
+fn znodes_are_kept_unless_their_file_is_removed() {
     let other = "[[mount]]\nat = '/config'\nfrom = 'other'\nlayout = 'leaves'\n";
     let cases: [(String, &[(&str, &str)]); 5] = [
         (format!("{MOUNT}trim = false\n"), &[SHOP]),
@@ -281,7 +281,7 @@ fn rollback_keeps_the_znodes_that_existed_before_the_file() {
 }
 
 #[test]
-fn removed_files_are_measured_against_the_whole_directory() {
+fn delete_limit_for_removed_files_is_relative_to_the_whole_directory() {
     let (large, small) = (keys(80), keys(25));
     let (shop, fax) = (("spring/shop.yml", &*large), ("spring/fax.yml", &*small));
     let fixture = synced(&[shop, fax]);
@@ -296,7 +296,7 @@ fn removed_files_are_measured_against_the_whole_directory() {
 }
 
 #[test]
-fn directory_replaces_other_mounts_without_a_change_or_an_orphan() {
+fn switching_to_a_directory_mount_causes_no_changes_or_orphans() {
     let singles = single_mount("shop") + &single_mount("fax");
     let whole = "[[mount]]\nat = '/config'\nfrom = 'all.yml'\nlayout = 'leaves'\n";
     let all = ("all.yml", "shop: {port: 1}\nfax: {db: {host: a}, port: 2}\n");
@@ -315,7 +315,7 @@ fn directory_replaces_other_mounts_without_a_change_or_an_orphan() {
 }
 
 #[test]
-fn first_plan_suggests_every_entry_that_retires_many_services() {
+fn plan_suggests_all_allow_entries_needed_for_a_bulk_removal() {
     let names: Vec<String> = (0..25).map(|number| format!("s{number}")).collect();
     let paths: Vec<String> = names.iter().map(|name| format!("spring/{name}.yml")).collect();
     let text = keys(25);
@@ -344,7 +344,7 @@ fn first_plan_suggests_every_entry_that_retires_many_services() {
 }
 
 #[test]
-fn delete_entry_covers_its_count_and_the_limits_judge_the_rest() {
+fn delete_limits_apply_to_deletes_beyond_the_allowed_count() {
     let fixture = synced(&[("spring/shop.yml", &keys(60))]);
     fixture.configure("allow_from_git = ['delete']");
     for (count, code) in [(38, 3), (39, 0)] {
@@ -355,7 +355,7 @@ fn delete_entry_covers_its_count_and_the_limits_judge_the_rest() {
 }
 
 #[test]
-fn sync_warns_only_of_files_that_it_changes_or_leaves_out() {
+fn sync_warns_only_about_changed_or_unmounted_files() {
     let raw = "[[mount]]\nat = '/raw'\nfrom = 'raw'\nlayout = 'files'\n";
     let doubtful = [("spring/mail.properties", "a=1\na=2\n"), ("raw/.DS_Store", "")];
     let fixture = Fixture::new();
@@ -377,7 +377,7 @@ fn sync_warns_only_of_files_that_it_changes_or_leaves_out() {
 }
 
 #[test]
-fn mount_inside_a_submodule_names_the_submodule() {
+fn mount_inside_a_submodule_fails_and_names_the_submodule() {
     for from in ["vendor/config", "vendor/config/shop.yml"] {
         let fixture = Fixture::new();
         let commit = fixture.push_files(&[(SETTINGS, &MOUNT.replace("spring", from))]);
@@ -396,7 +396,7 @@ fn mount_inside_a_submodule_names_the_submodule() {
 }
 
 #[test]
-fn hook_that_fails_silently_says_that_its_output_is_dropped() {
+fn failed_hook_without_stderr_reports_that_stdout_is_discarded() {
     let fixture = Fixture::new();
     fixture.configure("[[after_sync]]\npaths = ['/config/**']\nrun = ['sh', '-c', 'echo hunter2; exit 1']");
     push(&fixture, "", &[SHOP]);

@@ -46,7 +46,7 @@ fn git_of(fixture: &Fixture, treekeeper: &Treekeeper, arguments: &[&str]) -> Str
 }
 
 #[test]
-fn a_sync_of_nothing_asks_the_remote_once() {
+fn no_op_sync_contacts_the_remote_once() {
     let fixture = fixture();
     let git = |arguments: &[&str]| git_of(&fixture, &fixture.treekeeper, arguments);
     assert_snapshot!(git(&["sync"]), @"ls-remote");
@@ -71,7 +71,7 @@ fn a_new_commit_is_fetched_and_only_its_own_history_is_walked() {
 }
 
 #[test]
-fn who_lacks_the_deployed_commit_fetches_it() {
+fn mirror_without_the_deployed_commit_fetches_it() {
     let fixture = fixture();
     let other = somebody(&fixture);
     // Its root is known all the same: it is in the state.
@@ -94,7 +94,7 @@ fn who_lacks_the_deployed_commit_fetches_it() {
 }
 
 #[test]
-fn a_change_of_a_mounted_file_on_a_configured_branch_takes_six_commands() {
+fn syncing_a_mounted_file_change_runs_six_git_commands() {
     let fixture = fixture();
     let sync = |text| {
         fixture.commit(
@@ -114,14 +114,14 @@ fn a_change_of_a_mounted_file_on_a_configured_branch_takes_six_commands() {
 }
 
 #[test]
-fn status_knows_the_fetch_of_a_sync_that_named_the_default_branch() {
+fn status_reuses_the_fetch_of_a_sync_with_an_explicit_default_branch() {
     let fixture = fixture();
     fixture.run("sync --branch main").expect(0);
     assert!(fixture.printed(&["status"]).contains("main, up to date"));
 }
 
 #[test]
-fn the_status_waits_only_for_a_fetch_that_may_succeed_later() {
+fn status_suggests_waiting_only_for_transient_fetch_errors() {
     let fixture = Fixture::synced(FILES);
     for (answer, kind) in [
         ("ssh: connect to host h port 22: Connection refused", "wait"),
@@ -142,7 +142,7 @@ fn the_status_waits_only_for_a_fetch_that_may_succeed_later() {
 }
 
 #[test]
-fn a_mirror_that_cannot_be_created_says_how_to_move_it() {
+fn mirror_creation_error_suggests_the_tree_directory_option() {
     let fixture = Fixture::synced(FILES);
     fixture.treekeeper.file("file", "");
     let said = fixture.run("plan --tree-directory file/mirror").expect(1).stderr;
@@ -150,7 +150,7 @@ fn a_mirror_that_cannot_be_created_says_how_to_move_it() {
 }
 
 #[test]
-fn a_sync_during_the_fetch_of_a_plan_is_no_drift() {
+fn sync_during_a_plan_fetch_is_not_reported_as_drift() {
     let fixture = Fixture::synced(FILES);
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n  /b\n")]);
     let stall =

@@ -15,7 +15,7 @@ fn files(schema: &str) -> Vec<(&str, &str)> {
 }
 
 #[test]
-fn a_value_is_the_file_that_it_names() {
+fn file_reference_resolves_to_the_file_content() {
     let fixture = Fixture::new();
     fixture.commit("first", &files("<schema>\n  <a/>\n</schema>\n"));
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -62,7 +62,7 @@ fn a_value_is_the_file_that_it_names() {
 }
 
 #[test]
-fn a_value_is_no_other_file() {
+fn invalid_file_references_are_rejected() {
     let fixture = Fixture::new();
     let refused = |value: &str| {
         let tree = format!("/shop\n  schema = {value}\n");
@@ -173,7 +173,7 @@ fn every_json_object_can_be_exported_and_committed() {
 }
 
 #[test]
-fn an_export_puts_long_texts_into_files() {
+fn export_writes_long_values_to_separate_files() {
     let fixture = Fixture::new();
     let long = "line\n".repeat(20);
     let object = serde_json::json!({"schema": long, "n": 1}).to_string();
@@ -204,7 +204,7 @@ fn an_export_puts_long_texts_into_files() {
 }
 
 #[test]
-fn the_copies_of_a_file_that_many_values_name_are_limited() {
+fn total_size_of_repeated_file_references_is_limited() {
     let fixture = Fixture::new();
     let tree: String = (0..3_000).map(|it| format!("/n{it}\n  v = @'large'\n")).collect();
     fixture.commit("first", &[("a.zk", &tree), ("large", &"x".repeat(900_000))]);

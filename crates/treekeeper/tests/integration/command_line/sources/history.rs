@@ -16,7 +16,7 @@ fn tree(children: usize) -> String {
 }
 
 #[test]
-fn a_repository_that_is_not_there() {
+fn sync_fails_when_the_repository_does_not_exist() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.configure("[git]\nretry_pause = '10ms'\n");
     fs::remove_dir_all(fixture.repository.path().join(".git")).unwrap();
@@ -27,7 +27,7 @@ fn a_repository_that_is_not_there() {
 }
 
 #[test]
-fn a_url_that_is_not_used() {
+fn unsafe_git_urls_are_rejected() {
     let fixture = Fixture::new();
     let run = |url: &str| fixture.words(&fixture.treekeeper.run(&["sync", "--url", url]).expect(1).stderr);
     assert_snapshot!(run("git://example.com/trees.git"), @r#"error[TK1201]: refused the git URL "git://example.com/trees.git": git:// lets anyone on the network change the tree; use ssh://HOST/PATH, USER@HOST:PATH, https://HOST/PATH or a local path"#);
@@ -40,7 +40,7 @@ fn a_url_that_is_not_used() {
 }
 
 #[test]
-fn no_repository_at_all() {
+fn sync_without_a_configured_repository_is_a_usage_error() {
     let fixture = Fixture::new();
     let treekeeper = crate::support::treekeeper::Treekeeper::without_repository(fixture.connect());
     let output = treekeeper.run(&["sync"]).expect(64);
@@ -51,7 +51,7 @@ fn no_repository_at_all() {
 }
 
 #[test]
-fn a_branch_that_is_missing() {
+fn sync_fails_for_a_missing_branch_or_revision() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(fixture.refusal(&["sync", "--branch", "live"], 1), @"
@@ -73,7 +73,7 @@ fn a_branch_that_is_missing() {
 }
 
 #[test]
-fn an_empty_repository() {
+fn sync_fails_on_an_empty_repository() {
     let fixture = Fixture::new();
     assert_snapshot!(fixture.refusal(&["sync"], 1), @r"
     error[TK1205]: the repository REPOSITORY is empty: it has no branches
@@ -82,7 +82,7 @@ fn an_empty_repository() {
 }
 
 #[test]
-fn a_directory_that_is_missing_or_emptied_never_means_delete_all() {
+fn sync_refuses_a_missing_or_empty_directory() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("trees/a.zk", GOOD)]);
     fixture.treekeeper.run(&["sync", "--path", "trees"]).expect(0);
@@ -110,7 +110,7 @@ fn a_directory_that_is_missing_or_emptied_never_means_delete_all() {
 }
 
 #[test]
-fn a_history_that_was_rewritten() {
+fn rewritten_history_requires_allow_rewind() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let first = fixture.repository.git(&["rev-parse", "HEAD"]);
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
@@ -154,7 +154,7 @@ fn a_history_that_was_rewritten() {
 }
 
 #[test]
-fn a_deployed_commit_that_is_gone_from_the_repository() {
+fn sync_is_refused_when_the_deployed_commit_is_missing() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let first = fixture.repository.git(&["rev-parse", "HEAD"]);
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
@@ -176,7 +176,7 @@ fn a_deployed_commit_that_is_gone_from_the_repository() {
 }
 
 #[test]
-fn an_older_commit() {
+fn syncing_an_older_commit_requires_allow_rewind() {
     let fixture = Fixture::new();
     let first = fixture.commit("first", &[("a.zk", GOOD)]);
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -209,7 +209,7 @@ fn an_older_commit() {
 }
 
 #[test]
-fn another_repository() {
+fn syncing_from_a_different_repository_requires_adopt() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let other = Repository::new();
     let id = other.commit(&[("a.zk", "/a\n  n = 5\n")]);
@@ -253,7 +253,7 @@ fn another_repository() {
 }
 
 #[test]
-fn another_lock_style() {
+fn changing_the_lock_style_requires_adopt() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     assert_snapshot!(fixture.refusal(&["sync", "--lock", "kazoo"], 3), @"
@@ -275,7 +275,7 @@ fn another_lock_style() {
 }
 
 #[test]
-fn deletes_over_the_budget() {
+fn deletes_over_the_limit_require_allow_delete() {
     // 70 managed znodes: 30 % of them is 21.
     let fixture = Fixture::synced(&[("a.zk", &tree(69))]);
     fixture.commit("gone", &[("a.zk", &tree(47))]);
@@ -327,7 +327,7 @@ fn deletes_over_the_budget() {
 }
 
 #[test]
-fn deletes_under_the_budget_pass() {
+fn deletes_within_the_limit_are_applied() {
     let fixture = Fixture::synced(&[("a.zk", &tree(69))]);
     fixture.commit("less", &[("a.zk", &tree(48))]);
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -338,7 +338,7 @@ fn deletes_under_the_budget_pass() {
 }
 
 #[test]
-fn an_emptied_file_is_refused_or_leaves_an_orphan() {
+fn emptied_file_leaves_an_orphan_and_pruning_respects_the_delete_limit() {
     let fixture = Fixture::synced(&[("a.zk", &tree(30)), ("b.zk", "/b\n")]);
     fixture.commit("emptied", &[("a.zk", "# nothing\n"), ("b.zk", "/b\n")]);
     let before = fixture.freeze_tree();

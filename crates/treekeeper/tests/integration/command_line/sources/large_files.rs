@@ -11,7 +11,7 @@ const MOUNT: (&str, &str) = (
 const RAISED: &str = "[limits]\njute_maxbuffer = 3000000\n";
 
 #[test]
-fn one_setting_lets_a_large_file_be_synced_backed_up_and_restored() {
+fn raised_jute_maxbuffer_allows_syncing_and_restoring_a_large_file() {
     let host = Fixture::new();
     host.configure(RAISED);
     let mut server = Foreground::start(&host.treekeeper, &["dev-server", "--listen", "127.0.0.1:0"]);
@@ -33,7 +33,7 @@ fn one_setting_lets_a_large_file_be_synced_backed_up_and_restored() {
 }
 
 #[test]
-fn a_limit_above_that_of_the_server_changes_nothing() {
+fn sync_fails_when_jute_maxbuffer_exceeds_the_server_limit() {
     let fixture = Fixture::synced(&[MOUNT, ("app/small", "1")]);
     fixture.configure(RAISED);
     let large = "b".repeat(1_200_000);
@@ -56,7 +56,7 @@ fn a_limit_above_that_of_the_server_changes_nothing() {
 }
 
 #[test]
-fn the_dev_server_starts_before_its_configuration_is_written() {
+fn dev_server_starts_without_its_configuration_file() {
     let machine = Treekeeper::offline().with_environment("TREEKEEPER_CONFIG", "later.toml");
     let mut server = Foreground::start(&machine, &["dev-server", "--listen", "127.0.0.1:0"]);
     assert!(server.line_with("memkeeper serves at ").contains("127.0.0.1:"));

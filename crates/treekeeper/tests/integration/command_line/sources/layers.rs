@@ -29,7 +29,7 @@ fn files() -> Vec<(&'static str, &'static str)> {
 }
 
 #[test]
-fn later_directories_are_layers_over_earlier_ones() {
+fn later_directories_override_earlier_directories() {
     let fixture = Fixture::new();
     fixture.commit("first", &files());
     let prod = ["--path", "base", "--path", "envs/prod"];
@@ -95,7 +95,7 @@ fn directories_are_validated_as_layers() {
 }
 
 #[test]
-fn the_examples_are_valid() {
+fn example_repositories_are_valid() {
     let treekeeper = Treekeeper::offline();
     let examples = concat!(env!("CARGO_MANIFEST_DIR"), "/../../examples");
     let valid = |names: &[&str]| {

@@ -46,7 +46,7 @@ fn data(fixture: &Fixture, path: &str) -> String {
 }
 
 #[test]
-fn every_file_is_a_znode_with_its_bytes() {
+fn mounted_files_are_synced_byte_for_byte() {
     let fixture = synced();
     assert_eq!(data(&fixture, "/configs/shop/schema.xml"), SCHEMA);
     assert_eq!(data(&fixture, "/configs/shop/lang/stop.txt"), "the\r\nand\r\n");
@@ -68,7 +68,7 @@ fn every_file_is_a_znode_with_its_bytes() {
 }
 
 #[test]
-fn plans_diffs_and_histories_show_texts_line_by_line() {
+fn plan_diff_and_history_show_line_diffs_of_text_files() {
     let fixture = synced();
     let changed = SCHEMA.replace("pint", "plong");
     fixture.commit("second", &files(&changed));
@@ -130,7 +130,7 @@ fn plans_diffs_and_histories_show_texts_line_by_line() {
 }
 
 #[test]
-fn blame_names_the_file() {
+fn blame_reports_the_mounted_file() {
     let fixture = synced();
     assert_snapshot!(fixture.printed(&["blame", "/configs/shop/schema.xml"]), @"
     /configs/shop/schema.xml
@@ -144,7 +144,7 @@ fn blame_names_the_file() {
 }
 
 #[test]
-fn a_plan_without_zookeeper_is_the_live_one() {
+fn plan_against_a_snapshot_matches_the_live_plan() {
     let fixture = synced();
     let snapshot = fixture.treekeeper.home().join("tree.json").display().to_string();
     fixture
@@ -160,7 +160,7 @@ fn a_plan_without_zookeeper_is_the_live_one() {
 }
 
 #[test]
-fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
+fn first_sync_of_a_mount_refuses_to_delete_existing_znodes() {
     let fixture = Fixture::new();
     fixture.session().create("/configs", b"");
     fixture.session().create("/configs/shop", b"");
@@ -202,7 +202,7 @@ fn the_first_sync_of_a_mount_deletes_nothing_unasked() {
 }
 
 #[test]
-fn the_configuration_mounts_too_and_whoever_has_another_one_is_refused() {
+fn configured_mounts_are_synced_and_changing_them_requires_adopt() {
     let fixture = Fixture::new();
     fixture.configure("[[mount]]\nat = '/dubbo/config'\nfrom = 'dubbo'\nlayout = 'files'\n");
     fixture.commit("first", &[("dubbo/shop.yaml", "timeout: 3000\n")]);
@@ -241,7 +241,7 @@ fn refused(at: &str, from: &str, make: impl FnOnce(&Fixture)) -> String {
 }
 
 #[test]
-fn what_can_not_be_mounted_is_refused_with_its_place_and_nothing_is_written() {
+fn invalid_mounts_are_rejected_with_their_position_before_any_write() {
     let nothing = |_: &Fixture| {};
     let with = |name: &'static str, text: &'static str| {
         move |fixture: &Fixture| {
@@ -340,7 +340,7 @@ fn a_directory_is_validated_with_its_mounts() {
 }
 
 #[test]
-fn each_key_of_a_file_is_a_znode_with_its_text() {
+fn leaves_mount_syncs_each_key_as_a_znode() {
     let fixture = Fixture::new();
     let settings =
         "[[mount]]\nat = '/config/application'\nfrom = 'spring/application.yaml'\nlayout = 'leaves'\n";
@@ -388,7 +388,7 @@ fn each_key_of_a_file_is_a_znode_with_its_text() {
 }
 
 #[test]
-fn a_command_runs_after_a_sync_that_changed_what_it_is_about() {
+fn after_sync_command_runs_only_when_its_paths_change() {
     let fixture = synced();
     let out = fixture.treekeeper.home().join("reloaded");
     let shown = out.display();
@@ -418,7 +418,7 @@ fn a_command_runs_after_a_sync_that_changed_what_it_is_about() {
 }
 
 #[test]
-fn no_tree_file_takes_over_what_a_running_system_keeps() {
+fn tree_file_cannot_define_runtime_state_unless_allowed() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.commit("solr", &[("a.zk", "/a\n/collections\n  /shop\n")]);
     assert_snapshot!(fixture.refusal(&["sync"], 1), @r#"

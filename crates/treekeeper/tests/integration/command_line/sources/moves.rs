@@ -25,7 +25,7 @@ fn mode(fixture: &Fixture) -> Vec<u8> {
 }
 
 #[test]
-fn a_move_is_refused_then_adopted_and_can_be_rolled_back() {
+fn directory_move_requires_adopt_and_can_be_rolled_back() {
     for (old, new, status) in [
         (".", "zookeeper", 3),
         ("config", "zookeeper", 1),
@@ -66,7 +66,7 @@ fn a_move_is_refused_then_adopted_and_can_be_rolled_back() {
 }
 
 #[test]
-fn an_empty_tree_file_defines_nothing_on_purpose() {
+fn commit_that_defines_nothing_requires_an_empty_tree_file() {
     let fixture = Fixture::synced(&[("treekeeper.toml", SETTINGS), ("app/mode", "old")]);
     fixture.commit("lost", &[("treekeeper.toml", "")]);
     assert_snapshot!(fixture.refusal(&["sync", "--quiet"], 3), @"
@@ -79,7 +79,7 @@ fn an_empty_tree_file_defines_nothing_on_purpose() {
 }
 
 #[test]
-fn files_beside_mounted_ones_are_named() {
+fn unmounted_files_next_to_mounts_produce_a_warning() {
     let mounts = "[[mount]]\nat = '/shop'\nfrom = 'spring/shop.yaml'\nlayout = 'leaves'\n\
                   [[mount]]\nat = '/configs/a'\nfrom = 'solr/a/conf'\nlayout = 'files'\n";
     let mut files = vec![
@@ -112,7 +112,7 @@ fn files_beside_mounted_ones_are_named() {
 }
 
 #[test]
-fn a_rollback_without_changes_names_the_last_real_change() {
+fn rollback_without_changes_suggests_a_commit_that_changes_znodes() {
     let fixture = Fixture::new();
     let good = commit_in_directory(&fixture, ".", "good");
     fixture.said(&["sync"]);
@@ -142,7 +142,7 @@ fn a_rollback_without_changes_names_the_last_real_change() {
 }
 
 #[test]
-fn the_page_of_a_commit_compares_across_a_move() {
+fn commit_page_shows_changes_across_a_directory_move() {
     let fixture = Fixture::new();
     commit_in_directory(&fixture, ".", "old");
     fixture.said(&["sync"]);

@@ -25,7 +25,7 @@ fn deploy(fixture: &Fixture, settings: &str, files: &[(&str, &str)]) -> String {
 }
 
 #[test]
-fn conf_directories_and_directory_files_need_their_keys_and_can_be_captured() {
+fn conf_subdirectories_and_directory_files_are_opt_in_and_can_be_captured() {
     let fixture = Fixture::new();
     let files = [
         ("solr/shop/conf/solrconfig.xml", "<config/>"),
@@ -85,7 +85,7 @@ fn conf_directories_and_directory_files_need_their_keys_and_can_be_captured() {
 }
 
 #[test]
-fn an_ignored_gitkeep_goes_with_its_directory() {
+fn ignored_gitkeep_is_deleted_with_its_directory() {
     for mode in ["overwrite", "keep", "refuse", "never-overwrite"] {
         let fixture = Fixture::new();
         let settings = format!("on_drift = '{mode}'\n{MOUNT}");
@@ -103,7 +103,7 @@ fn an_ignored_gitkeep_goes_with_its_directory() {
 }
 
 #[test]
-fn files_of_solrs_apis_are_kept_unless_the_repository_defines_them() {
+fn files_written_by_solr_apis_are_kept_unless_defined_in_git() {
     let fixture = Fixture::new();
     deploy(&fixture, MOUNT, &[CONFIG, ("solr/shop/params.json", "{}")]);
     for name in [

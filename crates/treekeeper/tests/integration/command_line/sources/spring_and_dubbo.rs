@@ -31,7 +31,7 @@ fn said(shell: &mut Shell, command: &str, exit: i32) -> String {
 }
 
 #[test]
-fn keys_that_fail_in_spring_are_named_when_their_file_changes() {
+fn keys_that_spring_would_misread_are_reported_when_their_file_changes() {
     let mut shell = adopted(&[("/config/shop/pool", "1"), ("/config/cart/pool", "1")]);
     for (text, words) in [
         ("spring.profiles.group.prod: db", "Spring ignores"),
@@ -90,7 +90,7 @@ fn a_list_is_adopted_whole_or_not_at_all() {
 }
 
 #[test]
-fn a_rollback_may_delete_what_the_latest_deployment_has_added() {
+fn rollback_may_delete_znodes_added_by_the_latest_deployment() {
     let mut shell = adopted(&[("/config/shop/pool", "1")]);
     for name in ["old", "new"] {
         said(
@@ -104,7 +104,7 @@ fn a_rollback_may_delete_what_the_latest_deployment_has_added() {
 }
 
 #[test]
-fn dubbo_gets_the_schemas_of_the_example_and_keeps_its_metadata() {
+fn init_for_dubbo_writes_the_example_schemas_and_excludes_metadata() {
     let mut shell = adopted(&[
         (
             "/rpc/config/dubbo/org.example.PasswordService::.condition-router",
@@ -161,7 +161,7 @@ fn dubbo_gets_the_schemas_of_the_example_and_keeps_its_metadata() {
 }
 
 #[test]
-fn rules_that_dubbo_drops_are_reported() {
+fn rules_that_dubbo_would_ignore_are_reported() {
     let mut shell = adopted(&[("/dubbo/config/dubbo/web.condition-router", RULE)]);
     let mut is_reported = |name: &str, text: &str| {
         let write =
@@ -229,7 +229,7 @@ fn rules_that_dubbo_drops_are_reported() {
 }
 
 #[test]
-fn an_empty_group_comes_and_goes() {
+fn empty_dubbo_group_is_not_reported_as_drift() {
     let mut shell = adopted(&[
         ("/dubbo/config/dubbo", ""),
         ("/app/config/empty", ""),
@@ -250,7 +250,7 @@ fn an_empty_group_comes_and_goes() {
 }
 
 #[test]
-fn a_rollback_removes_the_root_that_a_failed_revert_has_kept() {
+fn rollback_removes_an_unedited_root_left_by_a_failed_revert() {
     for is_edited in [false, true] {
         let fixture = crate::support::fixture::Fixture::new();
         fixture.configure(&fixture.health("0s", "report"));

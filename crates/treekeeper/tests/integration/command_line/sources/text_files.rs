@@ -8,7 +8,7 @@ fn variants(text: &str) -> [String; 2] {
 }
 
 #[test]
-fn tree_files_and_settings_mean_the_same_and_mounted_files_keep_their_bytes() {
+fn encoding_variants_parse_identically_and_mounted_files_keep_their_bytes() {
     let tree = variants("# CRM\n/crm\n  text = '''a\nb'''\n  /raw\n    string_value = @'s/raw'\n");
     let settings = variants("# Solr\n[[mount]]\nat = '/s'\nfrom = 's'\nlayout = 'files'\n");
     for (tree, settings) in tree.iter().zip(&settings) {

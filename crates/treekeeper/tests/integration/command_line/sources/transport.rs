@@ -29,7 +29,7 @@ fn ssh_log(treekeeper: &Treekeeper) -> String {
 }
 
 #[test]
-fn a_local_path_and_a_bare_clone_of_it() {
+fn sync_accepts_local_paths_and_file_urls() {
     let fixture = Fixture::synced(&[("a.zk", GOOD)]);
     let bare = fixture.treekeeper.home().join("bare.git");
     fixture
@@ -54,7 +54,7 @@ fn a_local_path_and_a_bare_clone_of_it() {
 }
 
 #[test]
-fn ssh_by_git_ssh_command() {
+fn fetch_uses_the_git_ssh_command_variable() {
     let fixture = Fixture::new();
     let treekeeper = Treekeeper::without_repository(fixture.connect());
     let ssh = fake_ssh(&treekeeper);
@@ -82,7 +82,7 @@ fn ssh_by_git_ssh_command() {
 }
 
 #[test]
-fn ssh_by_core_ssh_command() {
+fn fetch_uses_the_core_ssh_command_setting() {
     let fixture = Fixture::new();
     let ssh = fake_ssh(&fixture.treekeeper);
     fixture.treekeeper.file(
@@ -96,7 +96,7 @@ fn ssh_by_core_ssh_command() {
 }
 
 #[test]
-fn ssh_that_fails_says_what_ssh_said() {
+fn ssh_failure_is_reported_with_its_error_message() {
     let fixture = Fixture::new();
     let script = "#!/bin/sh\necho 'Host key verification failed.' >&2\nexit 255\n";
     let path = fixture.treekeeper.file("ssh", script);
@@ -113,7 +113,7 @@ fn ssh_that_fails_says_what_ssh_said() {
 }
 
 #[test]
-fn a_fetch_is_tried_four_times() {
+fn failed_fetch_is_retried_three_times() {
     let fixture = Fixture::new();
     let log = fixture.treekeeper.home().join("ssh.log");
     // The third retry succeeds.
@@ -156,7 +156,7 @@ fn a_fetch_is_tried_four_times() {
 }
 
 #[test]
-fn the_mirror_is_where_it_is_reported() {
+fn mirror_is_created_in_the_given_tree_directory() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     let place = fixture.treekeeper.home().join("tree");
@@ -198,7 +198,7 @@ fn hooks_and_aliases_of_the_repository_are_never_run() {
 }
 
 #[test]
-fn a_fetch_that_is_cut_anywhere_deletes_nothing() {
+fn truncated_fetch_deletes_no_znodes() {
     const STEP: usize = 37;
     const TRIES_MAX: usize = 200;
     let fixture = Fixture::new();
@@ -257,7 +257,7 @@ fn a_fetch_that_is_cut_anywhere_deletes_nothing() {
 }
 
 #[test]
-fn what_lasts_is_reported_at_once_and_what_may_pass_is_tried_again_aloud() {
+fn permanent_git_errors_fail_immediately_and_transient_errors_are_retried() {
     let fixture = Fixture::new();
     fixture.configure("[git]\nretries = 1\nretry_pause = '1ms'\n");
     let said_by_ssh = |text: &str| {
@@ -291,7 +291,7 @@ fn what_lasts_is_reported_at_once_and_what_may_pass_is_tried_again_aloud() {
 }
 
 #[test]
-fn a_silent_remote_is_mentioned_and_given_up() {
+fn unresponsive_remote_is_reported_and_times_out() {
     let fixture = Fixture::new();
     let path = fixture
         .treekeeper
@@ -315,7 +315,7 @@ fn a_silent_remote_is_mentioned_and_given_up() {
 }
 
 #[test]
-fn a_shallow_clone_is_called_that() {
+fn shallow_clone_is_rejected_with_a_hint() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
@@ -338,7 +338,7 @@ fn a_shallow_clone_is_called_that() {
 
 /// A server that accepts connections and never answers costs time, not the command.
 #[test]
-fn a_server_that_hangs_is_passed_over() {
+fn unresponsive_zookeeper_server_is_skipped() {
     let fixture = Fixture::new();
     let hung = TcpListener::bind("127.0.0.1:0").expect("a free port");
     let hung = hung.local_addr().expect("it listens");
@@ -358,7 +358,7 @@ fn a_server_that_hangs_is_passed_over() {
 }
 
 #[test]
-fn connection_strings_that_reach_no_server_are_refused_at_once() {
+fn invalid_connection_strings_are_rejected_immediately() {
     let fixture = Fixture::new();
     let said = |connect: &str| fixture.refusal(&["status", "-z", connect], 1);
     assert_snapshot!(said("zk1/app,zk2/app"), @r#"error[TK1110]: the connection string "zk1/app,zk2/app" has servers after a chroot: write the chroot once, at the end, as in zk1,zk2/chroot"#);

@@ -16,7 +16,7 @@ fn validate(fixture: &Fixture, arguments: &[&str], status: i32) -> String {
 }
 
 #[test]
-fn a_broken_file_ends_validate_plan_and_sync() {
+fn invalid_file_fails_validate_plan_and_sync() {
     let settings = format!("{MOUNT}{XML}");
     let files = |text| {
         [
@@ -64,7 +64,7 @@ fn a_broken_file_ends_validate_plan_and_sync() {
 }
 
 #[test]
-fn rules_judge_the_result_of_the_layers() {
+fn rules_validate_the_merged_layers() {
     let fixture = Fixture::new();
     let base = format!(
         "{MOUNT}{XML}{PORTS}[[mount]]\nat = '/app/keys'\nfrom = 'keys.yaml'\nlayout = 'leaves'\n\
@@ -145,7 +145,7 @@ fn rules_judge_the_result_of_the_layers() {
 }
 
 #[test]
-fn a_schema_may_be_anywhere_in_the_commit_and_a_change_of_it_counts() {
+fn schema_is_read_from_anywhere_in_the_commit_and_changes_take_effect() {
     let fixture = Fixture::new();
     let commit = |name, schema| {
         let tree = ("trees/app.zk", "/app\n  /web\n    port = 80\n");
@@ -190,7 +190,7 @@ fn a_schema_may_be_anywhere_in_the_commit_and_a_change_of_it_counts() {
 }
 
 #[test]
-fn the_definition_of_a_secret_is_shown_without_its_value() {
+fn validation_errors_do_not_show_secret_values() {
     let fixture = Fixture::new();
     let settings = "[[mount]]\nat = '/secrets/m'\nfrom = 'keys.yaml'\nlayout = 'leaves'\n\
                     [[validate]]\npaths = ['/secrets/m/*', '/pin']\nformat = 'json'\n";

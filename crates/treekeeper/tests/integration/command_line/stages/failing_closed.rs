@@ -12,7 +12,7 @@ use crate::support::treekeeper::Treekeeper;
 const DEV: &str = "[[stage]]\nname = 'dev'\n";
 
 #[test]
-fn a_failure_survives_a_restart_without_its_cluster() {
+fn failure_survives_a_restart_while_its_cluster_is_unreachable() {
     let mut fixture = staged(
         &["dev-1", "prod-1", "prod-2"],
         "period = '0s'\non_failure = 'rollback'",
@@ -30,7 +30,7 @@ fn a_failure_survives_a_restart_without_its_cluster() {
 }
 
 #[test]
-fn a_cluster_without_a_verdict_keeps_its_turn_across_a_restart_without_it() {
+fn unreachable_cluster_without_a_verdict_keeps_its_turn_after_a_restart() {
     let mut fixture = staged(
         &["dev-1", "prod-1", "prod-2"],
         "period = '0s'\nfailures = 1000",
@@ -54,7 +54,7 @@ fn a_cluster_without_a_verdict_keeps_its_turn_across_a_restart_without_it() {
 }
 
 #[test]
-fn a_readme_commit_inherits_the_failure_and_the_status_offers_the_ways_out() {
+fn commit_with_the_same_tree_inherits_the_failure_and_status_suggests_fixes() {
     let fixture = staged(
         &["dev-1", "prod-1", "prod-2"],
         "period = '0s'\non_failure = 'stop'",
@@ -93,7 +93,7 @@ fn a_readme_commit_inherits_the_failure_and_the_status_offers_the_ways_out() {
 }
 
 #[test]
-fn a_commit_that_was_fixed_by_hand_does_not_pass_until_the_fix_is_committed() {
+fn manually_fixed_commit_does_not_pass_until_the_fix_is_committed() {
     let stages = "[[stage]]\nname = 'dev'\ntimeout = '3s'\n[[stage]]\nname = 'prod'\n";
     let fixture = staged(&["dev-1", "prod-1"], "period = '1s'\nfailures = 1000", stages);
     let bad = fixture.commit_value("bad-dev");
@@ -112,7 +112,7 @@ fn a_commit_that_was_fixed_by_hand_does_not_pass_until_the_fix_is_committed() {
 }
 
 #[test]
-fn the_commit_of_a_manual_fix_does_not_wait_for_the_timeout() {
+fn committed_manual_fix_deploys_without_waiting_for_the_timeout() {
     let fixture = staged(&["dev-1", "prod-1"], "period = '1s'\nfailures = 1000", ONE_BY_ONE);
     fixture.commit_value("bad-dev");
     wait("the deployment", || live_value(&fixture, "dev-1") == "bad-dev");
@@ -128,7 +128,7 @@ fn the_commit_of_a_manual_fix_does_not_wait_for_the_timeout() {
 }
 
 #[test]
-fn a_commit_of_several_znodes_deep_below_a_root_passes() {
+fn commit_that_changes_several_nested_znodes_passes() {
     let fixture = Fixture::builder().clusters(&["dev-1"]).build();
     fixture.configure_clusters(&format!(
         "[health]\nrun = ['true']\nevery = '200ms'\nperiod = '1s'\n{DEV}"
@@ -144,7 +144,7 @@ fn a_commit_of_several_znodes_deep_below_a_root_passes() {
 }
 
 #[test]
-fn a_rollback_removes_new_roots_names_the_others_and_is_checked() {
+fn rollback_removes_new_roots_reports_kept_roots_and_is_health_checked() {
     let fixture = staged(
         &["dev-1"],
         "period = '2s'\nfailures = 2\non_failure = 'rollback'",
@@ -176,7 +176,7 @@ fn a_rollback_removes_new_roots_names_the_others_and_is_checked() {
 }
 
 #[test]
-fn every_failure_is_notified_although_the_next_commit_waits() {
+fn every_failure_is_notified_even_when_a_newer_commit_is_pending() {
     let fixture = staged(
         &["dev-1"],
         "period = '0s'\nfailures = 10\non_failure = 'rollback'",
@@ -204,7 +204,7 @@ fn a_revert_and_the_fix_of_an_invalid_commit_do_not_wait_for_the_soak() {
 }
 
 #[test]
-fn the_overview_names_the_newest_commit_while_its_stage_holds_it_back() {
+fn overview_shows_the_newest_commit_while_it_is_held_back() {
     let fixture = staged(&["dev-1", "prod-1"], "period = '0s'\nfailures = 1000", ONE_BY_ONE);
     fixture.commit_value("bad-dev");
     wait("the deployment", || live_value(&fixture, "dev-1") == "bad-dev");
@@ -219,7 +219,7 @@ fn the_overview_names_the_newest_commit_while_its_stage_holds_it_back() {
 }
 
 #[test]
-fn a_sync_without_the_stages_needs_a_flag_and_is_marked() {
+fn sync_outside_stages_requires_a_flag_and_is_recorded() {
     let mut fixture = staged(
         &["dev-1", "prod-1"],
         "period = '0s'\non_failure = 'rollback'",
@@ -249,7 +249,7 @@ fn a_sync_without_the_stages_needs_a_flag_and_is_marked() {
 }
 
 #[test]
-fn outside_of_stages_a_failed_tree_is_not_deployed_again_either() {
+fn failed_tree_is_not_redeployed_in_a_cluster_without_stages() {
     let fixture = staged(&["dev-1"], "period = '0s'\non_failure = 'rollback'", "");
     let bad = fixture.commit_value("bad-dev");
     wait_for_event(&fixture, "rolled-back", &bad);

@@ -17,7 +17,7 @@ fn named(text: &str, commits: &[&str]) -> String {
 }
 
 #[test]
-fn a_command_needs_one_of_several_clusters() {
+fn commands_require_a_cluster_when_several_are_configured() {
     let fixture = Fixture::builder().clusters(&["east", "west"]).build();
     fixture.configure_clusters("");
     let commit = fixture.push(1);
@@ -61,7 +61,7 @@ fn a_command_needs_one_of_several_clusters() {
 }
 
 #[test]
-fn the_environment_is_only_a_default_for_a_cluster() {
+fn cluster_configuration_overrides_the_environment() {
     let mut fixture = Fixture::builder().clusters(&["east", "west"]).build();
     fixture.treekeeper = fixture
         .treekeeper
@@ -73,7 +73,7 @@ fn the_environment_is_only_a_default_for_a_cluster() {
 }
 
 #[test]
-fn mistakes_in_the_configuration_are_named() {
+fn invalid_cluster_and_stage_configuration_is_reported() {
     let fixture = Fixture::builder().clusters(&[]).build();
     let one = "[clusters.a]\nstage = 'dev'\n[[stage]]\nname = 'dev'\n";
     let mistakes = [
@@ -129,7 +129,7 @@ fn mistakes_in_the_configuration_are_named() {
 }
 
 #[test]
-fn a_missing_health_check_is_announced_before_it_fails_a_commit() {
+fn missing_health_check_program_is_reported_before_it_fails_a_commit() {
     let fixture = Fixture::builder().clusters(&["a"]).build();
     fixture.configure_clusters("[health]\nrun = ['/nowhere/check']\nfailures = 1\n");
     fixture.push(1);
@@ -212,7 +212,7 @@ fn sync_respects_the_gates_of_its_stage() {
 }
 
 #[test]
-fn a_freeze_blocks_no_repair_rollback_stop_or_promotion() {
+fn freeze_does_not_block_repair_rollback_stop_or_promotion() {
     let fixture = Fixture::builder().clusters(&["prod-1"]).build();
     fixture.configure_clusters("[[stage]]\nname = 'prod'\n");
     let first = fixture.push(1);
@@ -250,7 +250,7 @@ fn a_freeze_blocks_no_repair_rollback_stop_or_promotion() {
 }
 
 #[test]
-fn plans_are_folded_only_if_their_secrets_are_equal_too() {
+fn fleet_plans_are_grouped_only_if_their_secrets_also_match() {
     let fixture = Fixture::builder().clusters(&["a", "b", "c"]).build();
     fixture.configure_clusters("");
     fixture

@@ -98,7 +98,7 @@ fn a_stage_is_stopped_resumed_and_rolled_back_with_and_without_the_daemon() {
 }
 
 #[test]
-fn a_cluster_that_was_down_is_stopped_before_its_next_sync() {
+fn cluster_that_missed_a_stop_is_stopped_before_its_next_sync() {
     for has_daemon in [false, true] {
         let (mut fixture, _) = deployed();
         let output = without_prod_2(&mut fixture, |it| {
@@ -135,7 +135,7 @@ fn a_cluster_that_was_down_is_stopped_before_its_next_sync() {
 }
 
 #[test]
-fn a_stop_that_was_lifted_meanwhile_is_not_applied() {
+fn missed_stop_is_not_applied_after_it_was_lifted() {
     let (mut fixture, _) = deployed();
     without_prod_2(&mut fixture, |fixture| {
         for command in ["stop --all", "resume --all"] {
@@ -152,7 +152,7 @@ fn a_stop_that_was_lifted_meanwhile_is_not_applied() {
 }
 
 #[test]
-fn a_number_of_deployments_is_refused_where_the_clusters_differ() {
+fn stage_rollback_by_count_is_refused_when_clusters_differ() {
     let (fixture, first) = deployed();
     let second = deploy(&fixture, 2);
     fixture.run("rollback 1 --cluster prod-1").expect(0);
@@ -164,7 +164,7 @@ fn a_number_of_deployments_is_refused_where_the_clusters_differ() {
 }
 
 #[test]
-fn a_token_of_one_stage_acts_only_there() {
+fn stage_scoped_token_cannot_act_on_other_stages() {
     let (fixture, commit) = deployed();
     fixture
         .treekeeper

@@ -20,7 +20,7 @@ fn with_approvals(health: &str) -> Fixture {
 }
 
 #[test]
-fn a_rejected_commit_goes_no_further_and_pins_nothing() {
+fn rejected_commit_is_not_promoted_and_pins_no_cluster() {
     let fixture = with_approvals("period = '0s'");
     let unwanted = fixture.commit_value("unwanted");
     wait_until_shown(&fixture, &format!("fleet --commit {unwanted}"), "an approval");
@@ -54,7 +54,7 @@ fn a_rejected_commit_goes_no_further_and_pins_nothing() {
 }
 
 #[test]
-fn a_retry_runs_the_checks_again_and_skips_no_approval() {
+fn retry_reruns_health_checks_and_still_requires_approval() {
     for on_failure in ["report", "rollback"] {
         let fixture = with_approvals(&format!(
             "period = '0s'\nfailures = 2\non_failure = '{on_failure}'"
@@ -83,7 +83,7 @@ fn a_retry_runs_the_checks_again_and_skips_no_approval() {
 }
 
 #[test]
-fn a_failure_marks_the_clusters_that_have_the_commit_or_rolls_them_back() {
+fn failure_marks_other_clusters_as_suspect_or_rolls_them_back() {
     for rolls_back in [false, true] {
         let stages = format!("{ONE_BY_ONE}rollback_all = {rolls_back}\n");
         let fixture = staged(&CLUSTERS, "period = '0s'\nfailures = 2", &stages);
@@ -149,7 +149,7 @@ fn an_approval_is_requested_once_and_confirmed_on_a_terminal() {
 }
 
 #[test]
-fn a_stage_that_does_not_get_on_is_stuck() {
+fn stage_without_progress_is_reported_as_stuck() {
     let fixture = staged(
         &CLUSTERS,
         "period = '0s'",

@@ -17,7 +17,7 @@ fn json(address: &str, path: &str) -> Value {
 }
 
 #[test]
-fn a_push_costs_one_fetch_and_a_cluster_that_is_down_delays_nobody() {
+fn push_triggers_one_fetch_and_an_unreachable_cluster_causes_no_delay() {
     let fixture = Fixture::builder().clusters(&["a", "b", "c"]).build();
     fixture.configure_clusters("[clusters.down]\nzookeeper = '127.0.0.1:1'\n");
     let reached = |commit: &str| {
@@ -103,7 +103,7 @@ fn sighup_adds_and_removes_clusters() {
 }
 
 #[test]
-fn two_replicas_promote_without_a_poll_and_an_approval_survives_both() {
+fn replicas_promote_without_polling_and_approvals_survive_a_restart() {
     let fixture = Fixture::builder()
         .clusters(&["dev-1", "prod-1", "prod-2"])
         .build();
@@ -142,7 +142,7 @@ fn two_replicas_promote_without_a_poll_and_an_approval_survives_both() {
 }
 
 #[test]
-fn the_end_of_a_freeze_acts_at_once() {
+fn pending_commit_is_deployed_when_the_freeze_ends() {
     let fixture = Fixture::builder().clusters(&["prod-1"]).build();
     let end = jiff::Timestamp::now() + jiff::SignedDuration::from_secs(5);
     fixture.configure_clusters(&format!(

@@ -137,27 +137,27 @@ fn previews_show_a_stored_stop_and_the_hold_for_unreadable_pauses() {
 }
 
 #[test]
-fn a_denied_stop_in_an_earlier_stage_holds() {
+fn unreadable_stop_in_an_earlier_stage_blocks_the_sync() {
     Missed::new(STAGES, "prod-2", "dev-1").check_held(false);
 }
 
 #[test]
-fn a_damaged_stop_in_the_same_stage_holds() {
+fn corrupt_stop_in_the_same_stage_blocks_the_sync() {
     Missed::new(STAGES, "prod-2", "prod-1").check_held(true);
 }
 
 #[test]
-fn a_denied_stop_in_a_later_stage_holds() {
+fn unreadable_stop_in_a_later_stage_blocks_the_sync() {
     Missed::new(STAGES, "dev-2", "prod-1").check_held(false);
 }
 
 #[test]
-fn a_damaged_stop_holds_without_stages() {
+fn corrupt_stop_blocks_the_sync_without_stages() {
     Missed::new("", "dev-2", "prod-1").check_held(true);
 }
 
 #[test]
-fn a_stop_applies_from_a_later_stage_and_without_stages() {
+fn stored_stop_applies_from_a_later_stage_and_without_stages() {
     for stages in [STAGES, ""] {
         let missed = Missed::new(stages, "dev-2", "prod-1");
         if !stages.is_empty() {
@@ -171,7 +171,7 @@ fn a_stop_applies_from_a_later_stage_and_without_stages() {
 }
 
 #[test]
-fn a_stop_applies_although_the_other_records_of_its_cluster_are_denied() {
+fn stored_stop_applies_when_other_records_are_unreadable() {
     for (path, has_daemon) in [
         ("/treekeeper/promotion", false),
         ("/treekeeper/promotion", true),
@@ -188,7 +188,7 @@ fn a_stop_applies_although_the_other_records_of_its_cluster_are_denied() {
 }
 
 #[test]
-fn a_daemon_goes_on_once_the_damaged_pauses_are_deleted_and_a_rollback_never_waits() {
+fn corrupt_pauses_block_daemon_syncs_until_deleted_but_not_rollbacks() {
     for stages in [STAGES, ""] {
         let fixture = Fixture::builder().clusters(&["dev-1", "prod-1"]).build();
         fixture.configure_clusters(stages);
@@ -225,7 +225,7 @@ fn slow_hook(fixture: &Fixture) -> String {
 }
 
 #[test]
-fn the_fleet_view_shows_what_a_running_sync_has_written() {
+fn fleet_view_shows_the_progress_of_a_running_sync() {
     let fixture = Fixture::builder().clusters(&["dev-1"]).build();
     let stage = "[[stage]]\nname = 'dev'\n";
     fixture.configure_clusters(stage);
@@ -259,7 +259,7 @@ fn the_fleet_view_shows_what_a_running_sync_has_written() {
 }
 
 #[test]
-fn a_daemon_finds_a_stop_in_a_cluster_that_is_busy() {
+fn daemon_finds_a_stop_stored_in_a_busy_cluster() {
     let mut fixture = Fixture::builder().clusters(&["a", "b"]).build();
     let (home, more) = (fixture.treekeeper.home().to_owned(), slow_hook(&fixture));
     fixture.configure_clusters("");
@@ -292,7 +292,7 @@ fn a_daemon_finds_a_stop_in_a_cluster_that_is_busy() {
 }
 
 #[test]
-fn a_stop_stays_lifted_if_only_a_busy_cluster_stores_the_resume() {
+fn stop_remains_lifted_when_only_a_busy_cluster_stores_the_resume() {
     let fixture = Fixture::builder().clusters(&["busy", "stale", "target"]).build();
     fixture.configure_clusters("");
     fixture.push(1);
@@ -322,7 +322,7 @@ fn a_stop_stays_lifted_if_only_a_busy_cluster_stores_the_resume() {
 }
 
 #[test]
-fn a_daemon_reads_the_stops_again_when_a_cluster_returns() {
+fn daemon_rereads_stored_stops_when_a_cluster_reconnects() {
     let mut missed = Missed::new("", "dev-2", "prod-1");
     let script = Script {
         counted: Counted::Frames,
@@ -356,7 +356,7 @@ fn a_daemon_reads_the_stops_again_when_a_cluster_returns() {
 }
 
 #[test]
-fn a_stored_stop_arrives_without_git() {
+fn stored_stop_is_applied_while_git_is_unreachable() {
     let missed = Missed::new(STAGES, "dev-1", "prod-1");
     let repository = &missed.fixture.repository;
     std::fs::rename(repository.path(), repository.place("away")).unwrap();

@@ -56,7 +56,7 @@ fn the_fix_for_a_stopped_cluster_is_approved_and_then_skips_the_queue() {
 }
 
 #[test]
-fn a_failed_commit_is_not_announced_and_a_stopped_stage_says_so() {
+fn status_reports_failed_commits_as_not_deployable_and_stages_as_stopped() {
     let fixture = staged(
         &["dev-1", "prod-1"],
         "period = '0s'\nfailures = 1\non_failure = 'rollback'",

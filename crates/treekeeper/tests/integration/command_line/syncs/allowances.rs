@@ -24,7 +24,7 @@ fn expect(fixture: &Fixture, command: &str, exit: i32, words: &str) {
 }
 
 #[test]
-fn an_entry_is_used_once_and_only_where_it_is_accepted() {
+fn allow_entry_applies_once_and_only_where_accepted() {
     let fixture = synced(&root("jobs", 60), "");
     fixture.commit_with_settings("tidy", &root("jobs", 30), "");
     expect(
@@ -57,7 +57,7 @@ fn an_entry_is_used_once_and_only_where_it_is_accepted() {
 }
 
 #[test]
-fn an_entry_lifts_nothing_else() {
+fn allow_entry_does_not_cover_other_deletions() {
     let fixture = synced(&(root("jobs", 40) + &root("jobs2", 30)), ACCEPT);
     for (tree, settings, words) in [
         (
@@ -83,7 +83,7 @@ fn an_entry_lifts_nothing_else() {
 }
 
 #[test]
-fn an_entry_prunes_its_own_orphan_but_not_in_a_rollback() {
+fn allow_entry_prunes_its_orphan_except_in_a_rollback() {
     for bump in ["commit", "tree"] {
         let fixture = synced("/app\n/jobs\n/other\n", &format!("{ACCEPT}bump = '{bump}'"));
         let mut commits = Vec::new();
@@ -103,7 +103,7 @@ fn an_entry_prunes_its_own_orphan_but_not_in_a_rollback() {
 }
 
 #[test]
-fn an_entry_survives_an_interruption() {
+fn allow_entry_survives_an_interrupted_sync() {
     let fixture = synced(&root("jobs", 30), ACCEPT);
     let mut state = fixture.state();
     state["phase"] = "applying".into();
@@ -115,7 +115,7 @@ fn an_entry_survives_an_interruption() {
 }
 
 #[test]
-fn a_faulty_entry_is_an_error() {
+fn invalid_allow_entry_is_rejected() {
     let fixture = Fixture::new();
     for (keys, words) in [
         ("reindex = 'shop'", "missing field `reason`"),
@@ -131,7 +131,7 @@ fn a_faulty_entry_is_an_error() {
 }
 
 #[test]
-fn the_entries_of_one_sync_add_up() {
+fn allow_entries_in_one_sync_are_summed() {
     let fixture = synced(&root("jobs", 60), ACCEPT);
     fixture.commit_with_settings("first", &root("jobs", 30), DELETE);
     fixture.commit_with_settings("second", &root("jobs", 0), &(DELETE.replace("12", "14") + DELETE));
@@ -139,7 +139,7 @@ fn the_entries_of_one_sync_add_up() {
 }
 
 #[test]
-fn the_suggested_entry_is_no_wider_than_the_change() {
+fn suggested_allow_entry_covers_only_the_change() {
     let fixture = synced(
         &format!("/jobs\n  {}", root("old", 30).replace("  /", "    /")),
         ACCEPT,
@@ -154,7 +154,7 @@ fn the_suggested_entry_is_no_wider_than_the_change() {
 }
 
 #[test]
-fn refusals_and_the_status_offer_an_entry_only_where_it_is_accepted() {
+fn allow_entry_is_suggested_only_where_accepted() {
     for (configuration, is_offered) in [(ACCEPT, true), ("", false)] {
         let fixture = synced(&(root("jobs", 30) + "/old\n"), configuration);
         let offers = |command| fixture.both(&fixture.run(command)).contains("[[allow]]");

@@ -16,7 +16,7 @@ fn fixture(script: &str, keys: &str) -> Fixture {
 }
 
 #[test]
-fn a_command_gets_the_plan_before_the_first_write() {
+fn before_sync_command_receives_the_plan_before_the_first_write() {
     let fixture = fixture("cat > plan.json", "");
     let plan = fixture.treekeeper.home().join("plan.json");
     fixture.said(&["sync", "--dry-run"]);
@@ -28,7 +28,7 @@ fn a_command_gets_the_plan_before_the_first_write() {
 }
 
 #[test]
-fn a_command_that_does_not_succeed_refuses_the_sync() {
+fn failing_before_sync_command_blocks_the_sync() {
     let refusal = |script, keys| fixture(script, keys).refusal(&["sync", "--quiet"], 3);
     assert_snapshot!(refusal("echo n is too large; echo token=abc >&2; exit 9", ""), @"
     refused[TK1021]: the [[before_sync]] command sh failed with exit status: 9
@@ -44,7 +44,7 @@ fn a_command_that_does_not_succeed_refuses_the_sync() {
 }
 
 #[test]
-fn a_repository_cannot_name_a_command() {
+fn repository_file_cannot_configure_a_before_sync_command() {
     let fixture = Fixture::new();
     fixture.commit(
         "first",

@@ -7,7 +7,7 @@ use crate::support::fixture::Fixture;
 use crate::support::other_client::wait;
 
 #[test]
-fn a_first_sync_takes_nothing_from_others() {
+fn first_sync_requires_take_over_to_delete_existing_znodes() {
     let fixture = Fixture::new();
     fixture.session().create("/kafka", b"");
     fixture.session().create("/kafka/brokers", b"{\"x\": 1}");
@@ -35,7 +35,7 @@ fn a_first_sync_takes_nothing_from_others() {
 }
 
 #[test]
-fn a_small_tree_does_not_hide_behind_a_large_one() {
+fn delete_limit_applies_to_each_root_separately() {
     let fixture = Fixture::new();
     let children = |root: &str, count: usize| {
         let names = (0..count).map(|number| format!("  /n{number}\n"));
@@ -70,7 +70,7 @@ fn a_small_tree_does_not_hide_behind_a_large_one() {
 /// What an application keeps is gone from the files on purpose: pruning must not take it away from under the running
 /// application.
 #[test]
-fn pruning_spares_what_applications_use() {
+fn pruning_spares_roots_with_ephemeral_znodes() {
     let fixture = Fixture::synced(&[
         ("a.zk", "/a\n"),
         ("jobs.zk", "/jobs\n  /one\n"),
@@ -96,7 +96,7 @@ fn pruning_spares_what_applications_use() {
 
 /// A service's secrets were in git once, and only the service may read them now.
 #[test]
-fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
+fn unreadable_znodes_outside_git_do_not_block_a_sync_if_protected() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  /b\n"), ("vault.zk", "/vault\n  /key\n")]);
     let nobody = [Acl::new(Permissions::ALL, "ip", "10.9.8.7")];
     for path in ["/vault", "/a/private", "/a/secret"] {
@@ -134,7 +134,7 @@ fn what_may_not_be_read_and_is_in_no_file_holds_up_nothing() {
 }
 
 #[test]
-fn a_property_is_never_added_to_text() {
+fn set_refuses_to_add_a_property_to_a_text_znode() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.session().create("/app", b"<threads>2</threads>");
     assert_snapshot!(fixture.refusal(&["set", "/app", "n=1"], 1), @"
@@ -147,7 +147,7 @@ fn a_property_is_never_added_to_text() {
 
 /// No `.zk` file says what `/other` is: it belongs to somebody else, and an overlay only adds to it.
 #[test]
-fn overlays_add_to_what_others_keep() {
+fn overlay_preserves_existing_properties_of_unmanaged_znodes() {
     let fixture = Fixture::new();
     fixture.session().create("/other", b"{\"x\":9,\"y\":2}");
     fixture.session().create("/other/below", b"{\"z\":3}");

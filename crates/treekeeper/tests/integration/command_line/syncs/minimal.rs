@@ -9,7 +9,7 @@ use crate::support::other_client::OtherClient;
 const TREE: &str = "/a\n  n = 1\n  name = 'x'\n  link -> /b\n  far => /b n\n  /c\n    n = 2\n/b\n  n = 3\n";
 
 #[test]
-fn a_new_commit_of_an_equal_tree_writes_no_managed_znode() {
+fn new_commit_with_the_same_tree_writes_no_managed_znode() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     let before = fixture.freeze_tree();
     fixture.commit("second", &[("a.zk", TREE), ("readme", "new")]);
@@ -35,7 +35,7 @@ fn a_new_commit_of_an_equal_tree_writes_no_managed_znode() {
 }
 
 #[test]
-fn a_repair_of_an_equal_tree_writes_nothing() {
+fn repair_without_drift_writes_nothing() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     let before = fixture.freeze();
     assert_snapshot!(fixture.said(&["sync", "--repair"]), @r#"
@@ -88,7 +88,7 @@ fn a_dry_run_and_a_plan_write_nothing_on_an_empty_cluster() {
 
 /// The same meaning in other JSON: spaces, key order, `\u` escapes against raw UTF-8, numbers, raw values, no data.
 #[test]
-fn a_tree_that_the_original_wrote_is_adopted_without_a_data_write() {
+fn tree_written_by_zc_zk_is_adopted_without_data_writes() {
     let fixture = Fixture::new();
     let text = "/a\n  a = 1\n  b = 2.5\n  name = 'caf\u{e9}'\n  link -> /b\n/b\n  string_value = 'raw'\n/c\n/d\n/e\n  x = 1\n";
     let nodes: [(&str, &[u8]); 6] = [
@@ -123,7 +123,7 @@ fn a_tree_that_the_original_wrote_is_adopted_without_a_data_write() {
 }
 
 #[test]
-fn properties_of_hosts_and_hosts_themselves_stay() {
+fn sync_preserves_host_znodes_and_extra_hosts_properties() {
     let fixture = Fixture::new();
     fixture
         .session()
@@ -195,7 +195,7 @@ fn ephemerals_and_their_ancestors_are_spared_and_reported_once() {
 }
 
 #[test]
-fn agents_that_stand_in_line_for_a_role_are_never_trimmed() {
+fn role_lock_candidates_are_never_deleted() {
     let fixture = Fixture::synced(&[("a.zk", "/role-locks\n  /web\n")]);
     fixture
         .session()
@@ -270,7 +270,7 @@ fn roots_of_removed_files_are_orphans_until_they_are_pruned() {
 }
 
 #[test]
-fn a_version_of_false_syncs_without_convergence() {
+fn version_false_skips_the_convergence_check() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     fixture.session().create("/hosts/lame", br#"{"version":"old"}"#);
     fixture.commit("second", &[("a.zk", "/a\n/b\n")]);
@@ -288,7 +288,7 @@ fn a_version_of_false_syncs_without_convergence() {
 }
 
 #[test]
-fn drift_stays_until_it_is_repaired() {
+fn drift_persists_until_sync_repair() {
     let fixture = Fixture::synced(&[("a.zk", TREE)]);
     let before = fixture.freeze_tree();
     fixture.session().set("/a", br#"{"n":7}"#);
@@ -339,7 +339,7 @@ fn drift_stays_until_it_is_repaired() {
 }
 
 #[test]
-fn bystanders_keep_their_counters() {
+fn sync_does_not_modify_unmanaged_znodes() {
     let fixture = Fixture::new();
     for (path, data) in [
         ("/roles", "{}"),

@@ -33,7 +33,7 @@ fn a_rollback_removes_only_the_untouched_roots_of_the_latest_deployment() {
 }
 
 #[test]
-fn a_veto_of_the_removal_does_not_block_the_rollback() {
+fn vetoed_root_removal_does_not_block_the_rollback() {
     let fixture = Fixture::new();
     for tree in ["/app\n  n = 1\n", "/app\n  n = 2\n/new\n"] {
         fixture.commit_tree(tree);
@@ -46,7 +46,7 @@ fn a_veto_of_the_removal_does_not_block_the_rollback() {
 }
 
 #[test]
-fn pruning_the_deployed_commit_touches_nothing_else() {
+fn pruning_the_deployed_commit_does_not_overwrite_drift() {
     for (on_drift, commands) in [
         ("overwrite", "sync --prune-roots"),
         ("refuse", "sync --prune-roots"),
@@ -78,7 +78,7 @@ fn pruning_the_deployed_commit_touches_nothing_else() {
 }
 
 #[test]
-fn pruning_is_not_a_deployment() {
+fn pruning_does_not_count_as_a_rollback_step() {
     let fixture = Fixture::synced(&[("app.zk", "/old\n")]);
     fixture.commit_tree("/new\n");
     for command in ["sync", "sync --prune-roots", "rollback 1"] {

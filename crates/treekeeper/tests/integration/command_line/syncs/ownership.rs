@@ -10,7 +10,7 @@ const PRODUCTION: &str = "/app\n  db = 'production'\n  /keep\n";
 const STAGING: &str = "/app\n  db = 'staging'\n";
 
 #[test]
-fn another_path_of_the_same_repository() {
+fn syncing_a_different_path_requires_adopt() {
     let fixture = Fixture::new();
     fixture.commit(
         "first",
@@ -48,7 +48,7 @@ fn another_path_of_the_same_repository() {
 
 /// An agent or an operator may set `/hosts` to a commit that no sync has deployed.
 #[test]
-fn a_version_that_was_never_deployed() {
+fn sync_deploys_a_version_that_was_set_manually() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let next = fixture.commit("next", &[("a.zk", "/a\n  n = 2\n")]);
     fixture.treekeeper.run(&["stop"]).expect(0);
@@ -78,7 +78,7 @@ fn a_version_that_was_never_deployed() {
 
 /// Whoever removes the state does not lift the protections.
 #[test]
-fn a_state_that_is_gone_is_written_again() {
+fn deleted_state_is_recreated_with_its_protections() {
     let fixture = Fixture::new();
     let protecting = "[delete]\nprotect = ['/a/keep/**']\n";
     fixture.commit(
@@ -101,7 +101,7 @@ fn a_state_that_is_gone_is_written_again() {
 
 /// Hosts choose where the link of their version leads.
 #[test]
-fn a_host_shows_nobody_a_secret_by_a_link() {
+fn host_version_link_does_not_reveal_a_secret() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  password = 'canary'\n")]);
     fixture
         .session()
@@ -125,7 +125,7 @@ fn a_host_shows_nobody_a_secret_by_a_link() {
 
 /// A repository has as many root commits as unrelated histories were merged into it.
 #[test]
-fn a_merge_of_an_unrelated_history_is_the_same_repository() {
+fn merging_an_unrelated_history_keeps_the_repository_identity() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let git = |arguments: &[&str]| fixture.repository.git(arguments).trim().to_owned();
     let (deployed, tree) = (git(&["rev-parse", "HEAD"]), git(&["rev-parse", "HEAD^{tree}"]));
@@ -143,7 +143,7 @@ fn a_merge_of_an_unrelated_history_is_the_same_repository() {
 
 /// Restoring ZooKeeper from a backup brings back a state that was true once.
 #[test]
-fn servers_that_went_back() {
+fn rewound_cluster_state_produces_a_warning_until_the_next_sync() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let backup = fixture.session().get("/treekeeper/state");
     for number in 2..4 {
@@ -165,7 +165,7 @@ fn servers_that_went_back() {
 /// A connection string may end in a chroot: that cluster's own znodes are ordinary ones to whoever manages the znode
 /// above.
 #[test]
-fn a_cluster_below_our_own_roots() {
+fn nested_cluster_below_a_managed_root_is_protected() {
     let fixture = Fixture::synced(&[("a.zk", "/teams\n  n = 1\n  /web\n")]);
     let repository = Repository::new();
     repository.commit(&[("w.zk", "/pool\n  size = 1\n")]);
@@ -198,7 +198,7 @@ fn a_cluster_below_our_own_roots() {
 
 /// Whatever of treekeeper's own znodes was removed, the next sync writes it again, also at an equal version.
 #[test]
-fn own_znodes_that_are_gone() {
+fn sync_recreates_missing_treekeeper_znodes() {
     let fixture = Fixture::new();
     let first = fixture.commit("first", &[("a.zk", "/a\n  n = 1\n")]);
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -242,7 +242,7 @@ fn own_znodes_that_are_gone() {
 }
 
 #[test]
-fn a_hosts_node_that_grew() {
+fn sync_fails_when_the_hosts_znode_is_too_large() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n  n = 1\n")]);
     let version = fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);
     let data = |bytes: usize| {
@@ -262,7 +262,7 @@ fn a_hosts_node_that_grew() {
 
 /// Each link by itself would cost a read, and a thousand hosts nearly a minute.
 #[test]
-fn hosts_that_link_to_one_version_cost_one_read() {
+fn hosts_linking_to_the_same_version_share_one_read() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     for number in 0..40 {
         let host = format!("/hosts/web-{number}");

@@ -13,7 +13,7 @@ const LESS: &str = "/roles\n  /db\n/tmp\n";
 const PROTECT: (&str, &str) = ("treekeeper.toml", "[delete]\nprotect = ['/roles/**']\n");
 
 #[test]
-fn what_the_configuration_protects_is_not_deleted() {
+fn znodes_protected_by_the_configuration_are_not_deleted() {
     let fixture = Fixture::synced(&[("a.zk", ALL)]);
     fixture.configure("[delete]\nprotect = ['/roles/*']\n");
     fixture.commit("less", &[("a.zk", LESS)]);
@@ -49,7 +49,7 @@ fn what_the_configuration_protects_is_not_deleted() {
 }
 
 #[test]
-fn a_commit_cannot_lift_a_protection_and_use_that_at_once() {
+fn commit_cannot_remove_a_protection_and_delete_the_znode_at_once() {
     let fixture = Fixture::synced(&[("a.zk", ALL), PROTECT]);
     assert_eq!(
         fixture.session().json("/treekeeper/state")["protected"],
@@ -93,7 +93,7 @@ fn a_commit_cannot_lift_a_protection_and_use_that_at_once() {
 }
 
 #[test]
-fn settings_of_the_repository_that_hold_anything_else() {
+fn invalid_repository_settings_and_protect_globs_are_rejected() {
     let fixture = Fixture::synced(&[("a.zk", ALL)]);
     let refused = |text: &str| {
         fixture.commit("bad", &[("a.zk", LESS), ("treekeeper.toml", text)]);
@@ -136,7 +136,7 @@ fn a_commit_without_tree_files_deletes_nothing() {
 }
 
 #[test]
-fn a_directory_that_is_not_there_deletes_nothing() {
+fn missing_directory_fails_the_sync_and_deletes_nothing() {
     let fixture = Fixture::synced(&[("a.zk", ALL)]);
     fixture.commit("second", &[("a.zk", LESS)]);
     assert_snapshot!(fixture.refusal(&["sync", "--path", "trees", "--prune-roots"], 1), @"
@@ -148,7 +148,7 @@ fn a_directory_that_is_not_there_deletes_nothing() {
 }
 
 #[test]
-fn a_damaged_mirror_deletes_nothing() {
+fn corrupt_mirror_is_recreated_and_deletes_nothing() {
     let fixture = Fixture::synced(&[("a.zk", ALL)]);
     fixture.configure("[git]\nretry_pause = '10ms'\n");
     fixture.commit(
@@ -184,7 +184,7 @@ fn a_damaged_mirror_deletes_nothing() {
 }
 
 #[test]
-fn protected_znodes_of_an_application_hold_up_no_sync() {
+fn protected_application_znodes_do_not_block_a_sync() {
     let settings = ("treekeeper.toml", "[delete]\nprotect = ['/a/queue/**']\n");
     let fixture = Fixture::synced(&[("a.zk", "/a\n  /queue\n"), settings]);
     for number in 0..5 {

@@ -76,7 +76,7 @@ fn below(root: &str) -> Scope {
 }
 
 #[test]
-fn both_ways_of_reading_give_one_tree() {
+fn batched_and_single_reads_return_the_same_tree() {
     let connect = Server::shared().chroot();
     let other_client = OtherClient::connect(&connect);
     for root in ["/a", "/b"] {
@@ -108,7 +108,7 @@ fn both_ways_of_reading_give_one_tree() {
 }
 
 #[test]
-fn hints_change_nothing_of_what_is_read() {
+fn expected_children_hints_do_not_change_the_result() {
     let connect = Server::shared().chroot();
     let other_client = OtherClient::connect(&connect);
     let mut paths = vec!["/a".to_owned()];
@@ -157,7 +157,7 @@ fn hints_change_nothing_of_what_is_read() {
 }
 
 #[test]
-fn children_that_are_as_expected_are_not_listed() {
+fn correct_hints_avoid_listing_children() {
     let connect = Server::shared().chroot();
     let other_client = OtherClient::connect(&connect);
     let paths = ["/a", "/a/x", "/a/x/1", "/a/y", "/a/y/2"].map(str::to_owned);
@@ -181,7 +181,7 @@ fn children_that_are_as_expected_are_not_listed() {
 /// of two for the complete list of children would sometimes lose `kept`.
 /// the children would lose `kept` now and then.
 #[test]
-fn a_child_that_comes_between_two_answers_hides_no_other() {
+fn concurrently_created_child_does_not_hide_a_sibling() {
     let connect = Server::shared().chroot();
     let other_client = OtherClient::connect(&connect);
     for path in ["/a", "/a/first", "/a/kept"] {

@@ -23,7 +23,7 @@ fn set_version(fixture: &Fixture, json: &str) {
 }
 
 #[test]
-fn zookeeper_that_cannot_be_reached() {
+fn unreachable_zookeeper_is_reported_with_a_hint() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     fixture.configure("[limits]\nconnect_timeout = '1s'\n");
@@ -49,7 +49,7 @@ fn zookeeper_that_cannot_be_reached() {
 }
 
 #[test]
-fn a_chroot_that_is_not_there() {
+fn missing_chroot_is_reported_with_a_hint() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     let wrong = format!("{}/nowhere", fixture.connect());
@@ -79,7 +79,7 @@ fn a_chroot_that_is_not_there() {
 }
 
 #[test]
-fn all_stop() {
+fn all_stop_blocks_sync_unless_forced() {
     let fixture = waiting();
     set_version(&fixture, "null");
     assert_snapshot!(fixture.refusal(&["sync"], 5), @"
@@ -122,7 +122,7 @@ fn all_stop() {
 }
 
 #[test]
-fn all_stop_needs_no_git() {
+fn all_stop_is_reported_without_contacting_git() {
     let fixture = waiting();
     set_version(&fixture, "null");
     let output = fixture
@@ -133,7 +133,7 @@ fn all_stop_needs_no_git() {
 }
 
 #[test]
-fn a_stop_with_a_reason_shows_it() {
+fn refusal_shows_the_stop_reason() {
     let fixture = waiting();
     fixture
         .treekeeper
@@ -148,7 +148,7 @@ fn a_stop_with_a_reason_shows_it() {
 }
 
 #[test]
-fn versions_that_are_none_at_all() {
+fn sync_fails_on_a_version_of_an_invalid_type() {
     let fixture = waiting();
     for (json, arguments) in [
         ("true", &["sync"][..]),
@@ -173,7 +173,7 @@ fn versions_that_are_none_at_all() {
 }
 
 #[test]
-fn hosts_without_a_version() {
+fn sync_fails_when_the_hosts_znode_has_no_version() {
     let fixture = waiting();
     fixture.session().set("/hosts", br#"{"owner":"jim"}"#);
     assert_snapshot!(fixture.refusal(&["sync"], 1), @r"
@@ -192,7 +192,7 @@ fn hosts_without_a_version() {
 }
 
 #[test]
-fn hosts_with_raw_data() {
+fn sync_fails_when_the_hosts_znode_is_not_a_json_object() {
     let fixture = waiting();
     fixture.session().set("/hosts", b"raw words");
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
@@ -206,7 +206,7 @@ fn hosts_with_raw_data() {
 }
 
 #[test]
-fn hosts_that_lag_are_all_reported_in_order() {
+fn all_lagging_hosts_are_reported_in_order() {
     let fixture = waiting();
     let first = fixture.repository.git(&["rev-parse", "HEAD~1"]);
     let at = |version: &str| format!("{{\"version\":\"{version}\"}}");
@@ -255,7 +255,7 @@ fn hosts_that_lag_are_all_reported_in_order() {
 }
 
 #[test]
-fn a_held_lock() {
+fn sync_is_refused_while_the_lock_is_held() {
     let fixture = waiting();
     let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
     lock.hold();
@@ -278,7 +278,7 @@ fn a_held_lock() {
 }
 
 #[test]
-fn a_candidate_left_by_hand() {
+fn manually_created_lock_candidate_blocks_the_sync() {
     let fixture = waiting();
     fixture
         .session()
@@ -293,7 +293,7 @@ fn a_candidate_left_by_hand() {
 }
 
 #[test]
-fn several_refusals_at_once() {
+fn multiple_blockers_are_reported_together() {
     let fixture = waiting();
     fixture.session().create("/hosts/lame", br#"{"version":"old"}"#);
     let first = fixture.repository.git(&["rev-parse", "HEAD~1"]);
@@ -312,7 +312,7 @@ fn several_refusals_at_once() {
 }
 
 #[test]
-fn configuration_that_is_wrong() {
+fn invalid_configuration_is_rejected_before_any_write() {
     let fixture = Fixture::new();
     let said = |text: &str| {
         fixture.configure(text);
@@ -331,7 +331,7 @@ fn configuration_that_is_wrong() {
 }
 
 #[test]
-fn a_configuration_file_that_is_not_there() {
+fn missing_configuration_file_is_an_error() {
     let fixture = Fixture::new();
     let output = fixture
         .treekeeper
@@ -345,7 +345,7 @@ fn a_configuration_file_that_is_not_there() {
 }
 
 #[test]
-fn credentials_never_leave_the_machine_in_the_clear() {
+fn credentials_are_not_sent_unencrypted_to_remote_servers() {
     let treekeeper = Treekeeper::offline().with_environment("ZK_SECRET", "keeper:canary-secret");
     let config = treekeeper.file("keeper.toml", "[auth.digest]\nenv = 'ZK_SECRET'\n");
     let config = config.to_str().unwrap();
@@ -356,7 +356,7 @@ fn credentials_never_leave_the_machine_in_the_clear() {
 }
 
 #[test]
-fn a_state_of_another_release() {
+fn sync_fails_on_state_with_an_unknown_schema_or_invalid_json() {
     let fixture = waiting();
     fixture.session().set("/treekeeper/state", br#"{"schema":99}"#);
     assert_snapshot!(fixture.refusal(&["sync"], 1), @"
@@ -380,7 +380,7 @@ fn a_state_of_another_release() {
 }
 
 #[test]
-fn a_first_sync_that_meets_a_held_lock_leaves_initial() {
+fn first_sync_blocked_by_the_lock_leaves_the_version_at_initial() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", GOOD)]);
     let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
@@ -396,7 +396,7 @@ fn a_first_sync_that_meets_a_held_lock_leaves_initial() {
 }
 
 #[test]
-fn pruning_at_an_equal_version_says_why_nothing_went() {
+fn prune_roots_deletes_orphans_at_the_deployed_commit() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n"), ("b.zk", "/b\n")]);
     fixture.commit("less", &[("a.zk", "/a\n")]);
     fixture.said(&["sync"]);

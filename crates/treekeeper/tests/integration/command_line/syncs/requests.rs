@@ -10,14 +10,14 @@ const FIRST: (&str, &str) = ("a.zk", "/a\n  n = 1\n");
 const SECOND: (&str, &str) = ("a.zk", "/a\n  n = 2\n");
 
 #[test]
-fn another_branch_is_only_noted() {
+fn switching_to_an_identical_branch_does_not_read_the_live_tree() {
     let fixture = Fixture::synced(&[FIRST]);
     fixture.repository.git(&["branch", "other"]);
     assert_snapshot!(fixture.requests_of("sync --branch other", 0), @"read fetch files hosts lock hosts commit");
 }
 
 #[test]
-fn a_hook_runs_under_the_lock() {
+fn before_sync_command_runs_under_the_lock() {
     let fixture = Fixture::synced(&[FIRST]);
     fixture.commit("second", &[SECOND]);
     fixture.configure("[[before_sync]]\nrun = ['false']");
@@ -27,7 +27,7 @@ fn a_hook_runs_under_the_lock() {
 }
 
 #[test]
-fn denials_are_listed_after_the_rejection() {
+fn permissions_are_checked_after_a_denied_transaction() {
     let fixture = Fixture::synced(&[FIRST]);
     fixture.commit("second", &[SECOND]);
     wait(
@@ -52,7 +52,7 @@ fn skipped_commits_are_searched_unless_the_conflict_is_overwritten() {
 }
 
 #[test]
-fn encrypted_files_need_the_deployed_commit_and_the_acls() {
+fn encrypted_files_require_reading_the_deployed_commit_and_acls() {
     let fixture = Fixture::new();
     fixture.configure(
         "bump = 'tree'\n[decrypt.age]\nrun = ['sed', '1d']\npaths = ['/m/**']\nallow_world_readable = true",
@@ -69,7 +69,7 @@ fn encrypted_files_need_the_deployed_commit_and_the_acls() {
 }
 
 #[test]
-fn a_raw_edit_needs_no_git() {
+fn raw_edit_does_not_contact_git() {
     let fixture = Fixture::synced(&[FIRST]);
     fixture.treekeeper.file("data", "raw");
     assert_snapshot!(fixture.requests_of("set /a --raw data", 0), @"read lock hosts observe store commit");

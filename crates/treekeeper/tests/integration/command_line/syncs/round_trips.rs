@@ -69,7 +69,7 @@ fn expect_round_trips(fixture: &Fixture, command: &str, expected: usize, mut pre
 }
 
 #[test]
-fn sync_and_status_wait_for_few_round_trips() {
+fn sync_and_status_use_a_bounded_number_of_round_trips() {
     let fixture = Fixture::new();
     commit_configsets(&fixture, 0);
     fixture.run("sync").expect(0);
@@ -80,7 +80,7 @@ fn sync_and_status_wait_for_few_round_trips() {
 }
 
 #[test]
-fn sync_reads_the_tree_only_after_it_has_waited_for_the_lock() {
+fn sync_reads_the_tree_only_after_acquiring_the_lock() {
     let fixture = Fixture::new();
     commit_configsets(&fixture, 0);
     fixture.run("sync").expect(0);
@@ -116,7 +116,7 @@ fn a_sync_with_nothing_to_do_makes_at_most_three_round_trips() {
 }
 
 #[test]
-fn a_read_over_a_slow_link_asks_for_each_size() {
+fn read_over_a_slow_link_requests_each_znode_size() {
     const EXISTS: i32 = 3;
     let children: String = (0..2_000).map(|number| format!("  /n{number}\n")).collect();
     let fixture = Fixture::synced(&[("a.zk", &format!("/a\n{children}"))]);
@@ -130,7 +130,7 @@ fn a_read_over_a_slow_link_asks_for_each_size() {
 }
 
 #[test]
-fn git_fetches_while_zookeeper_has_not_answered() {
+fn git_fetch_runs_concurrently_with_the_zookeeper_connection() {
     let fixture = Fixture::new();
     fixture.commit("first", &[("a.zk", "/a\n")]);
     let proxy = Proxy::start_with(

@@ -39,7 +39,7 @@ fn candidates(fixture: &Fixture) -> usize {
 }
 
 #[test]
-fn whoever_waits_for_the_lock_leaves_the_queue() {
+fn signal_while_waiting_for_the_lock_removes_the_candidate() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.commit("second", &[("a.zk", "/a\n/a2\n")]);
     fixture.treekeeper.run(&["sync", "--force"]).expect(0);
@@ -73,7 +73,7 @@ fn whoever_waits_for_the_lock_leaves_the_queue() {
 }
 
 #[test]
-fn a_fetch_that_hangs_is_abandoned() {
+fn sigint_aborts_a_hanging_fetch() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("https://{}/r.git", listener.local_addr().unwrap());
@@ -95,7 +95,7 @@ fn a_fetch_that_hangs_is_abandoned() {
 /// A signal that comes while the result is printed cuts nothing off: a program would get half an object, and
 /// nobody would hear what was written.
 #[test]
-fn a_result_is_printed_to_its_end() {
+fn signal_does_not_truncate_the_printed_result() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let names: String = (0..3000)
         .map(|number| format!("  /a-name-that-fills-the-pipe-{number}\n"))
@@ -123,7 +123,7 @@ fn a_result_is_printed_to_its_end() {
 
 /// A treekeeper that is killed ends nothing; whoever needs its mirror next does.
 #[test]
-fn the_git_of_a_killed_treekeeper_does_not_hold_the_mirror() {
+fn orphaned_git_process_does_not_keep_the_mirror_locked() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     let mirror = fixture.treekeeper.home().join("shared-mirror");
     let mirror = ["--tree-directory", mirror.to_str().unwrap()];
@@ -144,7 +144,7 @@ fn the_git_of_a_killed_treekeeper_does_not_hold_the_mirror() {
 }
 
 #[test]
-fn batches_in_flight_are_finished_and_the_rest_is_left_to_the_next_sync() {
+fn sigterm_finishes_in_flight_batches_and_the_next_sync_completes_the_plan() {
     let fixture = Fixture::builder()
         .proxy()
         .configuration("[limits]\nsession_timeout = \"60s\"\ntransaction_bytes = 2000\nbatch_bytes = 2000\n")
@@ -172,7 +172,7 @@ fn batches_in_flight_are_finished_and_the_rest_is_left_to_the_next_sync() {
 }
 
 #[test]
-fn a_transaction_in_flight_is_finished() {
+fn sigterm_waits_for_the_in_flight_transaction() {
     let fixture = Fixture::for_faults();
     let commit = fixture.commit_tree("/a\n  x = 1\n");
     fixture.proxy().hold(0);
@@ -194,7 +194,7 @@ fn a_transaction_in_flight_is_finished() {
 }
 
 #[test]
-fn another_signal_ends_it_at_once() {
+fn second_signal_exits_immediately() {
     let fixture = Fixture::for_faults();
     fixture.commit_tree("/a\n  x = 1\n");
     fixture.proxy().hold(0);
@@ -211,7 +211,7 @@ fn another_signal_ends_it_at_once() {
 
 /// `timeout` sends its signal to the process and to its group.
 #[test]
-fn one_signal_that_comes_twice_counts_once() {
+fn duplicate_signal_delivery_counts_as_one_signal() {
     let fixture = Fixture::synced(&[("a.zk", "/a\n")]);
     fixture.commit("next", &[("a.zk", "/a\n/b\n")]);
     let mut lock = OtherClientLock::new(Style::Zktools, fixture.connect());
@@ -232,7 +232,7 @@ fn one_signal_that_comes_twice_counts_once() {
 }
 
 #[test]
-fn a_command_that_only_reads_ends_too() {
+fn sigterm_interrupts_commands_waiting_for_zookeeper() {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let connect = listener.local_addr().unwrap().to_string();
     let treekeeper = Treekeeper::without_repository(&connect);

@@ -21,7 +21,7 @@ fn version(fixture: &Fixture) -> String {
 }
 
 #[test]
-fn a_unchanged_tree_does_not_move_the_version() {
+fn unchanged_tree_does_not_bump_the_version() {
     let fixture = fixture("bump = 'tree'\n");
     // Nothing is deployed, so no host has to converge.
     fixture.session().create("/hosts/web", br#"{"version":"older"}"#);
@@ -78,14 +78,14 @@ fn a_unchanged_tree_does_not_move_the_version() {
 }
 
 #[test]
-fn by_default_every_commit_moves_the_version() {
+fn every_commit_bumps_the_version_by_default() {
     let fixture = fixture("");
     fixture.treekeeper.run(&["sync"]).expect(0);
     assert_eq!(version(&fixture), r#"{"version":"<readme>"}"#);
 }
 
 #[test]
-fn a_commit_that_changes_the_tree_moves_on_from_an_unchanged_tree() {
+fn changed_tree_bumps_the_version_after_an_unchanged_commit() {
     let fixture = fixture("bump = 'tree'\n");
     fixture.treekeeper.run(&["sync"]).expect(0);
     fixture.commit("third", &[("a.zk", "/a\n  n = 2\n")]);
@@ -99,7 +99,7 @@ fn a_commit_that_changes_the_tree_moves_on_from_an_unchanged_tree() {
 }
 
 #[test]
-fn drift_at_a_unchanged_tree_is_repaired_without_moving_the_version() {
+fn repair_of_an_unchanged_tree_does_not_bump_the_version() {
     let fixture = fixture("bump = 'tree'\n");
     fixture.session().set("/a", br#"{"n":7}"#);
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -121,7 +121,7 @@ fn drift_at_a_unchanged_tree_is_repaired_without_moving_the_version() {
 }
 
 #[test]
-fn a_pause_ends_at_the_deployed_commit() {
+fn sync_after_a_pause_restores_the_deployed_version() {
     let fixture = fixture("bump = 'tree'\n");
     fixture.said(&["pause"]);
     fixture.treekeeper.run(&["sync"]).expect(0);
@@ -129,7 +129,7 @@ fn a_pause_ends_at_the_deployed_commit() {
 }
 
 #[test]
-fn a_unchanged_tree_passes_the_gates_of_history_and_of_a_pin() {
+fn unchanged_tree_is_still_blocked_by_a_pin() {
     let fixture = fixture("bump = 'tree'\n");
     fixture.treekeeper.run(&["rollback", "1"]).expect(1);
     let first = fixture.repository.git(&["rev-parse", "HEAD~1"]);
@@ -141,7 +141,7 @@ fn a_unchanged_tree_passes_the_gates_of_history_and_of_a_pin() {
 }
 
 #[test]
-fn protection_alone_is_taken_up_by_a_unchanged_tree() {
+fn protection_change_is_recorded_without_a_version_bump() {
     let fixture = fixture("bump = 'tree'\n");
     fixture.commit(
         "protect",
@@ -156,7 +156,7 @@ fn protection_alone_is_taken_up_by_a_unchanged_tree() {
 }
 
 #[test]
-fn a_saved_plan_is_applied_under_the_bump_that_it_was_made_under() {
+fn saved_plan_keeps_its_original_bump_setting() {
     let saved = |made: &str, applied: &str| {
         let fixture = fixture(made);
         fixture.treekeeper.run(&["plan", "--out", "plan.json"]).expect(0);
@@ -170,7 +170,7 @@ fn a_saved_plan_is_applied_under_the_bump_that_it_was_made_under() {
 }
 
 #[test]
-fn a_force_push_with_the_same_tree_does_not_end_keep() {
+fn on_drift_keep_survives_a_force_push_with_the_same_tree() {
     let fixture = Fixture::synced(FILES);
     fixture.configure("bump = 'tree'\non_drift = 'keep'\n");
     fixture.commit("second", &[("a.zk", "/a\n  n = 2\n")]);

@@ -25,7 +25,7 @@ fn record(fixture: &Fixture, more: &str) -> impl Fn() -> String + use<> {
 }
 
 #[test]
-fn it_knows_the_cluster_and_the_commit_after_a_sync_and_a_restore() {
+fn command_receives_the_cluster_and_commit_after_sync_and_restore() {
     let fixture = Fixture::new();
     let told = record(&fixture, "");
     let commit = fixture.commit("first", &FILES);
@@ -44,7 +44,7 @@ fn it_knows_the_cluster_and_the_commit_after_a_sync_and_a_restore() {
 }
 
 #[test]
-fn it_does_not_run_for_a_change_of_acls_alone() {
+fn command_does_not_run_for_acl_only_changes() {
     let fixture = Fixture::synced(&FILES);
     let machine = "[acl]\nmode = 'enforce'\n[acl.principals]\nlocal = 'ip:127.0.0.1'\n";
     let told = record(&fixture, machine);
@@ -66,7 +66,7 @@ fn script(fixture: &Fixture, more: &str) -> impl Fn(&str) + use<> {
 }
 
 #[test]
-fn a_required_command_that_fails_refuses_the_commit() {
+fn failing_required_command_rolls_back_and_blocks_the_commit() {
     let fixture = Fixture::synced(&FILES);
     let hook = script(&fixture, "required = true\n");
     let bad = fixture.commit("bad", &[("a.zk", "/app\n  n = 0\n")]);
@@ -80,7 +80,7 @@ fn a_required_command_that_fails_refuses_the_commit() {
 }
 
 #[test]
-fn a_required_command_that_times_out_stays_owed_with_its_paths() {
+fn timed_out_required_command_is_retried_with_its_paths() {
     let fixture = Fixture::synced(&FILES);
     let hook = script(&fixture, "required = true\ntimeout = '2s'\n");
     fixture.commit("second", &[("a.zk", "/app\n  n = 2\n")]);
@@ -133,7 +133,7 @@ fn the_failure_of_an_optional_command_is_shown_until_it_succeeds() {
 }
 
 #[test]
-fn the_sync_after_an_interrupted_one_names_the_optional_commands() {
+fn sync_after_an_interruption_warns_of_skipped_optional_commands() {
     let fixture = Fixture::synced(&FILES);
     let _told = record(&fixture, "");
     let mut state = fixture.state();

@@ -93,7 +93,7 @@ fn a_configset_in_use_keeps_its_config_and_a_schema() {
 }
 
 #[test]
-fn a_schema_may_have_the_name_that_the_config_gives_it() {
+fn custom_schema_name_from_solrconfig_is_recognized() {
     let solr = Solr::with_products();
     let text = r#"<config><str name="managedSchemaResourceName">fields.xml</str></config>"#;
     solr.sync(&[(CONFIG.0, text), ("c/shop/fields.xml", "<schema/>")]);
@@ -101,7 +101,7 @@ fn a_schema_may_have_the_name_that_the_config_gives_it() {
 }
 
 #[test]
-fn only_the_flag_that_names_the_configset_removes_it() {
+fn removing_a_configset_in_use_requires_remove_configset() {
     let solr = Solr::with_products();
     solr.commit(&[]);
     let run = |arguments: &[&str]| solr.fixture.treekeeper.run(arguments);
@@ -137,14 +137,14 @@ fn an_unused_configset_is_removed() {
 }
 
 #[test]
-fn a_solr_below_a_znode_is_recognized() {
+fn solr_under_a_chroot_is_detected() {
     let solr = Solr::new("/search/solr");
     solr.collection("products", "", r#"{"products":{"configName":"shop"}}"#);
     assert_snapshot!(solr.refusal(&[]), @"the plan leaves /search/solr/configs/shop without solrconfig.xml, and Solr uses it for the collection products");
 }
 
 #[test]
-fn collections_that_cannot_be_read_refuse_only_a_removal() {
+fn unreadable_collections_block_only_configset_removal() {
     let solr = Solr::new("");
     solr.collection("products", "", "not JSON");
     assert_snapshot!(solr.refusal(&[]), @"the plan leaves /configs/shop without solrconfig.xml, and Solr may use it: /collections/products/state.json cannot be read");
@@ -179,7 +179,7 @@ fn a_plan_against_a_snapshot_warns_of_a_removal() {
 }
 
 #[test]
-fn a_plan_and_a_sync_name_the_collections_to_reload() {
+fn plan_and_sync_list_the_collections_to_reload() {
     let solr = Solr::with_products();
     solr.collection("logs", "", r#"{"logs":{"configName":"other"}}"#);
     solr.commit(&[CONFIG, SCHEMA, (WORDS.0, "and")]);

@@ -26,7 +26,7 @@ fn failed(stages: &str, on_failure: &str, files: &[(&str, &str)]) -> (Fixture, [
 }
 
 #[test]
-fn the_status_names_only_the_commits_that_changed_the_tree() {
+fn status_blames_only_commits_that_changed_the_tree() {
     for on_failure in ["report", "stop", "rollback"] {
         let (fixture, [culprit, _]) = failed("", on_failure, &[BAD]);
         assert!(
@@ -42,7 +42,7 @@ fn the_status_names_only_the_commits_that_changed_the_tree() {
 }
 
 #[test]
-fn an_unrelated_commit_is_held_until_a_revert() {
+fn unrelated_commit_is_held_until_the_failed_change_is_reverted() {
     for stages in STAGES {
         let (fixture, [culprit, _]) = failed(stages, "rollback", &[BAD]);
         fixture.push_files(&[BAD, OTHER]);
@@ -57,7 +57,7 @@ fn an_unrelated_commit_is_held_until_a_revert() {
 }
 
 #[test]
-fn a_retry_admits_the_held_commit_and_leaves_the_failed_one_failed() {
+fn retry_admits_the_held_commit_and_keeps_the_failed_verdict() {
     for stages in STAGES {
         let (fixture, [_, readme]) = failed(stages, "rollback", &[BAD]);
         let held = fixture.push_files(&[BAD, OTHER]);
@@ -71,7 +71,7 @@ fn a_retry_admits_the_held_commit_and_leaves_the_failed_one_failed() {
 }
 
 #[test]
-fn a_change_beside_the_fault_deploys_with_a_warning_of_each_returning_znode() {
+fn modified_failed_change_deploys_with_a_warning_for_each_znode() {
     for stages in STAGES {
         let (fixture, _) = failed(stages, "rollback", &[BAD, OTHER]);
         fixture.push_files(&[("app.zk", "/app\n  workers = 0\n  /pool\n"), OTHER]);
@@ -107,7 +107,7 @@ fn a_forced_or_retried_commit_warns_of_the_failed_change() {
 }
 
 #[test]
-fn a_daemon_announces_a_failed_znode_that_returns() {
+fn daemon_notifies_when_a_failed_change_is_redeployed() {
     let (fixture, [culprit, _]) = failed("", "rollback", &[BAD]);
     let events = fixture.treekeeper.file("events", "");
     let notify = format!(
@@ -124,7 +124,7 @@ fn a_daemon_announces_a_failed_znode_that_returns() {
 }
 
 #[test]
-fn each_commit_of_a_monorepo_is_named_for_its_own_znodes() {
+fn monorepo_commits_are_blamed_only_for_their_own_znodes() {
     let fixture = Fixture::new();
     let mut files = vec![
         ("base/a.zk", "/a\n  text = @\"texts/a.txt\"\n  /old\n"),
@@ -169,7 +169,7 @@ fn each_commit_of_a_monorepo_is_named_for_its_own_znodes() {
 }
 
 #[test]
-fn an_automatic_rollback_names_the_writes_that_it_overwrites() {
+fn automatic_rollback_reports_overwritten_drift() {
     let fixture = Fixture::synced(&[GOOD, OTHER]);
     let check = format!(
         "{} set /crm owner=1 -z {}; exit 1",
@@ -195,7 +195,7 @@ fn an_automatic_rollback_names_the_writes_that_it_overwrites() {
 }
 
 #[test]
-fn review_step_does_not_name_a_commit_that_changed_no_znode() {
+fn suggested_revert_omits_commits_without_znode_changes() {
     let (fixture, [_, readme]) = failed("", "report", &[BAD]);
     fixture.run("rollback 1 --cluster dev-1").expect(0);
     fixture.push_files(&[("app.zk", "/app\n  workers = 0\n  /pool\n")]);

@@ -107,7 +107,7 @@ fn the_monitor_is_critical_while_the_cluster_runs_a_failed_commit() {
 }
 
 #[test]
-fn sync_wait_exits_by_the_verdict_and_responds_without_a_daemon() {
+fn sync_wait_exits_with_the_verdict_and_applies_on_failure_without_a_daemon() {
     for (on_failure, is_rolled_back, is_stopped) in [
         ("report", false, false),
         ("stop", false, true),
@@ -133,7 +133,7 @@ fn sync_wait_exits_by_the_verdict_and_responds_without_a_daemon() {
 }
 
 #[test]
-fn a_forced_sync_watches_a_failed_commit_again() {
+fn forced_sync_reruns_the_health_check_of_a_failed_commit() {
     let (fixture, _) = passed("report");
     let bad = fixture.push(0);
     fixture.run("sync --wait").expect(9);
@@ -145,7 +145,7 @@ fn a_forced_sync_watches_a_failed_commit_again() {
 }
 
 #[test]
-fn a_check_that_hangs_fails_and_a_rollback_without_a_target_stops() {
+fn health_check_timeout_without_a_rollback_target_stops_the_cluster() {
     let fixture = Fixture::builder().clusters(&["one"]).build();
     configure(
         &fixture,
@@ -161,7 +161,7 @@ fn a_check_that_hangs_fails_and_a_rollback_without_a_target_stops() {
 }
 
 #[test]
-fn a_rollback_that_a_gate_refuses_stops_the_cluster() {
+fn refused_automatic_rollback_stops_the_cluster() {
     let (fixture, _) = passed("rollback");
     let files = [
         ("app.zk", "/app\n  workers = 0\n  /new\n"),
@@ -177,7 +177,7 @@ fn a_rollback_that_a_gate_refuses_stops_the_cluster() {
 }
 
 #[test]
-fn a_rollback_leaves_an_operators_stop() {
+fn automatic_rollback_does_not_lift_an_operator_stop() {
     let (fixture, _) = passed("rollback");
     let bad = fixture.push(0);
     fixture.run("sync").expect(0);
@@ -211,7 +211,7 @@ fn with_agent(health: &str) -> (Fixture, String, Foreground) {
 }
 
 #[test]
-fn a_failed_host_fails_the_commit_although_nothing_watches_it() {
+fn host_failure_fails_the_commit_without_a_daemon() {
     let (fixture, good, _agent) = with_agent("");
     let bad = fixture.push(0);
     fixture.run("sync").expect(0);
@@ -235,7 +235,7 @@ fn a_failed_host_fails_the_commit_although_nothing_watches_it() {
 }
 
 #[test]
-fn a_verdict_that_nothing_watches_does_not_wait_for_converged_hosts() {
+fn pending_verdict_stops_waiting_for_hosts_once_they_converge() {
     let (fixture, good) = passed("report");
     let (session, at) = (&fixture.clusters["one"].session, |commit: &str| {
         format!(r#"{{"version":"{commit}"}}"#)
@@ -259,7 +259,7 @@ fn a_verdict_that_nothing_watches_does_not_wait_for_converged_hosts() {
 }
 
 #[test]
-fn a_rollback_lifts_the_stop_of_an_agent_whose_deploy_failed() {
+fn automatic_rollback_lifts_the_stop_from_a_failed_host_deploy() {
     let (fixture, good, _agent) = with_agent("on_failure = 'rollback'");
     let _daemon = fixture.serve(&["--poll", "1s"]);
     let bad = fixture.push(0);
@@ -273,7 +273,7 @@ fn a_rollback_lifts_the_stop_of_an_agent_whose_deploy_failed() {
 }
 
 #[test]
-fn the_next_leader_continues_the_watch() {
+fn new_leader_continues_the_health_period() {
     let fixture = single("1h", "rollback");
     let commit = fixture.push(1);
     let healthy = || {
@@ -294,7 +294,7 @@ fn the_next_leader_continues_the_watch() {
 }
 
 #[test]
-fn sync_wait_without_a_check_waits_for_the_hosts() {
+fn sync_wait_without_a_health_check_waits_for_hosts() {
     let fixture = Fixture::builder().clusters(&["one"]).build();
     configure(&fixture, "");
     let first = fixture.push(1);
@@ -320,7 +320,7 @@ fn sync_wait_without_a_check_waits_for_the_hosts() {
 }
 
 #[test]
-fn a_commit_does_not_pass_while_a_host_that_began_to_deploy_it_is_missing() {
+fn commit_does_not_pass_while_a_deploying_host_is_missing() {
     for health in ["", "[health]\nevery = '100ms'\nperiod = '200ms'\n"] {
         let fixture = Fixture::builder().clusters(&["one"]).build();
         let run = fixture.treekeeper.home().join("run");
@@ -373,7 +373,7 @@ fn a_commit_does_not_pass_while_a_host_that_began_to_deploy_it_is_missing() {
 }
 
 #[test]
-fn sync_wait_through_a_daemon_exits_by_its_verdict() {
+fn remote_sync_wait_exits_with_the_daemon_verdict() {
     let (fixture, good) = passed("rollback");
     fixture
         .treekeeper
@@ -390,7 +390,7 @@ fn sync_wait_through_a_daemon_exits_by_its_verdict() {
 }
 
 #[test]
-fn a_commit_has_a_verdict_while_the_daemon_is_still_busy_with_it() {
+fn status_includes_a_verdict_while_after_sync_is_running() {
     let (fixture, _) = passed("report");
     let hold = fixture.treekeeper.file("hold", "");
     let hook = format!(
@@ -414,7 +414,7 @@ fn a_commit_has_a_verdict_while_the_daemon_is_still_busy_with_it() {
 }
 
 #[test]
-fn a_url_is_healthy_on_2xx() {
+fn http_health_check_passes_only_on_2xx() {
     let other = single("0s", "report");
     other.push(1);
     let (_daemon, address) = other.serve(&[]);

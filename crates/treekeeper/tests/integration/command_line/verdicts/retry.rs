@@ -20,7 +20,7 @@ fn after_a_false_alarm(on_failure: &str) -> (Fixture, String) {
 }
 
 #[test]
-fn the_offered_retry_clears_a_failure_and_lifts_nothing() {
+fn suggested_retry_clears_the_failure_without_lifting_a_stop() {
     for on_failure in ["report", "stop", "rollback"] {
         let (fixture, commit) = after_a_false_alarm(on_failure);
         let retry = format!("retry {commit:.12} --cluster b");
@@ -39,7 +39,7 @@ fn the_offered_retry_clears_a_failure_and_lifts_nothing() {
 }
 
 #[test]
-fn a_daemon_retries_in_the_named_cluster_at_once() {
+fn daemon_retries_the_commit_immediately_in_the_named_cluster() {
     let (fixture, commit) = after_a_false_alarm("rollback");
     fixture
         .treekeeper

@@ -37,7 +37,7 @@ fn commit_configsets(shop: &Shop, settings: &str, has_shop: bool) {
 }
 
 #[test]
-fn an_adopted_configset_is_put_back() {
+fn rollback_restores_an_adopted_configset() {
     let whole = "on_drift = 'never-overwrite'\n".to_owned() + &mount("configs");
     let cases = [
         (
@@ -63,7 +63,7 @@ fn an_adopted_configset_is_put_back() {
 }
 
 #[test]
-fn a_refused_first_commit_has_its_backup_restored() {
+fn backup_is_restored_when_solr_rejects_the_first_commit() {
     let shop = unmanaged();
     commit_configsets(&shop, &mount("configs"), true);
 
@@ -102,7 +102,7 @@ fn deployed_twice(more: &str) -> (Fixture, [String; 2]) {
 }
 
 #[test]
-fn a_rollback_needs_no_git_host() {
+fn rollback_works_while_the_git_remote_is_unreachable() {
     let (fixture, [first, second]) = deployed_twice("git.retries = 0");
     fs::rename(fixture.repository.path(), fixture.treekeeper.home().join("away")).unwrap();
 
@@ -114,7 +114,7 @@ fn a_rollback_needs_no_git_host() {
 }
 
 #[test]
-fn a_command_that_fails_after_a_rollback_is_repeated() {
+fn required_hook_failing_after_a_rollback_is_retried() {
     let hook = "[[after_sync]]\npaths = ['/app']\nrun = ['sh', '-c', 'test ! -e ~/down']\nrequired = true";
     for (failures, has_daemon) in [(6, false), (1, true)] {
         let (fixture, [first, second]) = deployed_twice(hook);
@@ -141,7 +141,7 @@ fn a_command_that_fails_after_a_rollback_is_repeated() {
 }
 
 #[test]
-fn a_queued_rollback_keeps_the_target_that_it_had() {
+fn queued_rollback_keeps_its_original_target() {
     let (fixture, [first, _]) = deployed_twice("");
     let hold = "touch ~/began; for _ in $(seq 600); do test -e ~/end && break; sleep 0.1; done";
     fixture.configure_clusters(&format!("[[before_sync]]\nrun = ['sh', '-c', '{hold}']"));
@@ -168,7 +168,7 @@ fn a_queued_rollback_keeps_the_target_that_it_had() {
 }
 
 #[test]
-fn failed_files_are_deployed_again_only_by_the_id_of_their_commit() {
+fn redeploying_a_failed_tree_requires_its_commit_id() {
     let shop = Shop::new("");
     let bad = shop.commit("bad", BAD);
     shop.run("sync --revision HEAD").expect(9);
@@ -193,7 +193,7 @@ fn failed_files_are_deployed_again_only_by_the_id_of_their_commit() {
 }
 
 #[test]
-fn an_unreadable_history_is_not_an_empty_one() {
+fn unreadable_history_is_not_treated_as_empty() {
     for path in ["/treekeeper/history", "/treekeeper/history/0000000001"] {
         let (fixture, [first, _]) = deployed_twice("");
         fixture.run("stop").expect(0);
@@ -207,7 +207,7 @@ fn an_unreadable_history_is_not_an_empty_one() {
 }
 
 #[test]
-fn the_history_marks_failures_and_a_number_is_not_taken_for_a_row() {
+fn history_marks_failures_and_rollback_treats_numbers_as_step_counts() {
     let shop = Shop::new("");
     for (name, config, status) in [("second", "<two/>", 0), ("bad", BAD, 9), ("third", "<three/>", 0)] {
         shop.commit(name, config);
@@ -254,7 +254,7 @@ fn a_rollback_keeps_a_newer_configset_that_is_in_use() {
 }
 
 #[test]
-fn a_commit_id_needs_no_git_host() {
+fn commit_ids_resolve_while_the_git_remote_is_unreachable() {
     for stage in ["", "[[stage]]\nname = 'prod'"] {
         let fixture = Fixture::builder().clusters(&["prod-1"]).build();
         fixture.configure_clusters(&format!("git.retries = 0\n{stage}"));

@@ -33,7 +33,7 @@ fn only_the_collections_of_a_changed_configset_are_planned_and_reloaded() {
 }
 
 #[test]
-fn apply_repair_restore_and_rollback_reload_too() {
+fn apply_repair_restore_and_rollback_reload_collections() {
     let shop = Shop::new("");
     shop.commit("second", "<two/>");
     shop.run("plan --out plan.json").expect(0);
@@ -52,7 +52,7 @@ fn apply_repair_restore_and_rollback_reload_too() {
 }
 
 #[test]
-fn a_refused_commit_is_rolled_back_and_not_deployed_again() {
+fn commit_rejected_by_solr_is_rolled_back_and_not_redeployed() {
     for is_slow in [false, true] {
         let shop = Shop::new("");
         shop.node().is_slow = is_slow;
@@ -92,7 +92,7 @@ fn a_refused_commit_is_rolled_back_and_not_deployed_again() {
 }
 
 #[test]
-fn an_explicit_on_failure_wins_and_no_later_commit_passes_with_the_refused_files() {
+fn explicit_on_failure_is_honored_and_the_rejected_files_keep_failing() {
     let shop = Shop::new("[health]\non_failure = 'report'\n");
     let bad = shop.commit("bad", BAD);
     shop.run("sync").expect(9);
@@ -110,7 +110,7 @@ fn an_explicit_on_failure_wins_and_no_later_commit_passes_with_the_refused_files
 }
 
 #[test]
-fn a_rollback_that_a_gate_refuses_is_reported_and_stops_nothing() {
+fn refused_rollback_is_reported_without_stopping_the_cluster() {
     let shop = Shop::new("[[before_sync]]\nrun = ['sh', '-c', 'mkdir ~/once']\n");
     let bad = shop.commit("bad", BAD);
     let said = shop.said("sync", 9);
@@ -119,7 +119,7 @@ fn a_rollback_that_a_gate_refuses_is_reported_and_stops_nothing() {
 }
 
 #[test]
-fn a_refused_restore_is_reported_and_starts_no_rollback() {
+fn restore_rejected_by_solr_is_reported_without_a_rollback() {
     let shop = Shop::new("");
     let second = shop.commit("second", "<two/>");
     shop.fixture
@@ -137,7 +137,7 @@ fn a_refused_restore_is_reported_and_starts_no_rollback() {
 }
 
 #[test]
-fn a_collection_that_was_broken_before_is_not_blamed_and_a_fix_revives_it() {
+fn already_broken_collection_does_not_fail_the_commit_and_recovers_after_a_fix() {
     let shop = Shop::new("");
     shop.fixture.configure("");
     shop.commit("broken", BAD);
@@ -184,7 +184,7 @@ fn credentials_are_sent_and_never_printed() {
 }
 
 #[test]
-fn a_secret_that_solr_quotes_is_masked() {
+fn secrets_in_solr_error_messages_are_masked() {
     let shop = Shop::new("");
     shop.commit(
         "bad",
@@ -198,7 +198,7 @@ fn a_secret_that_solr_quotes_is_masked() {
 }
 
 #[test]
-fn a_commit_that_only_a_broken_collection_uses_does_not_pass_its_stage() {
+fn commit_affecting_only_a_broken_collection_does_not_pass_its_stage() {
     let shop = Shop::new("");
     shop.node().failed.insert("shop".to_owned());
     shop.configure("[[stage]]\nname = 'dev'\n[clusters.dev]\nstage = 'dev'\n");

@@ -39,7 +39,7 @@ fn creations(shop: &Shop) -> usize {
 }
 
 #[test]
-fn the_list_shows_each_difference_from_the_deployed_commit() {
+fn collections_lists_differences_from_the_deployed_commit() {
     let shop = deployed("shop logs new catalog half", "");
     declare(&shop, "undeployed", "");
     let session = shop.fixture.session();
@@ -73,7 +73,7 @@ fn the_list_shows_each_difference_from_the_deployed_commit() {
 }
 
 #[test]
-fn nothing_is_created_without_consent_or_in_an_unfit_cluster() {
+fn collection_creation_requires_confirmation_and_passing_preconditions() {
     let shop = deployed("new", "replicas = 2");
     assert_snapshot!(shop.said("collections --create --dry-run --quiet", 0), @"
     + new: configset shop, shards 1, replicas per shard 2
@@ -110,7 +110,7 @@ fn nothing_is_created_without_consent_or_in_an_unfit_cluster() {
 }
 
 #[test]
-fn an_old_index_stops_the_command_at_its_first_request() {
+fn collection_creation_aborts_when_an_old_index_exists() {
     let shop = deployed("a b", "");
     assert_snapshot!(shop.said("collections --create --yes", 1), @"
     + a: configset shop, shards 1, replicas per shard 1
@@ -124,7 +124,7 @@ fn an_old_index_stops_the_command_at_its_first_request() {
 }
 
 #[test]
-fn validate_checks_names_numbers_and_files() {
+fn validate_reports_invalid_collection_declarations() {
     let shop = Shop::new("");
     let cases = [
         ("a&b", ""),
@@ -156,7 +156,7 @@ fn validate_checks_names_numbers_and_files() {
 }
 
 #[test]
-fn a_cluster_without_a_commit_does_not_pass() {
+fn collections_exit_code_fails_without_a_deployed_commit() {
     let fixture = crate::support::fixture::Fixture::new();
     fixture.run("collections").expect(0);
     assert!(
@@ -192,7 +192,7 @@ fn a_shard_with_only_a_pull_replica_is_down() {
 }
 
 #[test]
-fn an_earlier_creation_is_warned_of() {
+fn create_warns_when_the_collection_was_created_before() {
     let shop = deployed("a", "");
     shop.run("collections --create --yes").expect(1);
     let warns = || {

@@ -48,7 +48,7 @@ fn is_written_with(fixture: &Fixture, file: &str) -> bool {
 }
 
 #[test]
-fn only_an_actual_include_gives_the_including_file_a_new_version() {
+fn including_file_is_rewritten_only_when_an_included_file_changes() {
     let cases = [
         (including("config", "parts/a b.xml"), true),
         (including("config", "./parts/a%20b.xml"), true),
@@ -96,7 +96,7 @@ fn only_an_actual_include_gives_the_including_file_a_new_version() {
 }
 
 #[test]
-fn every_operation_rewrites_the_live_data_of_the_including_file() {
+fn sync_rollback_and_restore_rewrite_the_including_file_with_its_live_data() {
     let fixture = Fixture::new();
     let edit = |part| commit_shop_files(&fixture, &[("solrconfig.xml", "<config/>"), ("part.xml", part)]);
     edit("<one/>");
@@ -123,7 +123,7 @@ fn every_operation_rewrites_the_live_data_of_the_including_file() {
 }
 
 #[test]
-fn each_batch_with_an_included_file_has_the_rewrite() {
+fn each_batch_with_an_included_file_rewrites_the_including_file() {
     let fixture = Fixture::new();
     let config = format!(
         "<config>{}{}</config>",
@@ -145,7 +145,7 @@ fn each_batch_with_an_included_file_has_the_rewrite() {
 }
 
 #[test]
-fn a_configset_that_is_added_again_repeats_no_version() {
+fn recreated_configset_never_reuses_a_data_version() {
     let fixture = Fixture::new();
     let mut versions = Vec::new();
     for _ in 0..3 {
@@ -164,7 +164,7 @@ fn a_configset_that_is_added_again_repeats_no_version() {
 }
 
 #[test]
-fn a_schema_that_solr_has_rewritten_gets_warnings() {
+fn sync_warns_about_a_schema_rewritten_by_solr() {
     let fixture = Fixture::new();
     let schema = including("schema", "part.xml");
     let edit = |name, part| {
@@ -202,7 +202,7 @@ fn a_schema_that_solr_has_rewritten_gets_warnings() {
 }
 
 #[test]
-fn an_edit_of_a_schema_that_solr_does_not_read_gets_a_warning() {
+fn sync_warns_about_edits_to_an_unused_schema_file() {
     let classic = "<schemaFactory class='solr.ClassicIndexSchemaFactory'/>";
     let cases = [
         ("<config/>".to_owned(), "managed-schema.xml", "schema.xml"),

@@ -9,7 +9,7 @@ use crate::support::commands::solr_mock::{BAD, Shop};
 use crate::support::foreground::Foreground;
 
 #[test]
-fn the_next_sync_does_a_reload_that_had_no_verdict() {
+fn next_sync_retries_an_owed_reload() {
     let shop = Shop::new("");
     let second = shop.commit("second", "<two/>");
     shop.node().outage = Some(401);
@@ -47,7 +47,7 @@ fn the_next_sync_does_a_reload_that_had_no_verdict() {
 }
 
 #[test]
-fn a_newer_commit_takes_the_reload_over_and_is_not_rolled_back_to_an_unproven_one() {
+fn newer_commit_inherits_the_owed_reload_and_rollback_skips_unverified_commits() {
     let shop = Shop::new("");
     shop.commit("bad", BAD);
     shop.node().outage = Some(503);
@@ -62,7 +62,7 @@ fn a_newer_commit_takes_the_reload_over_and_is_not_rolled_back_to_an_unproven_on
 }
 
 #[test]
-fn an_operator_can_drop_it() {
+fn drop_reload_discards_an_owed_reload() {
     let shop = Shop::new("");
     shop.commit("second", "<two/>");
     shop.node().outage = Some(503);
@@ -77,7 +77,7 @@ fn an_operator_can_drop_it() {
 }
 
 #[test]
-fn it_survives_a_process_that_is_killed_after_the_write() {
+fn owed_reload_survives_a_crash_after_the_write() {
     let shop = Shop::new("[limits]\nsession_timeout = '4s'\n");
     shop.commit("second", "<two/>");
     shop.node().hangs = true;
@@ -93,7 +93,7 @@ fn it_survives_a_process_that_is_killed_after_the_write() {
 }
 
 #[test]
-fn the_daemon_retries_judges_rolls_back_and_notifies() {
+fn daemon_retries_an_owed_reload_and_rolls_back_on_failure() {
     let shop = Shop::new("");
     let log = shop.fixture.treekeeper.home().join("events");
     shop.configure(&format!(

@@ -53,7 +53,7 @@ fn requests(shop: &Shop, word: &str) -> usize {
 }
 
 #[test]
-fn only_the_override_deploys_it_and_no_incident_is_blocked() {
+fn breaking_schema_change_needs_allow_reindex_except_during_recovery() {
     let shop = indexed();
     shop.run("export --snapshot live.json").expect(0);
     commit_schema(&shop, "Float", "");
@@ -91,7 +91,7 @@ fn only_the_override_deploys_it_and_no_incident_is_blocked() {
 }
 
 #[test]
-fn an_outage_blocks_all_but_the_return_to_the_loaded_schema() {
+fn solr_outage_blocks_schema_changes_except_a_revert_to_the_loaded_schema() {
     let shop = indexed();
     shop.node().outage = Some(503);
     commit_schema(&shop, "Float", "");
@@ -114,7 +114,7 @@ fn an_outage_blocks_all_but_the_return_to_the_loaded_schema() {
 }
 
 #[test]
-fn an_interrupted_sync_keeps_the_override() {
+fn interrupted_sync_keeps_the_allow_reindex_override() {
     let shop = indexed();
     let next = commit_schema(&shop, "Float", "");
     let mut state = shop.fixture.session().json("/treekeeper/state");
@@ -130,7 +130,7 @@ fn an_interrupted_sync_keeps_the_override() {
 }
 
 #[test]
-fn the_daemon_asks_once_and_an_admin_overrides() {
+fn daemon_checks_the_schema_once_and_accepts_an_admin_override() {
     let shop = indexed();
     let next = commit_schema(&shop, "Float", "");
     let made = shop.run("token new ada --role admin").expect(0);
@@ -173,7 +173,7 @@ fn the_daemon_asks_once_and_an_admin_overrides() {
 }
 
 #[test]
-fn only_a_handler_that_answered_before_fails_a_commit() {
+fn handler_error_fails_the_commit_only_if_the_handler_worked_before() {
     for (before, after, setting, exit, words) in [
         (200, 400, "", 9, "/select now responds with 400"),
         (200, 500, "", 9, "Rolled back"),
@@ -196,7 +196,7 @@ fn only_a_handler_that_answered_before_fails_a_commit() {
 }
 
 #[test]
-fn validate_names_the_line_of_a_contradiction() {
+fn validate_reports_the_line_of_an_undefined_field_reference() {
     let shop = indexed();
     commit_schema(
         &shop,
@@ -216,7 +216,7 @@ fn validate_names_the_line_of_a_contradiction() {
 }
 
 #[test]
-fn a_sync_names_what_nothing_has_checked() {
+fn sync_reports_solr_changes_that_were_not_checked() {
     let shop = indexed();
     let commit = |field: &str| {
         shop.fixture.commit(
@@ -292,7 +292,7 @@ fn a_sync_names_what_nothing_has_checked() {
 }
 
 #[test]
-fn solr_is_asked_between_the_plan_and_the_write() {
+fn solr_is_queried_between_planning_and_writing() {
     let shop = indexed();
     commit_schema(&shop, "Float", "");
     assert_snapshot!(shop.fixture.requests_of("sync", 3), @"read fetch relate files hosts lock hosts observe collections indexes release");
@@ -300,7 +300,7 @@ fn solr_is_asked_between_the_plan_and_the_write() {
 }
 
 #[test]
-fn an_allowed_reindex_excuses_only_the_server_errors_of_a_lifted_block() {
+fn allow_reindex_tolerates_only_server_errors_after_a_breaking_change() {
     for (kind, status, exit) in [("Float", 500, 0), ("Float", 400, 9), ("Int", 500, 9)] {
         let shop = indexed();
         commit_schema(&shop, kind, &format!("<x responds='{status}'/>"));
@@ -313,7 +313,7 @@ fn an_allowed_reindex_excuses_only_the_server_errors_of_a_lifted_block() {
 }
 
 #[test]
-fn the_return_from_files_that_never_loaded_has_no_findings() {
+fn rollback_from_a_never_loaded_schema_reports_no_findings() {
     let shop = indexed();
     commit_schema(&shop, "Float", "<x class='SerchHandler'/>");
     let said = shop.said("sync --allow-reindex shop", 9);
@@ -324,7 +324,7 @@ fn the_return_from_files_that_never_loaded_has_no_findings() {
 }
 
 #[test]
-fn a_failure_without_a_baseline_withholds_each_verdict_until_it_ends() {
+fn handler_failure_without_a_baseline_withholds_verdicts_until_resolved() {
     for way_out in ["sync", "sync --drop-reload --wait", "rollback 3"] {
         let shop = indexed();
         let good = shop.version();

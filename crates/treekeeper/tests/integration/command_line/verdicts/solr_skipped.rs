@@ -39,7 +39,7 @@ fn with_skipped_replica() -> Shop {
 }
 
 #[test]
-fn a_sync_reloads_it_once_it_is_active_and_solr_answers() {
+fn sync_reloads_a_skipped_replica_once_it_is_active() {
     let shop = with_skipped_replica();
     shop.run("sync").expect(0);
     assert!(is_named(&shop) && shop.loaded().is_empty());
@@ -55,7 +55,7 @@ fn a_sync_reloads_it_once_it_is_active_and_solr_answers() {
 }
 
 #[test]
-fn the_daemon_reloads_it() {
+fn daemon_reloads_a_skipped_replica_once_it_is_active() {
     let shop = with_skipped_replica();
     let arguments = ["serve", "--listen", "127.0.0.1:0", "--poll", "1h"];
     let mut daemon = Foreground::start_with_messages(&shop.fixture.treekeeper, &arguments);
@@ -68,7 +68,7 @@ fn the_daemon_reloads_it() {
 }
 
 #[test]
-fn the_record_ends_with_the_replica_but_not_with_a_damaged_collection() {
+fn skipped_replica_record_is_cleared_on_deletion_but_not_on_corrupt_state() {
     let shop = with_skipped_replica();
     let intact = shop.fixture.session().get(STATE);
     shop.fixture.session().set(STATE, b"damaged");
@@ -82,7 +82,7 @@ fn the_record_ends_with_the_replica_but_not_with_a_damaged_collection() {
 }
 
 #[test]
-fn its_commit_is_a_rollback_target_and_an_operator_can_drop_the_record() {
+fn skipped_replica_allows_rollback_to_its_commit_and_can_be_dropped() {
     let shop = with_skipped_replica();
     shop.commit("bad", BAD);
     assert!(shop.said("sync", 9).contains("Rolled back to <second short>"));

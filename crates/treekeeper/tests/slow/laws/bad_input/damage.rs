@@ -18,7 +18,7 @@ const RUNS: usize = 60;
 const FOUND: [(When, Lie); 1] = [(When::Once(7), Lie::Byte(155, 1))];
 
 #[test]
-fn damaged_replies_end_no_sync_in_a_panic_or_a_hang() {
+fn corrupt_replies_never_make_a_sync_panic_or_hang() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/a\n  n = 1\n  /b\n")]);
     repository.git(&["branch", "old"]);

@@ -23,21 +23,21 @@ struct Case {
 }
 
 #[test]
-fn bad_literals_are_refused_with_code_and_place() {
+fn invalid_literals_are_rejected_with_error_code_and_position() {
     let cases = cases(include_str!("../../../data/bad/literals.json"));
     assert_refused(&cases, |literal| [b"/a\n  x = ", literal, b"\n"].concat());
     println!("bad literals: {}", cases.len());
 }
 
 #[test]
-fn bad_tree_files_are_refused_with_codes_and_places() {
+fn invalid_tree_files_are_rejected_with_error_codes_and_positions() {
     let cases = cases(include_str!("../../../data/bad/files.json"));
     assert_refused(&cases, <[u8]>::to_vec);
     println!("bad tree files: {}", cases.len());
 }
 
 #[test]
-fn bad_names_are_refused_with_code_and_place() {
+fn invalid_names_are_rejected_with_error_code_and_position() {
     let cases = cases(include_str!("../../../data/bad/names.json"));
     assert_refused(&cases, |name| [b"/a\n  /", name, b"\n"].concat());
     println!("bad names: {}", cases.len());

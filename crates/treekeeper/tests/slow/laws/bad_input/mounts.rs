@@ -157,7 +157,7 @@ fn cases() -> Vec<Case> {
 }
 
 #[test]
-fn bad_mounts_are_refused_each_with_its_code_its_place_and_help() {
+fn invalid_mounts_are_rejected_with_error_code_position_and_help() {
     let cases = cases();
     let wrong: Vec<String> = cases.iter().filter_map(wrong).collect();
     assert!(

@@ -27,7 +27,7 @@ struct Recipe {
 }
 
 #[test]
-fn bad_repositories_are_refused_and_nothing_is_written() {
+fn invalid_repositories_are_rejected_without_writing() {
     let recipes: Vec<Recipe> = serde_json::from_str(include_str!("../../../data/bad/repositories.json"))
         .expect("a table of recipes");
     let wrong: Vec<String> = recipes.iter().filter_map(wrong).collect();

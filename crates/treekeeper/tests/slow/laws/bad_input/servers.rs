@@ -20,7 +20,7 @@ pub const LIMITS: &str =
     "[limits]\nconnect_timeout = \"2s\"\nrequest_timeout = \"2s\"\nsession_timeout = \"2s\"\n";
 
 #[test]
-fn servers_that_misbehave_end_no_command_in_a_panic_or_a_hang() {
+fn misbehaving_servers_never_make_a_command_panic_or_hang() {
     let tried = try_all(CASES.to_vec(), CASES.len(), wrong_of);
     println!("bad servers: {tried}");
 }

@@ -96,7 +96,7 @@ fn garbage() -> Vec<Vec<u8>> {
 }
 
 #[test]
-fn garbage_in_own_znodes_is_reported_and_never_obeyed() {
+fn corrupt_internal_znodes_are_reported_and_never_acted_on() {
     let repository = Repository::new();
     repository.commit(&[("a.zk", "/app\n  n = 1\n")]);
     let garbage = garbage();

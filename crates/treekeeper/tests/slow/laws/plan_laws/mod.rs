@@ -184,7 +184,7 @@ fn play(seed: u64, repository: &Repository, met: &mut Met) {
 }
 
 #[test]
-fn a_plan_says_ok_if_and_only_if_its_application_succeeds() {
+fn plan_check_passes_if_and_only_if_applying_succeeds() {
     let _ = Server::shared();
     let repository = Repository::new();
     let seeds = seeds();

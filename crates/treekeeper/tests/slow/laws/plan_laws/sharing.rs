@@ -78,7 +78,7 @@ fn play(seed: u64, repository: &Repository) -> usize {
 }
 
 #[test]
-fn a_sync_writes_only_what_git_owns_and_under_keep_only_what_the_commit_changed() {
+fn sync_writes_only_git_owned_data_and_preserves_drift_in_keep_mode() {
     let (repository, seeds) = (Repository::new(), seeds());
     let kept: usize = seeds.iter().map(|seed| play(*seed, &repository)).sum();
     assert!(kept > 0 || seeds.len() == 1, "no case had drift to keep");

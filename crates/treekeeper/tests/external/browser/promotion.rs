@@ -48,7 +48,7 @@ fn a_failed_commit_is_rolled_back_and_its_fix_is_approved_for_prod() {
         [&good[..]; 2]
     );
     browser.press("Approve");
-    see("Commits that it admits");
+    see("Commits that this action admits");
     see("prod-1, prod-2");
     see("workers");
     browser.click("main form button");

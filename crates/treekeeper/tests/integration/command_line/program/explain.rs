@@ -41,7 +41,8 @@ fn a_diagnostic_is_explained_with_an_example_and_the_fix() {
     assert_snapshot!(treekeeper.stdout(&["explain", "tk0404"]), @"
     TK0404 path-too-long: a path exceeds limits.path_bytes
 
-    Every request for a node includes its path, and locks and hosts append to it.
+    Every request for a node includes the node's path. Locks and hosts append
+    further names to a path.
 
     Wrong, with limits.path_bytes = 10:
 
@@ -65,11 +66,12 @@ fn explain_finds_a_blocker_by_name() {
     assert_snapshot!(page, @"
     TK1007 delete-budget: the plan exceeds the delete budget (exit code 3)
 
-    Most mass deletions are accidents, such as a renamed file, a moved directory or
-    a bad merge. A plan is refused if it deletes more than `delete.znodes_max`
-    znodes in total, or more than 20 znodes and more than `percent_max` percent of
-    any one top-level znode. The second limit also applies to properties removed
-    from the remaining znodes.
+    Most mass deletions are accidents, caused by a renamed file, a moved directory
+    or a bad merge. A plan is refused if it deletes more than `delete.znodes_max`
+    znodes in total. A plan is also refused if it deletes more than
+    `delete.percent_max` percent of any top-level znode and more than 20 znodes
+    there. The percentage limit also applies to properties that are removed from the
+    remaining znodes.
 
     Example:
 
@@ -126,8 +128,8 @@ fn explain_lists_the_blockers_for_an_exit_code() {
     TK1019  drift             the sync would overwrite drift (exit code 3)
     TK1020  no-backup         the daemon cannot create a backup (exit code 3)
     TK1021  before-sync       a before_sync command rejected the plan (exit code 3)
-    TK1022  acl-rule          an ACL rule exceeds what the machine allows (exit code 3)
-    TK1023  acl-lockout       treekeeper would lose access, or lacks it (exit code 3)
+    TK1022  acl-rule          an ACL rule exceeds the machine configuration's limits (exit code 3)
+    TK1023  acl-lockout       an ACL denies or would deny treekeeper access (exit code 3)
     TK1024  world-readable    anyone could read decrypted data (exit code 3)
     TK1025  failed-commit     the commit has failed in this cluster before (exit code 3)
     TK1026  promotion         the stage may not deploy this commit yet (exit code 3)
